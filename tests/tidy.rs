@@ -462,7 +462,6 @@ const TWICE: &[&str] = &[
     "logos-derive",
     // Derive macros change to a new major version at different times. They are only used at compile time.
     "syn",
-    "synstructure",
 ];
 
 #[test]
