@@ -90,9 +90,11 @@ impl Follower {
         if let Some(first) = round.clients.first_mut() {
             first.log_in_like(&client);
         }
+        // With many configs, asking takes seconds. After the copy, the first changes would have to wait for that.
+        let relisting = Relisting::default();
+        heed_all(round, &relisting).await?;
         self.compare_configs(round, Scope::Listed(confirmed)).await?;
         self.report().configs_ms = began_ms;
-        let relisting = Relisting::default();
         let (lists, newer) = mpsc::channel(1);
         tokio::select! {
             ended = Box::pin(self.heed_configs(round, newer, &relisting)) => ended,
@@ -136,10 +138,7 @@ impl Follower {
         let mut next_look = clock::now() + LOOK_EVERY;
         loop {
             if !round.notices.is_connected() {
-                // The answers tell what has changed meanwhile.
-                let client = first(&mut round.clients)?;
-                let is_notified = round.notices.about_configs(client, round.theirs.configs()).await;
-                relisting.set_notified(is_notified);
+                heed_all(round, relisting).await?;
             }
             let here = &self.services.follow.changes.configs;
             let mut scope = tokio::select! {
@@ -470,6 +469,14 @@ impl Follower {
     pub(super) fn now_ms(&self) -> u64 {
         self.services.registry.discovery.now_ms()
     }
+}
+
+/// Asks for notifications about all configs. The answers name those that have changed since they were listed.
+async fn heed_all(round: &mut Round, relisting: &Relisting) -> Result<()> {
+    let client = first(&mut round.clients)?;
+    let is_notified = round.notices.about_configs(client, round.theirs.configs()).await;
+    relisting.set_notified(is_notified);
+    Ok(())
 }
 
 /// The client for single requests.

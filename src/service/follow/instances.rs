@@ -114,9 +114,11 @@ impl Follower {
         if let Some(first) = round.clients.first_mut() {
             first.log_in_like(&client);
         }
+        // A connection from an earlier round knows nothing of the services that are new in this list.
+        let relisting = Relisting::default();
+        self.heed_all(round, &relisting).await?;
         self.compare_instances(round, Scope::Listed(confirmed)).await?;
         self.report().instances_ms = began_ms;
-        let relisting = Relisting::default();
         let (lists, newer) = mpsc::channel(1);
         tokio::select! {
             ended = Box::pin(self.heed_services(round, newer, &relisting)) => ended,
