@@ -11,10 +11,11 @@ mod grpc;
 mod history;
 mod limits;
 mod listeners;
-#[cfg(feature = "grpc")]
 mod listening;
 mod lists;
 mod namespaces;
+#[cfg(not(feature = "grpc"))]
+mod no_grpc;
 mod services;
 mod together;
 mod transport;
@@ -31,10 +32,11 @@ pub use self::followed::{AllServices, Connected, FullInstance};
 pub use self::history::Version;
 pub use self::limits::{Limits, NO_PLACE_FOR_KEYS};
 pub use self::listeners::{Listener, Listeners};
-#[cfg(feature = "grpc")]
 pub use self::listening::{Asker, ConfigName, FOLLOWER, Listening, News};
 pub use self::lists::Listed;
 pub use self::namespaces::Namespace;
+#[cfg(not(feature = "grpc"))]
+use self::no_grpc as grpc;
 pub use self::services::{Instance, Placed, Service};
 pub use self::together::Change;
 use self::transport::Asked;
@@ -74,6 +76,11 @@ impl From<HttpError> for ClientError {
     fn from(error: HttpError) -> ClientError {
         ClientError::Unreachable(error.to_string())
     }
+}
+
+/// The error for a failure on a gRPC connection.
+fn broken(why: &dyn std::fmt::Display) -> ClientError {
+    ClientError::Unreachable(format!("the connection over gRPC is broken: {why}"))
 }
 
 /// Result of a request.

@@ -1,15 +1,26 @@
-//! The way to the gRPC port of a server.
+//! Carries encoded messages to and from the gRPC port of a server. Only this file uses tonic.
 
 use std::path::Path;
+use std::time::Duration;
 
-use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity};
+use bytes::{Buf as _, BufMut as _, Bytes};
+use futures_util::stream;
+use http::uri::PathAndQuery;
+use proto::nacos::Payload;
+use tokio::sync::mpsc;
+use tonic::client::Grpc;
+use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder, Streaming};
+use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
+use tonic::{Request, Status};
 
 use super::transport::Login;
-use super::{ClientError, Result, Transport};
+use super::{ClientError, Result, Transport, broken};
 use crate::http::{Route, TlsFiles};
 
 /// Difference between the gRPC port and the HTTP port. SDKs rely on it.
 const PORT_OFFSET: u16 = 1_000;
+/// Time limit for an answer of the server.
+const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
 /// What gRPC needs besides the HTTP route.
 #[derive(Clone, Debug)]
@@ -52,8 +63,19 @@ impl Transport {
         self
     }
 
-    /// The endpoint of the gRPC port and the token for it, which is empty if there is none.
-    pub(super) async fn over_grpc(&mut self) -> Result<(Endpoint, String)> {
+    /// Connects to the gRPC port. Also returns the token for it, which is empty if there is none.
+    pub(super) async fn connect_grpc(&mut self) -> Result<(Calls, String)> {
+        let (endpoint, token) = self.over_grpc().await?;
+        let unreachable = |error| {
+            let uri = endpoint.uri();
+            ClientError::Unreachable(format!("no server answers over gRPC at {uri} ({error})"))
+        };
+        let channel = endpoint.connect().await.map_err(unreachable)?;
+        Ok((Calls(Grpc::new(channel)), token))
+    }
+
+    /// The endpoint of the gRPC port and the token for it.
+    async fn over_grpc(&mut self) -> Result<(Endpoint, String)> {
         self.log_in().await?;
         if let Login::Machine(folder, token_of) = &self.login {
             // A new one for each connection, because a restart of the node ends the validity of the last one.
@@ -77,5 +99,82 @@ impl Transport {
                 .map_err(|error| unusable(error.to_string()))?;
         }
         Ok((endpoint, self.token.clone().unwrap_or_default()))
+    }
+}
+
+/// A connection. Its clones share it.
+#[derive(Clone)]
+pub(super) struct Calls(Grpc<Channel>);
+
+impl Calls {
+    /// Sends a request and returns its answer.
+    pub(super) async fn request(&mut self, request: Bytes) -> Result<Payload> {
+        self.0.ready().await.map_err(|error| broken(&error))?;
+        let path = PathAndQuery::from_static("/Request/request");
+        let answer = self.0.unary(Request::new(request), path, Envelopes);
+        let answer = tokio::time::timeout(ANSWER_WITHIN, answer).await;
+        let answer = answer.map_err(|_| broken(&"no answer within 10 s"))?;
+        Ok(answer.map_err(|error| broken(&error))?.into_inner())
+    }
+
+    /// Opens the stream in both directions. What arrives in `waiting` is sent on it.
+    pub(super) async fn open_stream(&mut self, waiting: mpsc::Receiver<Bytes>) -> Result<Pushes> {
+        let sent = stream::unfold(waiting, async |mut waiting| {
+            Some((waiting.recv().await?, waiting))
+        });
+        self.0.ready().await.map_err(|error| broken(&error))?;
+        let path = PathAndQuery::from_static("/BiRequestStream/requestBiStream");
+        let pushes = self.0.streaming(Request::new(sent), path, Envelopes).await;
+        Ok(Pushes(pushes.map_err(|error| broken(&error))?.into_inner()))
+    }
+}
+
+/// What the server sends on the stream.
+pub(super) struct Pushes(Streaming<Payload>);
+
+impl Pushes {
+    /// Waits for the next message; `None` if the server has ended the stream.
+    pub(super) async fn next(&mut self) -> Result<Option<Payload>> {
+        self.0.message().await.map_err(|error| broken(&error))
+    }
+}
+
+/// Codec for gRPC messages: sends already encoded messages and decodes received ones.
+#[derive(Clone, Copy, Default)]
+struct Envelopes;
+
+impl Codec for Envelopes {
+    type Encode = Bytes;
+    type Decode = Payload;
+    type Encoder = Envelopes;
+    type Decoder = Envelopes;
+
+    fn encoder(&mut self) -> Envelopes {
+        Envelopes
+    }
+
+    fn decoder(&mut self) -> Envelopes {
+        Envelopes
+    }
+}
+
+impl Encoder for Envelopes {
+    type Item = Bytes;
+    type Error = Status;
+
+    fn encode(&mut self, item: Bytes, out: &mut EncodeBuf<'_>) -> std::result::Result<(), Status> {
+        out.put(item);
+        Ok(())
+    }
+}
+
+impl Decoder for Envelopes {
+    type Item = Payload;
+    type Error = Status;
+
+    fn decode(&mut self, from: &mut DecodeBuf<'_>) -> std::result::Result<Option<Payload>, Status> {
+        let bytes = from.copy_to_bytes(from.remaining());
+        let read = Payload::decode(bytes).map_err(|error| Status::internal(error.to_string()))?;
+        Ok(Some(read))
     }
 }

@@ -1,10 +1,10 @@
 //! A gRPC connection like that of an SDK, on which the server sends notifications of changes.
+//!
+//! This file has the messages of Nacos; `grpc` carries them.
 
 use std::time::Duration;
 
-use bytes::{Buf as _, BufMut as _, Bytes};
-use futures_util::stream;
-use http::uri::PathAndQuery;
+use bytes::Bytes;
 use proto::nacos::config::{
     ConfigBatchListenRequest, ConfigChangeBatchListenResponse, ConfigChangeNotifyRequest,
     ConfigChangeNotifyResponse, ListenContext,
@@ -20,12 +20,9 @@ use proto::nacos::remote::{
 use proto::nacos::{Message, Payload, Response, SUCCESS, payload, request_payload};
 use serde_json::json;
 use tokio::sync::mpsc;
-use tonic::client::Grpc;
-use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder, Streaming};
-use tonic::transport::Channel;
-use tonic::{Request, Status};
 
-use super::{Client, ClientError, Instance, Result};
+use super::grpc::{Calls, Pushes};
+use super::{Client, ClientError, Instance, Result, broken};
 
 /// Client version that commands send to the server.
 const VERSION: &str = concat!("rnacos-cli:v", env!("CARGO_PKG_VERSION"));
@@ -37,48 +34,6 @@ const KNOWN_WITHIN: Duration = Duration::from_secs(5);
 const ASK_EVERY: Duration = Duration::from_millis(20);
 /// Maximum number of answers waiting to be sent.
 const ANSWERS_MAX: usize = 16;
-/// Time limit for an answer of the server.
-const ANSWER_WITHIN: Duration = Duration::from_secs(10);
-
-/// Codec for gRPC messages: sends already encoded messages and decodes received ones.
-#[derive(Clone, Copy, Default)]
-struct Envelopes;
-
-impl Codec for Envelopes {
-    type Encode = Bytes;
-    type Decode = Payload;
-    type Encoder = Envelopes;
-    type Decoder = Envelopes;
-
-    fn encoder(&mut self) -> Envelopes {
-        Envelopes
-    }
-
-    fn decoder(&mut self) -> Envelopes {
-        Envelopes
-    }
-}
-
-impl Encoder for Envelopes {
-    type Item = Bytes;
-    type Error = Status;
-
-    fn encode(&mut self, item: Bytes, out: &mut EncodeBuf<'_>) -> std::result::Result<(), Status> {
-        out.put(item);
-        Ok(())
-    }
-}
-
-impl Decoder for Envelopes {
-    type Item = Payload;
-    type Error = Status;
-
-    fn decode(&mut self, from: &mut DecodeBuf<'_>) -> std::result::Result<Option<Payload>, Status> {
-        let bytes = from.copy_to_bytes(from.remaining());
-        let read = Payload::decode(bytes).map_err(|error| Status::internal(error.to_string()))?;
-        Ok(Some(read))
-    }
-}
 
 /// A notification from the server.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -111,13 +66,13 @@ pub struct ConfigName {
 pub struct Listening {
     asker: Asker,
     answers: mpsc::Sender<Bytes>,
-    pushes: Streaming<Payload>,
+    pushes: Pushes,
 }
 
 /// Sends the requests of a registered connection. Several can be sent at the same time.
 #[derive(Clone)]
 pub struct Asker {
-    calls: Grpc<Channel>,
+    calls: Calls,
     token: String,
 }
 
@@ -133,16 +88,12 @@ impl std::fmt::Debug for Listening {
     }
 }
 
-fn broken(why: &dyn std::fmt::Display) -> ClientError {
-    ClientError::Unreachable(format!("the connection over gRPC is broken: {why}"))
-}
-
 impl Client {
     /// Opens a connection for notifications, in addition to the one for HTTP requests. It uses the HTTP port + 1000,
     /// like SDKs.
     ///
     /// # Errors
-    /// The login failed, or there was no answer.
+    /// The login failed, there was no answer, or the crate was built without the feature `grpc`.
     pub async fn listen(&mut self) -> Result<Listening> {
         self.listen_as(VERSION).await
     }
@@ -152,12 +103,7 @@ impl Client {
     /// # Errors
     /// As [`Client::listen`].
     pub async fn listen_as(&mut self, program: &'static str) -> Result<Listening> {
-        let (endpoint, token) = self.transport.over_grpc().await?;
-        let unreachable = |error| {
-            let uri = endpoint.uri();
-            ClientError::Unreachable(format!("no server answers over gRPC at {uri} ({error})"))
-        };
-        let mut calls = Grpc::new(endpoint.connect().await.map_err(unreachable)?);
+        let (mut calls, token) = self.transport.connect_grpc().await?;
         ask(&mut calls, "", &ServerCheckRequest::default()).await?;
         let setup = ConnectionSetupRequest {
             client_version: program.into(),
@@ -167,14 +113,8 @@ impl Client {
         let (answers, waiting) = mpsc::channel(ANSWERS_MAX);
         let first = answers.send(request_payload(&setup, &[], "")).await;
         first.map_err(|error| broken(&error))?;
-        let sent = stream::unfold(waiting, async |mut waiting| {
-            Some((waiting.recv().await?, waiting))
-        });
-        calls.ready().await.map_err(|error| broken(&error))?;
-        let path = PathAndQuery::from_static("/BiRequestStream/requestBiStream");
-        let pushes = calls.streaming(Request::new(sent), path, Envelopes).await;
         let mut listening = Listening {
-            pushes: pushes.map_err(|error| broken(&error))?.into_inner(),
+            pushes: calls.open_stream(waiting).await?,
             asker: Asker { calls, token },
             answers,
         };
@@ -223,7 +163,7 @@ impl Listening {
     /// The connection has ended, or the server asks the client to reconnect.
     pub async fn next(&mut self) -> Result<News> {
         loop {
-            let push = self.pushes.message().await.map_err(|error| broken(&error))?;
+            let push = self.pushes.next().await?;
             let push = push.ok_or_else(|| broken(&"the server has ended it"))?;
             let news = match push.type_name() {
                 ClientDetectionRequest::TYPE => {
@@ -321,13 +261,9 @@ impl Asker {
 }
 
 /// Sends a request. A refusal is returned as an error.
-async fn ask<M: Message>(calls: &mut Grpc<Channel>, token: &str, message: &M) -> Result<Payload> {
-    calls.ready().await.map_err(|error| broken(&error))?;
-    let path = PathAndQuery::from_static("/Request/request");
-    let request = Request::new(request_payload(message, &[("accessToken", token)], ""));
-    let answer = tokio::time::timeout(ANSWER_WITHIN, calls.unary(request, path, Envelopes)).await;
-    let answer = answer.map_err(|_| broken(&"no answer within 10 s"))?;
-    let answer = answer.map_err(|error| broken(&error))?.into_inner();
+async fn ask<M: Message>(calls: &mut Calls, token: &str, message: &M) -> Result<Payload> {
+    let request = request_payload(message, &[("accessToken", token)], "");
+    let answer = calls.request(request).await?;
     let ack: Ack<'_> = answer.read().map_err(|error| broken(&error))?;
     if ack.result_code == SUCCESS {
         return Ok(answer);

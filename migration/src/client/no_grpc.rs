@@ -1,0 +1,44 @@
+//! Replaces `grpc` in a build without that feature. Connecting fails, so no value of the types here ever exists.
+
+use std::convert::Infallible;
+
+use bytes::Bytes;
+use proto::nacos::Payload;
+use tokio::sync::mpsc;
+
+use super::{ClientError, Result, Transport};
+
+impl Transport {
+    /// Has no effect, because this build has no gRPC.
+    #[must_use]
+    pub fn with_grpc_port(self, _port: Option<u16>) -> Transport {
+        self
+    }
+
+    pub(super) async fn connect_grpc(&mut self) -> Result<(Calls, String)> {
+        Err(ClientError::Unreachable(
+            "no connection over gRPC: this program was built without the feature `notifications`".to_owned(),
+        ))
+    }
+}
+
+#[derive(Clone)]
+pub(super) struct Calls(Infallible);
+
+impl Calls {
+    pub(super) async fn request(&mut self, _request: Bytes) -> Result<Payload> {
+        match self.0 {}
+    }
+
+    pub(super) async fn open_stream(&mut self, _waiting: mpsc::Receiver<Bytes>) -> Result<Pushes> {
+        match self.0 {}
+    }
+}
+
+pub(super) struct Pushes(Infallible);
+
+impl Pushes {
+    pub(super) async fn next(&mut self) -> Result<Option<Payload>> {
+        match self.0 {}
+    }
+}
