@@ -207,7 +207,7 @@ pub(crate) struct Invocation {
 
 /// Reason why the command line or the settings were refused.
 #[derive(Debug)]
-pub(crate) enum Refusal {
+pub(crate) enum UsageError {
     /// An invalid command line. `--help` and `--version` are reported in the same way.
     CommandLine(clap::Error),
     /// Invalid settings.
@@ -215,7 +215,7 @@ pub(crate) enum Refusal {
 }
 
 /// Reads the command line and the settings of this process.
-pub(crate) fn from_process() -> Result<Invocation, Refusal> {
+pub(crate) fn from_process() -> Result<Invocation, UsageError> {
     read(std::env::args_os(), settings::environment(), settings::read_file)
 }
 
@@ -224,20 +224,21 @@ fn read<A>(
     arguments: impl IntoIterator<Item = A>,
     environment: BTreeMap<String, String>,
     read_file: impl Fn(&Path) -> io::Result<Vec<u8>>,
-) -> Result<Invocation, Refusal>
+) -> Result<Invocation, UsageError>
 where
     A: Into<OsString> + Clone,
 {
     let matches = grammar()
         .try_get_matches_from(arguments)
-        .map_err(Refusal::CommandLine)?;
-    let arguments = Arguments::from_arg_matches(&matches).map_err(Refusal::CommandLine)?;
+        .map_err(UsageError::CommandLine)?;
+    let arguments = Arguments::from_arg_matches(&matches).map_err(UsageError::CommandLine)?;
     let flags = SETTINGS.iter().filter_map(|setting| {
         let value = deepest(&matches, setting.name)?;
         Some((setting.name.to_owned(), value))
     });
     let file = arguments.env_file.as_deref();
-    let loaded = settings::read(flags.collect(), environment, file, read_file).map_err(Refusal::Settings)?;
+    let loaded =
+        settings::read(flags.collect(), environment, file, read_file).map_err(UsageError::Settings)?;
     let action = match arguments.command {
         Some(command) => Action::Run(command),
         None if arguments.print_settings => Action::PrintSettings,

@@ -18,7 +18,7 @@ use engine::settings::Cluster;
 
 /// Result of a successful command.
 #[derive(Debug)]
-pub enum Answer {
+pub enum ClusterAnswer {
     /// Result of `status`.
     View(Box<View>),
     /// The change was made; contains a sentence for the user.
@@ -42,8 +42,8 @@ pub(crate) async fn run(command: &ClusterCommand, settings: &Cluster) -> Command
     let exit = exit(&answer);
     let text = match answer {
         answer if command.json => to_json(&answer) + "\n",
-        Ok(Answer::View(view)) => view.to_string(),
-        Ok(Answer::Done(sentence)) => sentence + "\n",
+        Ok(ClusterAnswer::View(view)) => view.to_string(),
+        Ok(ClusterAnswer::Done(sentence)) => sentence + "\n",
         Err(Failure::NotDone(sentence)) => return Err(crate::Failure::NotDone(sentence)),
         Err(Failure::Unknown(sentence)) => return Err(crate::Failure::Unknown(sentence)),
     };
@@ -57,13 +57,15 @@ pub(crate) async fn run(command: &ClusterCommand, settings: &Cluster) -> Command
 ///
 /// # Errors
 /// See [`Failure`].
-pub async fn carry_out(command: &ClusterCommand, settings: &Cluster) -> Result<Answer, Failure> {
+pub async fn carry_out(command: &ClusterCommand, settings: &Cluster) -> Result<ClusterAnswer, Failure> {
     let operator = operator(command, settings);
     match &command.action {
-        ClusterAction::Status => Ok(Answer::View(Box::new(report::look(&operator).await?))),
-        ClusterAction::Add { id, address } => steps::add(&operator, *id, address).await.map(Answer::Done),
-        ClusterAction::Remove { id } => steps::remove(&operator, *id).await.map(Answer::Done),
-        ClusterAction::Transfer { id } => steps::transfer(&operator, *id).await.map(Answer::Done),
+        ClusterAction::Status => Ok(ClusterAnswer::View(Box::new(report::look(&operator).await?))),
+        ClusterAction::Add { id, address } => {
+            steps::add(&operator, *id, address).await.map(ClusterAnswer::Done)
+        }
+        ClusterAction::Remove { id } => steps::remove(&operator, *id).await.map(ClusterAnswer::Done),
+        ClusterAction::Transfer { id } => steps::transfer(&operator, *id).await.map(ClusterAnswer::Done),
     }
 }
 
@@ -80,9 +82,9 @@ fn operator(command: &ClusterCommand, settings: &Cluster) -> Operator {
 }
 
 /// How the command ends with this result.
-pub fn exit(answer: &Result<Answer, Failure>) -> Exit {
+pub fn exit(answer: &Result<ClusterAnswer, Failure>) -> Exit {
     match answer {
-        Ok(Answer::View(view)) if !view.is_well() => Exit::NeedsAttention,
+        Ok(ClusterAnswer::View(view)) if !view.is_well() => Exit::NeedsAttention,
         Ok(_) => Exit::Done,
         Err(Failure::NotDone(_)) => Exit::NotDone,
         Err(Failure::Unknown(_)) => Exit::Unknown,
@@ -90,7 +92,7 @@ pub fn exit(answer: &Result<Answer, Failure>) -> Exit {
 }
 
 /// The result as JSON: `{"outcome": "done" | "not-done" | "unknown", "message": …}`, or the whole [`View`].
-fn to_json(answer: &Result<Answer, Failure>) -> String {
+fn to_json(answer: &Result<ClusterAnswer, Failure>) -> String {
     #[derive(Serialize)]
     struct OutcomeJson<'a> {
         outcome: &'a str,
@@ -98,8 +100,8 @@ fn to_json(answer: &Result<Answer, Failure>) -> String {
     }
     let outcome = |outcome, message| serde_json::to_string(&OutcomeJson { outcome, message });
     match answer {
-        Ok(Answer::View(view)) => serde_json::to_string(view),
-        Ok(Answer::Done(sentence)) => outcome("done", sentence),
+        Ok(ClusterAnswer::View(view)) => serde_json::to_string(view),
+        Ok(ClusterAnswer::Done(sentence)) => outcome("done", sentence),
         Err(Failure::NotDone(sentence)) => outcome("not-done", sentence),
         Err(Failure::Unknown(sentence)) => outcome("unknown", sentence),
     }

@@ -76,7 +76,7 @@ impl Context {
         };
         let transport = Transport::new(&url, login, &files)?.with_grpc_port(grpc_port);
         Ok(Context {
-            client: Client::new(transport.telling(|warning| complain(warning))),
+            client: Client::new(transport.with_warnings(|warning| complain(warning))),
             json: server.json,
             is_protected: known.get("RNACOS_PROTECTED").is_some_and(|value| value == "true"),
         })

@@ -36,7 +36,7 @@ mod webhook;
 use std::path::Path;
 use std::process::ExitCode;
 
-use self::arguments::{Action, Command, Refusal};
+use self::arguments::{Action, Command, UsageError};
 use self::context::Context;
 use self::exit::fail;
 pub use self::exit::{Exit, exit_codes_markdown, refuse};
@@ -73,15 +73,15 @@ pub fn start() -> Start {
     }
 }
 
-fn refused(refusal: Refusal) -> ExitCode {
+fn refused(refusal: UsageError) -> ExitCode {
     match refusal {
-        Refusal::CommandLine(error) => {
+        UsageError::CommandLine(error) => {
             let is_help = !error.use_stderr();
             // A reader that stops early, as `head` does, is no failure, and nothing can be said about any other.
             drop(error.print());
             if is_help { Exit::Done } else { Exit::WrongArguments }.into()
         }
-        Refusal::Settings(mistakes) => refuse(mistakes),
+        UsageError::Settings(mistakes) => refuse(mistakes),
     }
 }
 

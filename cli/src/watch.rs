@@ -15,11 +15,11 @@ use engine::{clock, terminal};
 /// Pause before reconnecting.
 const PAUSE: Duration = Duration::from_secs(1);
 
-type Key<'a> = (&'a str, &'a str, &'a str);
+type WatchedName<'a> = (&'a str, &'a str, &'a str);
 
 /// A watched config or service, and the output of its changes.
 struct Target<'a, V> {
-    key: Key<'a>,
+    key: WatchedName<'a>,
     json: bool,
     /// The last version read.
     known: Option<V>,
@@ -37,7 +37,7 @@ trait WatchTarget {
 }
 
 /// Prints changes until the command is interrupted or `count` changes were printed. Reconnects after a failure.
-async fn watch<'a, V>(mut context: Context, key: Key<'a>, count: Option<u64>) -> CommandResult
+async fn watch<'a, V>(mut context: Context, key: WatchedName<'a>, count: Option<u64>) -> CommandResult
 where
     Target<'a, V>: WatchTarget,
 {
@@ -94,7 +94,7 @@ fn now() -> String {
 }
 
 /// `rnacos config watch`
-pub(super) async fn config(context: Context, key: Key<'_>, count: Option<u64>) -> CommandResult {
+pub(super) async fn config(context: Context, key: WatchedName<'_>, count: Option<u64>) -> CommandResult {
     watch::<Option<String>>(context, key, count).await
 }
 
@@ -144,7 +144,7 @@ impl WatchTarget for Target<'_, Option<String>> {
 }
 
 /// `rnacos service watch`
-pub(super) async fn service(context: Context, key: Key<'_>, count: Option<u64>) -> CommandResult {
+pub(super) async fn service(context: Context, key: WatchedName<'_>, count: Option<u64>) -> CommandResult {
     watch::<Vec<Instance>>(context, key, count).await
 }
 

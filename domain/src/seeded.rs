@@ -34,14 +34,14 @@ pub enum Bug {
     /// `public-apart`: the namespace ids "public" and "" refer to different namespaces.
     PublicApart,
     /// `never-told`: clients that listen to configs or subscribe to services are not notified of changes.
-    NeverTold,
+    NeverNotified,
     /// `listen-blind`: over gRPC, a new listen is not compared with the current version, so the client does not learn
     /// of changes made while it was disconnected.
     ListenBlind,
     /// `clients-unasked`: a query for the configs held by clients returns that there are none.
     ClientsUnasked,
     /// `fuzzy-never-told`: clients that watch a pattern get the initial matches but no later changes.
-    FuzzyNeverTold,
+    FuzzyNeverNotified,
     /// `words-lost`: the weight and the metadata sent by a client for an instance are lost.
     WordsLost,
     /// `not-deregistered`: deregistering an instance reports success but does nothing.
@@ -92,10 +92,10 @@ const NAMES: &[(&str, Bug)] = &[
     ("content-changed", Bug::ContentChanged),
     ("remove-ignored", Bug::RemoveIgnored),
     ("public-apart", Bug::PublicApart),
-    ("never-told", Bug::NeverTold),
+    ("never-told", Bug::NeverNotified),
     ("listen-blind", Bug::ListenBlind),
     ("clients-unasked", Bug::ClientsUnasked),
-    ("fuzzy-never-told", Bug::FuzzyNeverTold),
+    ("fuzzy-never-told", Bug::FuzzyNeverNotified),
     ("words-lost", Bug::WordsLost),
     ("not-deregistered", Bug::NotDeregistered),
     ("batch-adds", Bug::BatchAdds),

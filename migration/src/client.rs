@@ -38,9 +38,9 @@ pub use self::namespaces::Namespace;
 #[cfg(not(feature = "grpc"))]
 use self::no_grpc as grpc;
 pub use self::services::{Instance, Placed, Service};
-pub use self::together::Change;
+pub use self::together::ConfigChange;
 use self::transport::Asked;
-pub use self::transport::{Answer, Login, Streamed, Transport};
+pub use self::transport::{HttpAnswer, Login, Streamed, Transport};
 pub use self::writing::Audience;
 use crate::http::HttpError;
 pub use crate::http::TlsFiles;
@@ -191,7 +191,7 @@ impl Client {
         self.data(&answer)?.ok_or_else(only_own)
     }
 
-    fn data(&mut self, answer: &Answer) -> Result<Option<Value>> {
+    fn data(&mut self, answer: &HttpAnswer) -> Result<Option<Value>> {
         let mut body = serde_json::from_slice::<Value>(&answer.body).ok();
         let code = body
             .as_ref()
@@ -218,7 +218,7 @@ impl Client {
     }
 
     /// Sends a request with API v1.
-    async fn old(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<Answer> {
+    async fn old(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<HttpAnswer> {
         self.old_with(Asked {
             verb: &verb,
             path,
@@ -228,7 +228,7 @@ impl Client {
         .await
     }
 
-    async fn old_with(&mut self, asked: Asked<'_>) -> Result<Answer> {
+    async fn old_with(&mut self, asked: Asked<'_>) -> Result<HttpAnswer> {
         let answer = self.transport.ask(asked).await?;
         if answer.status.is_success() {
             return Ok(answer);
@@ -324,7 +324,7 @@ fn only_own() -> ClientError {
 }
 
 /// The text of a refusal without a code: the message in its JSON, otherwise the whole body.
-fn message_of(answer: &Answer) -> String {
+fn message_of(answer: &HttpAnswer) -> String {
     let body = serde_json::from_slice::<Value>(&answer.body).unwrap_or_default();
     let message = text(&body, &["message"]);
     if message.is_empty() {
@@ -334,7 +334,7 @@ fn message_of(answer: &Answer) -> String {
     }
 }
 
-fn refusal(answer: &Answer, code: Option<i64>, text: String) -> ClientError {
+fn refusal(answer: &HttpAnswer, code: Option<i64>, text: String) -> ClientError {
     let text = if text.trim().is_empty() {
         match answer.status.as_u16() {
             // A route that exists says what is missing.

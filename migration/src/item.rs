@@ -104,7 +104,7 @@ pub struct Config {
     pub attributes: Attributes,
     /// Its earlier changes, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub history: Vec<Change>,
+    pub history: Vec<PastChange>,
 }
 
 /// Maximum size of a config with its history, in bytes. The server writes both at once.
@@ -160,7 +160,7 @@ pub struct Rule {
 /// An earlier change of a config.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Change {
+pub struct PastChange {
     /// Kind of change.
     pub operation: Operation,
     /// The content before an update, and the inserted or deleted content otherwise.

@@ -19,7 +19,7 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
 use self::memory::{Known, Memory};
-use self::question::{Answer, Directory, NoAnswer};
+use self::question::{Directory, DirectoryAnswer, NoAnswer};
 use self::turns::Turns;
 use crate::SetUpError;
 use domain::access::CompanyLogin;
@@ -101,14 +101,14 @@ impl LdapLogins {
             return Ok(self.without_answer(user, password));
         }
         match self.directory.ask(user, password, deadline).await {
-            Ok(Answer::Proven(login)) => {
+            Ok(DirectoryAnswer::Proven(login)) => {
                 self.has_answered();
-                let id: Box<str> = login.told.account.id.as_ref().into();
+                let id: Box<str> = login.company.account.id.as_ref().into();
                 enter(login).await?;
                 self.memory().note_right(user, password, &id, clock::now());
                 Ok(Verdict::Proven(id))
             }
-            Ok(Answer::Refused) => {
+            Ok(DirectoryAnswer::Refused) => {
                 self.has_answered();
                 self.memory().note_wrong(user, password, clock::now());
                 Ok(Verdict::Refused)

@@ -282,7 +282,7 @@ impl OidcLogins {
         let shown = text(&self.settings.shown_claim).unwrap_or(user);
         Ok(CompanyLogin {
             user: user.trim().to_lowercase().into(),
-            told: CompanyUser {
+            company: CompanyUser {
                 account: Account {
                     source: self.settings.provider.source().into(),
                     id: id.into(),

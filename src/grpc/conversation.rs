@@ -226,7 +226,7 @@ impl Conversation {
             return EncodedAnswer::error(code, "Connection is unregistered.");
         };
         client.heard();
-        if is_about_configs(name) && self.gateway.readiness.log_is_told().await.is_err() {
+        if is_about_configs(name) && self.gateway.readiness.wait_until_log_readable().await.is_err() {
             return EncodedAnswer::starting();
         }
         let call = Call {

@@ -157,7 +157,7 @@ impl Failure {
     ///
     /// # Errors
     /// The `ErrorResponse` to be sent instead.
-    pub(super) fn told_as<'a, R: Response<'a>>(self) -> Result<R, ErrorResponse<'a>> {
+    pub(super) fn into_response<'a, R: Response<'a>>(self) -> Result<R, ErrorResponse<'a>> {
         match self {
             Failure::Exception { code, message }
                 if code == code::UNREGISTERED || is_about_configs(R::TYPE) =>
@@ -172,7 +172,7 @@ impl Failure {
 
     /// Encodes the failure as the answer to a request whose answer type is `R`.
     fn render<'a, R: Response<'a>>(self, request_id: Option<Text<'a>>) -> Bytes {
-        match self.told_as::<R>() {
+        match self.into_response::<R>() {
             Ok(answer) => nacos::frame(&answer.answering(request_id)),
             Err(error) => nacos::frame(&error.answering(request_id)),
         }

@@ -72,15 +72,15 @@ enum Waiting {
     /// Only the acknowledgement.
     Ack(oneshot::Sender<Result<(), PushError>>),
     /// The JSON of the answer.
-    Words(oneshot::Sender<Result<Bytes, PushError>>),
+    Body(oneshot::Sender<Result<Bytes, PushError>>),
 }
 
 impl Waiting {
     /// Passes on the result. The receiver may have given up.
-    fn tell(self, outcome: Result<&[u8], PushError>) {
+    fn complete(self, outcome: Result<&[u8], PushError>) {
         match self {
             Waiting::Ack(waiter) => drop(waiter.send(outcome.map(drop))),
-            Waiting::Words(waiter) => drop(waiter.send(outcome.map(Bytes::copy_from_slice))),
+            Waiting::Body(waiter) => drop(waiter.send(outcome.map(Bytes::copy_from_slice))),
         }
     }
 }
@@ -144,7 +144,7 @@ impl Client {
         message: impl FnOnce(Text<'static>) -> M,
     ) -> Result<Bytes, PushError> {
         let frame = |id| nacos::frame(&message(id)).into();
-        let begun = self.pushes.begin_for(Waiting::Words, frame)?;
+        let begun = self.pushes.begin_for(Waiting::Body, frame)?;
         self.await_answer(sleep(within), begun).await
     }
 
@@ -294,7 +294,7 @@ impl Pushes {
                 message: ack.message.as_deref().unwrap_or_default().to_owned(),
             }),
         };
-        waiter.tell(outcome);
+        waiter.complete(outcome);
     }
 
     /// The client is gone: all waiting pushes fail.
@@ -305,7 +305,7 @@ impl Pushes {
             std::mem::take(&mut acks.waiting)
         };
         for waiter in waiting.into_values() {
-            waiter.tell(Err(PushError::Gone));
+            waiter.complete(Err(PushError::Gone));
         }
         self.queue.end();
     }

@@ -117,10 +117,10 @@ async fn keep_secrets(handle: &Handle, reader: &Reader, cluster: &str, settings:
         .take(SET_MAX)
         .cloned()
         .collect();
-    let mut is_told = false;
+    let mut is_stored = false;
     loop {
         let directory = reader.access();
-        let is_urgent = !is_told && (directory.secret().is_none() || reader.feature_level() >= LEVEL_3);
+        let is_urgent = !is_stored && (directory.secret().is_none() || reader.feature_level() >= LEVEL_3);
         let pause = if is_urgent {
             LOOK_EVERY
         } else {
@@ -132,8 +132,8 @@ async fn keep_secrets(handle: &Handle, reader: &Reader, cluster: &str, settings:
         }
         let (directory, now_s) = (reader.access(), clock::wall_ms().unsigned_abs() / 1_000);
         let secrets = directory.secrets();
-        is_told |= directory.secret().is_some() && secrets.fits(cluster, &set);
-        if !is_told {
+        is_stored |= directory.secret().is_some() && secrets.fits(cluster, &set);
+        if !is_stored {
             let lifetime_s = u64::from(settings.token_ttl_s.max(settings.console_ttl_s));
             // Nodes get other settings one by one, and those that still have the old ones go on signing.
             let nodes_change = *secrets.cluster == *cluster;
@@ -143,7 +143,7 @@ async fn keep_secrets(handle: &Handle, reader: &Reader, cluster: &str, settings:
                 set: set.clone(),
                 until_s: now_s + lifetime_s * if nodes_change { 2 } else { 1 },
             };
-            is_told = propose(handle, Edit::ChangeSecrets(change)).await;
+            is_stored = propose(handle, Edit::ChangeSecrets(change)).await;
         } else if secrets.has_ended(now_s) && handle.status().leads() {
             propose(handle, Edit::ForgetSecrets(now_s)).await;
         }

@@ -6,7 +6,7 @@
 use std::path::Path;
 
 /// Size from which the warning is logged.
-pub(super) const TOLD_FROM_BYTES: u64 = 1 << 30;
+pub(super) const WARN_FROM_BYTES: u64 = 1 << 30;
 
 /// Maximum number of files counted, so that the start is not delayed. A larger folder always causes the warning.
 const FILES_MAX: usize = 100_000;
@@ -19,7 +19,7 @@ pub(super) fn bytes(data_dir: &Path) -> u64 {
         for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
             files += 1;
             if files > FILES_MAX {
-                return bytes.max(TOLD_FROM_BYTES);
+                return bytes.max(WARN_FROM_BYTES);
             }
             // For a symbolic link, this is the size of the link itself, since its target does not belong to the server.
             match entry.metadata() {

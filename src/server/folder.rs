@@ -103,7 +103,7 @@ pub(super) async fn open(folder: Folder, settings: &Settings) -> anyhow::Result<
     }
     let dir = settings.storage.dir.clone();
     let kept = blocking(move || aside::bytes(&dir)).await?;
-    if kept >= aside::TOLD_FROM_BYTES {
+    if kept >= aside::WARN_FROM_BYTES {
         tracing::warn!("{}", aside::sentence(kept));
     }
     if let Some(since) = opened.recovered.suspicion {

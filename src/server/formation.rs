@@ -28,7 +28,7 @@ pub(super) const JOIN_WITHIN: Duration = Duration::from_secs(60);
 const ATTEMPT_WITHIN: Duration = Duration::from_secs(15);
 
 /// Interval of log lines about why a node has not joined yet.
-const WORD_EVERY: Duration = Duration::from_secs(5);
+const LOG_EVERY: Duration = Duration::from_secs(5);
 
 /// Maximum number of times that a joining node follows a reference to the leader without a pause. Otherwise two nodes
 /// that each take the other for the leader would keep it busy.
@@ -158,10 +158,12 @@ pub(super) fn found(
 /// The error message of a founding node that is listed as a member by another cluster.
 pub(super) fn conflict_sentence(conflict: &Conflict, node: u64) -> String {
     let Conflict {
-        cluster_id, told_by, ..
+        cluster_id,
+        reported_by,
+        ..
     } = conflict;
     format!(
-        "node {node} is a member of cluster {cluster_id} (node {told_by} says so), and its data is lost: remove it there with \
+        "node {node} is a member of cluster {cluster_id} (node {reported_by} says so), and its data is lost: remove it there with \
          `rnacos cluster remove {node}`, then start it on an empty folder with RNACOS_RAFT_JOIN_ADDR set to a member and \
          RNACOS_RAFT_AUTO_INIT=false"
     )
@@ -242,7 +244,7 @@ async fn ask_to_join(
     let credentials = Credentials::new(token.clone(), Kind::Joiner, identity);
     let deadline = clock::now() + JOIN_WITHIN;
     let mut address = join_address.to_owned();
-    let mut next_word = clock::now();
+    let mut next_log = clock::now();
     let mut hints = 0;
     loop {
         let obstacle = match attempt(&address, &credentials, &member).await {
@@ -269,8 +271,8 @@ async fn ask_to_join(
                 JOIN_WITHIN.as_secs()
             );
         }
-        if clock::now() >= next_word {
-            next_word = clock::now() + WORD_EVERY;
+        if clock::now() >= next_log {
+            next_log = clock::now() + LOG_EVERY;
             tracing::warn!(
                 obstacle,
                 "not joined yet, asking on for up to {} s: check that a member runs at {address} and that \

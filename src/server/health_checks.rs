@@ -14,7 +14,7 @@ use engine::settings::{HealthChecks, Naming};
 use engine::shutdown::Shutdown;
 
 /// Time limit for a result to be applied. After it, the next check reports it again.
-const TOLD_WITHIN: Duration = Duration::from_secs(5);
+const APPLIED_WITHIN: Duration = Duration::from_secs(5);
 
 /// The health checks, with access to the log as soon as there is one.
 #[derive(Clone, Debug)]
@@ -47,7 +47,7 @@ impl Checks {
                 Box::pin(async move {
                     let Some(handle) = handle else { return };
                     let command = Command::Naming(NamingCommand::Health(changes));
-                    if let Err(error) = handle.propose(command, clock::now() + TOLD_WITHIN).await {
+                    if let Err(error) = handle.propose(command, clock::now() + APPLIED_WITHIN).await {
                         tracing::warn!(%error, "health changes could not be written to the log: the next checks will find them again");
                     }
                 })

@@ -37,7 +37,7 @@ pub(super) struct Conflict {
     /// The existing cluster.
     pub(super) cluster_id: ClusterId,
     /// The node from which this is known.
-    pub(super) told_by: NodeId,
+    pub(super) reported_by: NodeId,
     /// Address of that node.
     pub(super) address: String,
 }
@@ -136,7 +136,7 @@ impl Peers {
         {
             self.conflict.send_replace(Some(Conflict {
                 cluster_id,
-                told_by: member.identity.node_id,
+                reported_by: member.identity.node_id,
                 address: member.identity.address.clone(),
             }));
         }
@@ -272,7 +272,7 @@ impl PeerService for Peers {
 
     fn knows_members(&self) -> bool {
         let services = self.services.get().and_then(Weak::upgrade);
-        services.is_some_and(|services| services.cluster.readiness.tells_log().is_ok())
+        services.is_some_and(|services| services.cluster.readiness.check_log_readable().is_ok())
     }
 
     fn refused_by(&self, _peer: NodeId, why: &Refused) {
@@ -281,13 +281,13 @@ impl PeerService for Peers {
         }
     }
 
-    fn is_old_copy(&self, told_by: NodeId, seen: Boot) {
+    fn is_old_copy(&self, reported_by: NodeId, seen: Boot) {
         if seen.0 > BOOT_MAX || self.old_copy.borrow().is_some() {
             return;
         }
         let boot = self.local.get().boot;
         tracing::error!(
-            "this data folder is an older copy of itself: this is start number {boot}, and node {told_by} has seen number \
+            "this data folder is an older copy of itself: this is start number {boot}, and node {reported_by} has seen number \
              {seen} before. What was acknowledged since may be missing here, so this node starts anew as suspect and is \
              refilled by the others"
         );

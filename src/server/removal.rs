@@ -40,15 +40,15 @@ pub(super) struct Removal {
     /// Id of this node.
     node: NodeId,
     /// The leader that has reported the removal.
-    told_by: NodeId,
+    reported_by: NodeId,
 }
 
 impl fmt::Display for Removal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Removal { node, told_by } = self;
+        let Removal { node, reported_by } = self;
         write!(
             f,
-            "node {node} was removed from the cluster (leader node {told_by} says so) and serves nothing any more. Its \
+            "node {node} was removed from the cluster (leader node {reported_by} says so) and serves nothing any more. Its \
              data folder is left as it is; to let the node join again, start it on an empty folder with \
              RNACOS_RAFT_JOIN_ADDR set to a member and RNACOS_RAFT_AUTO_INIT=false"
         )
@@ -92,7 +92,7 @@ pub(super) async fn watch(handle: Handle, transport: Transport, removal: watch::
             Some(first) if confirms(&first, &report) => {
                 let found = Removal {
                     node: status.identity.id,
-                    told_by: seen.leader,
+                    reported_by: seen.leader,
                 };
                 tracing::error!("{found}");
                 removal.send_replace(Some(found));

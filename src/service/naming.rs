@@ -305,7 +305,7 @@ impl ServiceRegistry {
     /// set by operators.
     async fn kind_by_log(&self, service: &ServiceKey, endpoint: &Endpoint) -> Kind {
         // Without a majority, the state of this node must be sufficient.
-        if self.readiness.log_is_told().await.is_err() || self.log.catch_up().await.is_err() {
+        if self.readiness.wait_until_log_readable().await.is_err() || self.log.catch_up().await.is_err() {
             tracing::debug!(%service, "the kind of an instance that goes is not known: no majority answers");
         }
         let default = || Kind::of(self.switches().default_instance_ephemeral);
@@ -417,7 +417,7 @@ impl ServiceRegistry {
     /// # Errors
     /// They may not be answered yet.
     pub fn is_ready_for(&self, service: &ServiceKey) -> Result<()> {
-        if let Err(not_yet) = self.readiness.tells_log() {
+        if let Err(not_yet) = self.readiness.check_log_readable() {
             return match self.kind(service) {
                 Some(Kind::Ephemeral) => check_ready(self.discovery.readiness_of(service)),
                 Some(Kind::Persistent) | None => Err(not_yet),
@@ -434,7 +434,7 @@ impl ServiceRegistry {
     /// # Errors
     /// They may not be answered yet.
     pub fn is_ready(&self) -> Result<()> {
-        self.readiness.tells_log()?;
+        self.readiness.check_log_readable()?;
         check_ready(self.discovery.readiness())
     }
 }

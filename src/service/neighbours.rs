@@ -25,7 +25,7 @@ const CALLERS_MAX: usize = 1_000;
 const ASKED_MAX: usize = 2_000;
 
 /// Maximum size of the names in an answer of a node, in bytes; further ones are left out.
-const TOLD_BYTES_MAX: usize = 4 << 20;
+const ANSWER_BYTES_MAX: usize = 4 << 20;
 
 /// Maximum length of each list in the result.
 const LISTED_MAX: usize = 200;
@@ -116,11 +116,11 @@ impl Services {
         let here = self.node.id();
         let mut nodes: HashMap<String, u64> = links.iter().map(|one| (one.client.id.clone(), here)).collect();
         let question = Question::Links(wanted);
-        for (member, told) in self.cluster.others.ask::<Vec<Links>>(&question).await {
-            match told {
-                Some(told) => {
-                    nodes.extend(told.iter().map(|one| (one.client.id.clone(), member.id.0)));
-                    links.extend(told);
+        for (member, answer) in self.cluster.others.ask::<Vec<Links>>(&question).await {
+            match answer {
+                Some(answer) => {
+                    nodes.extend(answer.iter().map(|one| (one.client.id.clone(), member.id.0)));
+                    links.extend(answer);
                 }
                 None => silent.push(member.id.0),
             }
@@ -188,7 +188,7 @@ impl Services {
         let mut bytes = 0;
         let mut fits = |name: &Name| {
             bytes += 20 + name.0.len() + name.1.len() + name.2.len();
-            bytes <= TOLD_BYTES_MAX
+            bytes <= ANSWER_BYTES_MAX
         };
         clients
             .into_iter()

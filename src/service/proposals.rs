@@ -13,7 +13,7 @@ pub use self::due::{Schedules, publish_due};
 use super::access::Identity;
 use super::log::ReplicatedLog;
 use super::{Shared, unexpected, unreadable};
-use domain::config::batch::{Change, Expected, Step};
+use domain::config::batch::{Expected, Step, StepChange};
 use domain::config::{Publish, Variant};
 use domain::model::{ConfigKey, Md5, NamespaceId};
 use domain::proposal::{
@@ -212,8 +212,8 @@ impl Proposals {
     fn text(&self, step: &Step) -> Result<ProposedText> {
         let key = step.key();
         let publish = match &step.change {
-            Change::Publish(publish) => Some(publish),
-            Change::Remove(_) => None,
+            StepChange::Publish(publish) => Some(publish),
+            StepChange::Remove(_) => None,
         };
         let live = self.live(key, step.variant());
         let live_md5 = live.as_ref().map(|(md5, _)| *md5);

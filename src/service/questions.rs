@@ -300,9 +300,9 @@ impl Services {
         answers.into_iter().filter_map(|(_, answer)| answer).collect()
     }
 
-    /// Tells something to the other members that this node is connected to.
-    pub(super) async fn tell_others(&self, question: &Question) {
-        let _told: Vec<()> = self.ask_connected(question).await;
+    /// Sends a question whose answer does not matter to the other members that this node is connected to.
+    pub(super) async fn broadcast(&self, question: &Question) {
+        let _answers: Vec<()> = self.ask_connected(question).await;
     }
 
     /// Answers a question of another node; `None` if this version does not know the question.
@@ -325,7 +325,7 @@ impl Services {
                 data_id,
             } => {
                 let key = ConfigKey::new(&NamespaceId::new(&namespace), &group, &data_id);
-                written(&self.configs.told_listeners(&key))
+                written(&self.configs.answer_listeners(&key))
             }
             Question::Arrival {
                 namespace,
@@ -361,7 +361,7 @@ impl Services {
                 let key = ConfigKey::new(&NamespaceId::new(&namespace), &group, &data_id);
                 written(&self.configs.reach_here(&key, &kind, &expression).ok()?)
             }
-            Question::Listened { ip } => written(&self.configs.told_listened(&ip)),
+            Question::Listened { ip } => written(&self.configs.answer_listened(&ip)),
             Question::ClientMetrics(asked) => written(&self.clients.metrics_here(&asked).await),
             Question::Observed {} => written(&self.access.observed.rows()),
             Question::Busiest {} => written(&self.clients.busiest_here()),

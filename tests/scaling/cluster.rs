@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cli::cluster::{self, Answer, ClusterAction, ClusterCommand, Failure, View};
+use cli::cluster::{self, ClusterAction, ClusterAnswer, ClusterCommand, Failure, View};
 use engine::consensus::NodeStatus;
 use engine::settings::Settings;
 use raft::{Index, NodeId};
@@ -315,7 +315,7 @@ impl Cluster {
     }
 
     /// Runs `rnacos cluster …` through the first node.
-    pub(crate) async fn ask(&self, action: ClusterAction) -> Result<Answer, Failure> {
+    pub(crate) async fn ask(&self, action: ClusterAction) -> Result<ClusterAnswer, Failure> {
         let command = ClusterCommand {
             action,
             at: Some(self.door()),
@@ -327,7 +327,7 @@ impl Cluster {
 
     pub(crate) async fn done(&self, action: ClusterAction) -> String {
         match self.ask(action.clone()).await {
-            Ok(Answer::Done(told)) => told,
+            Ok(ClusterAnswer::Done(told)) => told,
             other => panic!("{action:?}: {other:?}"),
         }
     }
@@ -341,7 +341,7 @@ impl Cluster {
 
     pub(crate) async fn view(&self) -> View {
         match self.ask(ClusterAction::Status).await {
-            Ok(Answer::View(view)) => *view,
+            Ok(ClusterAnswer::View(view)) => *view,
             other => panic!("{other:?}"),
         }
     }

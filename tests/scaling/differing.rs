@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use cli::Exit;
-use cli::cluster::{Answer, ClusterAction, View, exit};
+use cli::cluster::{ClusterAction, ClusterAnswer, View, exit};
 use domain::state::State;
 use raft::{EntryKind, LogBase};
 use rnacos::server::Tuning;
@@ -107,7 +107,10 @@ async fn a_node_whose_data_were_changed_is_named_and_mended_as_it_says() {
         "{told}"
     );
     assert!(told.contains("`rnacos cluster remove 3`"), "{told}");
-    assert_eq!(exit(&Ok(Answer::View(Box::new(view)))), Exit::NeedsAttention);
+    assert_eq!(
+        exit(&Ok(ClusterAnswer::View(Box::new(view)))),
+        Exit::NeedsAttention
+    );
     for (place, address) in cluster.http().into_iter().enumerate() {
         let healthy = async {
             loop {

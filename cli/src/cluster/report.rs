@@ -325,7 +325,7 @@ fn member_view(
         lag,
         suspect_since_boot: status.and_then(|status| status.suspicion).map(|boot| boot.0),
         differs_since: differs.map(|found| found.since.0),
-        space: space.map(space_word),
+        space: space.map(space_name),
         in_snapshot,
         feature_level: heard.map(|report| report.identity.feature_level),
         state: state(report, seen, in_snapshot, differs),
@@ -347,7 +347,7 @@ fn role(configuration: &Configuration, id: NodeId, own: Option<RoleKind>) -> &'s
     }
 }
 
-fn space_word(space: Space) -> &'static str {
+fn space_name(space: Space) -> &'static str {
     match space {
         Space::Ample => "ample",
         Space::Low => "low",

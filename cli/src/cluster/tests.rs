@@ -9,7 +9,7 @@ use storage::ClusterId;
 
 use super::obstacle::{Obstacle, ObstacleKind};
 use super::report::{Reports, view};
-use super::{Answer, Failure, exit, to_json};
+use super::{ClusterAnswer, Failure, exit, to_json};
 use engine::cluster::{Divergence, Identity, StatusReport};
 
 #[test]
@@ -36,7 +36,7 @@ ID  ADDRESS      ROLE      TERM  LAST  COMMITTED  APPLIED  LAG  SPACE  STATE
 3   node-3:9848  follower  7     41    40         37       3    ample  ok
 "
     );
-    assert_eq!(exit(&Ok(Answer::View(Box::new(view)))) as u8, 0);
+    assert_eq!(exit(&Ok(ClusterAnswer::View(Box::new(view)))) as u8, 0);
 }
 
 #[test]
@@ -80,7 +80,7 @@ happen, `rnacos recover inspect` on it
 remove 3`, then start it on an empty folder with RNACOS_RAFT_JOIN_ADDR set to another member
 "
     );
-    assert_eq!(exit(&Ok(Answer::View(Box::new(view)))) as u8, 4);
+    assert_eq!(exit(&Ok(ClusterAnswer::View(Box::new(view)))) as u8, 4);
 }
 
 #[test]
@@ -224,7 +224,7 @@ fn suspects_without_a_majority_are_one_problem() {
 #[test]
 fn programs_get_an_object_and_a_code() {
     let cases = [
-        (Ok(Answer::Done("node 3 leads".to_owned())), "done", 0),
+        (Ok(ClusterAnswer::Done("node 3 leads".to_owned())), "done", 0),
         (Err(Failure::NotDone("no".to_owned())), "not-done", 1),
         (Err(Failure::Unknown("perhaps".to_owned())), "unknown", 3),
     ];
@@ -234,7 +234,7 @@ fn programs_get_an_object_and_a_code() {
         assert_eq!(json["outcome"], outcome);
     }
     let leader = report(1, RoleKind::Leader);
-    let answer = Ok(Answer::View(Box::new(view(
+    let answer = Ok(ClusterAnswer::View(Box::new(view(
         &leader,
         &leader,
         &heard([leader.clone()]),
@@ -261,7 +261,7 @@ fn what_is_to_be_done_by_a_date_is_shown_and_no_problem_yet() {
         text.ends_with("ok\n\n- node 1: a certificate ends\n- the API token ci ends\n"),
         "{text}"
     );
-    let answer = Ok(Answer::View(Box::new(shown)));
+    let answer = Ok(ClusterAnswer::View(Box::new(shown)));
     assert_eq!(exit(&answer) as u8, 0);
     let json: serde_json::Value = serde_json::from_str(&to_json(&answer)).expect("JSON");
     assert_eq!(json["notices"][1], "the API token ci ends");
@@ -315,7 +315,7 @@ fn data_that_differ_are_reported_once_with_the_member_that_is_wrong() {
         (view.members[0].differs_since, view.members[1].differs_since),
         (None, Some(30))
     );
-    assert_eq!(exit(&Ok(Answer::View(Box::new(view)))) as u8, 4);
+    assert_eq!(exit(&Ok(ClusterAnswer::View(Box::new(view)))) as u8, 4);
 }
 
 fn member(id: u64) -> Member {

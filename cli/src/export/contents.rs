@@ -10,7 +10,7 @@ use domain::model::ConfigKey;
 use engine::backup::{Backup, BackupError, Detail, Gray, History, Operation, Stored, Version};
 use migration::client::Attributes;
 use migration::item::{
-    self, Change, Config, Found, Item, Name, Namespace, Permission, Role, Rule, User, Variant,
+    self, Config, Found, Item, Name, Namespace, PastChange, Permission, Role, Rule, User, Variant,
 };
 use migration::source::{Each, Result, SourceError};
 
@@ -51,7 +51,7 @@ pub(super) fn read_backup(backup: &Backup, each: Each<'_>) -> Result<()> {
 fn changes_of(
     config: &Detail,
     history: &mut Peekable<impl Iterator<Item = std::result::Result<Stored, BackupError>>>,
-) -> Result<Vec<Change>> {
+) -> Result<Vec<PastChange>> {
     let key = &config.entry.key;
     let mut changes = Vec::new();
     // The changes whose content is that of the next one.
@@ -82,14 +82,14 @@ fn changes_of(
     Ok(changes)
 }
 
-fn set_content(changes: &mut [Change], index: usize, content: &str) {
+fn set_content(changes: &mut [PastChange], index: usize, content: &str) {
     if let Some(change) = changes.get_mut(index) {
         content.clone_into(&mut change.content);
     }
 }
 
-fn change(row: &History) -> Result<Change> {
-    Ok(Change {
+fn change(row: &History) -> Result<PastChange> {
+    Ok(PastChange {
         operation: match row.operation {
             Operation::Insert => item::Operation::Insert,
             Operation::Update => item::Operation::Update,
@@ -103,7 +103,7 @@ fn change(row: &History) -> Result<Change> {
     })
 }
 
-fn config(detail: &Detail, history: Vec<Change>) -> Config {
+fn config(detail: &Detail, history: Vec<PastChange>) -> Config {
     let entry = &detail.entry;
     Config {
         name: name(&entry.key),

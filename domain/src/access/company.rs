@@ -47,8 +47,8 @@ pub struct CompanyUser {
 pub struct CompanyLogin {
     /// Name of a new user, in lower case. If the account has a user already, that one keeps its name.
     pub user: Box<str>,
-    /// What the login has told.
-    pub told: CompanyUser,
+    /// The account and its roles, as the company reports them at this login.
+    pub company: CompanyUser,
 }
 
 impl CompanyUser {
@@ -83,7 +83,7 @@ impl Directory {
         if !self.has_begun() {
             return Err(DirectoryRefusal::NotBegun);
         }
-        let account = &login.told.account;
+        let account = &login.company.account;
         let Some(name) = self.user_of_account(&account.source, &account.id) else {
             if self
                 .users()
@@ -95,7 +95,7 @@ impl Directory {
                 return Err(DirectoryRefusal::TooMany);
             }
             let user = User {
-                company: Some(Arc::new(login.told.clone())),
+                company: Some(Arc::new(login.company.clone())),
                 ..User::new(PasswordHash::none(), index)
             };
             return Ok(vec![DirectoryChange::User(
@@ -110,12 +110,12 @@ impl Directory {
         if before
             .company
             .as_ref()
-            .is_some_and(|told| told.is_same(&login.told))
+            .is_some_and(|stored| stored.is_same(&login.company))
         {
             return Ok(Vec::new());
         }
         let after = User {
-            company: Some(Arc::new(login.told.clone())),
+            company: Some(Arc::new(login.company.clone())),
             ..User::clone(before)
         };
         Ok(vec![DirectoryChange::User(Arc::clone(name), Some(after))])

@@ -24,7 +24,7 @@ pub const VERSIONS_MAX: usize = 2_000;
 /// Maximum number of labels, and of tags, of a resource.
 pub const LABELS_MAX: usize = 100;
 /// Maximum length of a label, a tag, an owner or a name, in bytes.
-pub const WORD_MAX: usize = 128;
+pub const NAME_BYTES_MAX: usize = 128;
 /// Maximum length of a description or a message, in characters.
 pub const TEXT_MAX: usize = 2_048;
 /// The label that belongs to the server.
@@ -164,7 +164,7 @@ pub type Contents = Vec<(Box<str>, Option<Bytes>)>;
 
 /// Why a change is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refusal {
+pub enum ResourceRefusal {
     /// There is no such version.
     #[error("version {0} not found")]
     NoVersion(Box<str>),
@@ -195,15 +195,15 @@ pub enum Refusal {
     Limit(String),
 }
 
-impl Refusal {
+impl ResourceRefusal {
     /// Whether the change fails because of what is stored, and not because of the request.
     pub fn is_conflict(&self) -> bool {
-        matches!(self, Refusal::HasDraft(_) | Refusal::Exists(_))
+        matches!(self, ResourceRefusal::HasDraft(_) | ResourceRefusal::Exists(_))
     }
 
     /// Whether something is missing.
     pub fn is_missing(&self) -> bool {
-        matches!(self, Refusal::NoVersion(_) | Refusal::NoDraft)
+        matches!(self, ResourceRefusal::NoVersion(_) | ResourceRefusal::NoDraft)
     }
 }
 
@@ -255,19 +255,19 @@ impl Resource {
     /// there. Returns the version.
     ///
     /// # Errors
-    /// See [`Refusal`].
+    /// See [`ResourceRefusal`].
     pub fn make_draft(
         &mut self,
         wanted: Option<&str>,
         overwrite: bool,
         content: Content,
-    ) -> Result<(Box<str>, Contents), Refusal> {
+    ) -> Result<(Box<str>, Contents), ResourceRefusal> {
         let draft = self
             .versions
             .iter()
             .position(|stored| stored.state == State::Draft);
         if let Some(at) = draft.filter(|_| !overwrite) {
-            return Err(Refusal::HasDraft(self.versions[at].version.clone()));
+            return Err(ResourceRefusal::HasDraft(self.versions[at].version.clone()));
         }
         let replaced = draft.map(|at| (at, self.versions.remove(at)));
         let version = match self.free_version(wanted) {
@@ -299,19 +299,19 @@ impl Resource {
     }
 
     /// The wanted version, or the next one, if another version can be added under it.
-    fn free_version(&self, wanted: Option<&str>) -> Result<Box<str>, Refusal> {
+    fn free_version(&self, wanted: Option<&str>) -> Result<Box<str>, ResourceRefusal> {
         let version: Box<str> = match wanted {
             Some(text) => {
-                let version = Version::parse(text).ok_or_else(|| Refusal::Version(cut(text)))?;
+                let version = Version::parse(text).ok_or_else(|| ResourceRefusal::Version(cut(text)))?;
                 version.to_string().into()
             }
             None => self.next_version().to_string().into(),
         };
         if self.version(&version).is_some() {
-            return Err(Refusal::Exists(version));
+            return Err(ResourceRefusal::Exists(version));
         }
         if self.versions.len() >= VERSIONS_MAX {
-            return Err(Refusal::Limit(format!(
+            return Err(ResourceRefusal::Limit(format!(
                 "a resource can have {VERSIONS_MAX} versions"
             )));
         }
@@ -331,12 +331,12 @@ impl Resource {
     ///
     /// # Errors
     /// There is none.
-    pub fn change_draft(&mut self, content: Content) -> Result<Contents, Refusal> {
+    pub fn change_draft(&mut self, content: Content) -> Result<Contents, ResourceRefusal> {
         let draft = self
             .versions
             .iter_mut()
             .find(|stored| stored.state == State::Draft);
-        let draft = draft.ok_or(Refusal::NoDraft)?;
+        let draft = draft.ok_or(ResourceRefusal::NoDraft)?;
         draft.md5 = content.md5;
         draft.bytes = content.bytes.len() as u64;
         draft.modified_ms = content.now_ms;
@@ -350,8 +350,8 @@ impl Resource {
     ///
     /// # Errors
     /// There is none.
-    pub fn delete_draft(&mut self) -> Result<Contents, Refusal> {
-        let draft = self.draft().ok_or(Refusal::NoDraft)?.version.clone();
+    pub fn delete_draft(&mut self) -> Result<Contents, ResourceRefusal> {
+        let draft = self.draft().ok_or(ResourceRefusal::NoDraft)?.version.clone();
         self.versions.retain(|stored| stored.version != draft);
         Ok(vec![(draft, None)])
     }
@@ -360,10 +360,10 @@ impl Resource {
     ///
     /// # Errors
     /// There is no such version, or it is no draft.
-    pub fn submit(&mut self, version: Option<&str>, now_ms: i64) -> Result<Box<str>, Refusal> {
+    pub fn submit(&mut self, version: Option<&str>, now_ms: i64) -> Result<Box<str>, ResourceRefusal> {
         let version = match version {
             Some(version) => version.into(),
-            None => self.draft().ok_or(Refusal::NoDraft)?.version.clone(),
+            None => self.draft().ok_or(ResourceRefusal::NoDraft)?.version.clone(),
         };
         self.turn(&version, now_ms, State::Online, "a draft", |state| {
             state == State::Draft
@@ -375,7 +375,7 @@ impl Resource {
     ///
     /// # Errors
     /// There is no such version, or it was not submitted.
-    pub fn publish(&mut self, version: &str, now_ms: i64) -> Result<(), Refusal> {
+    pub fn publish(&mut self, version: &str, now_ms: i64) -> Result<(), ResourceRefusal> {
         self.turn(version, now_ms, State::Online, "a submitted version", |state| {
             state != State::Draft
         })
@@ -385,7 +385,7 @@ impl Resource {
     ///
     /// # Errors
     /// There is no such version.
-    pub fn force_publish(&mut self, version: &str, now_ms: i64) -> Result<(), Refusal> {
+    pub fn force_publish(&mut self, version: &str, now_ms: i64) -> Result<(), ResourceRefusal> {
         self.turn(version, now_ms, State::Online, "", |_| true)
     }
 
@@ -393,7 +393,7 @@ impl Resource {
     ///
     /// # Errors
     /// There is no such version, or it was not published.
-    pub fn take_offline(&mut self, version: &str, now_ms: i64) -> Result<(), Refusal> {
+    pub fn take_offline(&mut self, version: &str, now_ms: i64) -> Result<(), ResourceRefusal> {
         self.turn(version, now_ms, State::Offline, "a published version", |state| {
             state != State::Draft
         })
@@ -406,14 +406,14 @@ impl Resource {
         into: State,
         wanted: &'static str,
         allows: impl Fn(State) -> bool,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ResourceRefusal> {
         let stored = self
             .versions
             .iter_mut()
             .find(|stored| &*stored.version == version);
-        let stored = stored.ok_or_else(|| Refusal::NoVersion(cut(version)))?;
+        let stored = stored.ok_or_else(|| ResourceRefusal::NoVersion(cut(version)))?;
         if !allows(stored.state) {
-            return Err(Refusal::State {
+            return Err(ResourceRefusal::State {
                 version: stored.version.clone(),
                 state: stored.state,
                 wanted,
@@ -430,7 +430,7 @@ impl Resource {
     ///
     /// # Errors
     /// A label names no published version, or there are too many.
-    pub fn set_labels(&mut self, labels: BTreeMap<Box<str>, Box<str>>) -> Result<(), Refusal> {
+    pub fn set_labels(&mut self, labels: BTreeMap<Box<str>, Box<str>>) -> Result<(), ResourceRefusal> {
         let labels: BTreeMap<_, _> = labels
             .into_iter()
             .filter(|(label, _)| &**label != LATEST)
@@ -438,18 +438,18 @@ impl Resource {
         if labels.len() > LABELS_MAX
             || labels
                 .keys()
-                .any(|label| label.is_empty() || label.len() > WORD_MAX)
+                .any(|label| label.is_empty() || label.len() > NAME_BYTES_MAX)
         {
-            return Err(Refusal::Limit(format!(
-                "a resource can have {LABELS_MAX} labels of 1 to {WORD_MAX} bytes"
+            return Err(ResourceRefusal::Limit(format!(
+                "a resource can have {LABELS_MAX} labels of 1 to {NAME_BYTES_MAX} bytes"
             )));
         }
         for version in labels.values() {
             let stored = self
                 .version(version)
-                .ok_or_else(|| Refusal::NoVersion(cut(version)))?;
+                .ok_or_else(|| ResourceRefusal::NoVersion(cut(version)))?;
             if stored.state == State::Draft {
-                return Err(Refusal::State {
+                return Err(ResourceRefusal::State {
                     version: version.clone(),
                     state: stored.state,
                     wanted: "a published version",
@@ -507,7 +507,7 @@ mod tests {
             "nobody sees a draft"
         );
         let second = resource.make_draft(None, false, content("y"));
-        assert_eq!(second, Err(Refusal::HasDraft("0.0.1".into())));
+        assert_eq!(second, Err(ResourceRefusal::HasDraft("0.0.1".into())));
         assert!(resource.publish("0.0.1", 2).is_err(), "it was not submitted");
         assert_eq!(resource.submit(None, 2), Ok("0.0.1".into()));
         assert!(
@@ -531,11 +531,11 @@ mod tests {
         assert!(resource.shown_labels().is_empty());
         assert_eq!(
             resource.make_draft(Some("1.0.0"), false, content("z")),
-            Err(Refusal::Exists("1.0.0".into()))
+            Err(ResourceRefusal::Exists("1.0.0".into()))
         );
         assert!(matches!(
             resource.make_draft(Some("2"), false, content("z")),
-            Err(Refusal::Version(_))
+            Err(ResourceRefusal::Version(_))
         ));
     }
 
@@ -554,7 +554,7 @@ mod tests {
         let changed = resource.change_draft(content("w")).expect("a draft");
         assert_eq!(changed, [("0.0.1".into(), Some(Bytes::from_static(b"w")))]);
         assert_eq!(resource.delete_draft(), Ok(vec![("0.0.1".into(), None)]));
-        assert_eq!(resource.delete_draft(), Err(Refusal::NoDraft));
+        assert_eq!(resource.delete_draft(), Err(ResourceRefusal::NoDraft));
         assert!(resource.versions.is_empty());
     }
 

@@ -11,14 +11,14 @@ use crate::model::{ConfigKey, Md5};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
     /// The change.
-    pub change: Change,
+    pub change: StepChange,
     /// What must be there before it.
     pub expected: Expected,
 }
 
 /// What a step does to a version of a config.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Change {
+pub enum StepChange {
     /// Publishes it. [`Publish::expectation`] and [`Publish::earlier`] are not used in a batch.
     Publish(Box<Publish>),
     /// Removes it. It is not an error if there is none, unless the step expects one.
@@ -67,7 +67,7 @@ impl Step {
     /// Publishes a version.
     pub fn publish(publish: Publish, expected: Expected) -> Step {
         Step {
-            change: Change::Publish(Box::new(publish)),
+            change: StepChange::Publish(Box::new(publish)),
             expected,
         }
     }
@@ -75,7 +75,7 @@ impl Step {
     /// Removes a version.
     pub fn remove(removal: Removal, expected: Expected) -> Step {
         Step {
-            change: Change::Remove(removal),
+            change: StepChange::Remove(removal),
             expected,
         }
     }
@@ -83,34 +83,34 @@ impl Step {
     /// The config that it changes.
     pub fn key(&self) -> &ConfigKey {
         match &self.change {
-            Change::Publish(publish) => &publish.key,
-            Change::Remove(removal) => &removal.key,
+            StepChange::Publish(publish) => &publish.key,
+            StepChange::Remove(removal) => &removal.key,
         }
     }
 
     fn authorship(&self) -> &Authorship {
         match &self.change {
-            Change::Publish(publish) => &publish.authorship,
-            Change::Remove(removal) => &removal.authorship,
+            StepChange::Publish(publish) => &publish.authorship,
+            StepChange::Remove(removal) => &removal.authorship,
         }
     }
 
     /// Its author, time, address and reason.
     pub fn authorship_mut(&mut self) -> &mut Authorship {
         match &mut self.change {
-            Change::Publish(publish) => &mut publish.authorship,
-            Change::Remove(removal) => &mut removal.authorship,
+            StepChange::Publish(publish) => &mut publish.authorship,
+            StepChange::Remove(removal) => &mut removal.authorship,
         }
     }
 
     /// Name of the variant that it changes; `None` for the formal version.
     pub fn variant(&self) -> Option<&str> {
         match &self.change {
-            Change::Publish(publish) => match &publish.variant {
+            StepChange::Publish(publish) => match &publish.variant {
                 Variant::Formal => None,
                 Variant::Gray { name, .. } => Some(name),
             },
-            Change::Remove(removal) => removal.variant.as_deref(),
+            StepChange::Remove(removal) => removal.variant.as_deref(),
         }
     }
 
@@ -139,8 +139,8 @@ impl Step {
             keeps_all: true,
         };
         match &self.change {
-            Change::Remove(removal) => Ok(change::remove(before, removal, numbers)),
-            Change::Publish(publish) => match change::publish(before, publish, numbers) {
+            StepChange::Remove(removal) => Ok(change::remove(before, removal, numbers)),
+            StepChange::Publish(publish) => match change::publish(before, publish, numbers) {
                 Ok(edit) => Ok(Some(edit)),
                 Err(PublishRefusal::CasMismatch) => Err(StepRefusal::Unexpected),
                 Err(PublishRefusal::Gray(error)) => Err(StepRefusal::Gray(error)),

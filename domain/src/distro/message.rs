@@ -75,7 +75,7 @@ pub enum Message {
         times: Times,
     },
     /// Asks for a [`Message::Verify`] at once. Sent by a node that has lost a peer while it was loading.
-    Tell,
+    AskVerify,
     /// Asks for the records of an origin in some buckets.
     Ask {
         /// The origin.

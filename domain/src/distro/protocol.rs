@@ -338,7 +338,7 @@ impl Distro {
                 registry.hear(now_ms, times);
                 self.on_verify(now_ms, registry, from, heard, begin_again);
             }
-            Message::Tell => self.verify(now_ms, registry, from, false),
+            Message::AskVerify => self.verify(now_ms, registry, from, false),
             Message::Alive { times } => registry.hear(now_ms, times),
             Message::Ask {
                 origin,
@@ -595,7 +595,7 @@ impl Distro {
             if let Some(peer) = self.peers.get_mut(&id) {
                 peer.load_to = None;
             }
-            self.say(now_ms, id, Message::Tell);
+            self.say(now_ms, id, Message::AskVerify);
         }
     }
 

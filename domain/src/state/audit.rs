@@ -338,7 +338,7 @@ fn describe_edit(edit: &Edit, level: u32) -> Option<(&'static str, String)> {
         Edit::CreateToken { name, token } => ("token.create", joined(&[name, &token.role])),
         Edit::RevokeToken(name) => ("token.revoke", name.to_string()),
         Edit::CompanyLogin(login) => {
-            let roles: Vec<&str> = login.told.roles.iter().map(AsRef::as_ref).collect();
+            let roles: Vec<&str> = login.company.roles.iter().map(AsRef::as_ref).collect();
             ("user.login", format!("{} ({})", login.user, roles.join(", ")))
         }
         Edit::Link { user, account } => ("user.link", format!("{user} ({})", account.source)),

@@ -25,7 +25,7 @@ pub(super) use resource::{resource_from_wire, resource_to_wire};
 
 use crate::access::Edit;
 use crate::ai::resource::Put;
-use crate::config::batch::{Change, Step};
+use crate::config::batch::{Step, StepChange};
 use crate::config::{Authorship, ConfigId, Expectation, GrayRule, Publish, Removal, RuleKind, Variant};
 use crate::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use crate::namespace::NamespaceData;
@@ -315,7 +315,9 @@ impl Command {
                 matches!(**edit, crate::follow::Edit::Turn(_) | crate::follow::Edit::End)
             }
             Command::Resource(put) => put.resource.is_none(),
-            Command::ConfigBatch(steps) => steps.iter().all(|step| matches!(step.change, Change::Remove(_))),
+            Command::ConfigBatch(steps) => steps
+                .iter()
+                .all(|step| matches!(step.change, StepChange::Remove(_))),
             Command::Proposal(_) => false,
             Command::OpenSession
             | Command::ConfigRemove(_)

@@ -68,7 +68,7 @@ pub fn encode_message(message: &Message) -> Bytes {
             clock: times.lists.0,
             acts_clock: times.records.0,
         }),
-        Message::Tell => Wire::Tell(pb::Tell {}),
+        Message::AskVerify => Wire::Tell(pb::Tell {}),
         Message::Ask {
             origin,
             buckets,
@@ -131,7 +131,7 @@ pub fn decode_message(frame: Bytes) -> Result<Option<Message>, WireError> {
         Wire::Alive(alive) => Message::Alive {
             times: times(alive.clock, alive.acts_clock),
         },
-        Wire::Tell(pb::Tell {}) => Message::Tell,
+        Wire::Tell(pb::Tell {}) => Message::AskVerify,
         Wire::Ask(ask) => Message::Ask {
             origin: origin(ask.origin)?,
             buckets: buckets(ask.buckets)?,

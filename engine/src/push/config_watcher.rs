@@ -92,7 +92,7 @@ impl ConfigWatcher {
 
     /// Marks a watch as changed.
     pub fn mark(&self, slot: Slot, since: Instant) {
-        if !seeded::has(Bug::NeverTold) {
+        if !seeded::has(Bug::NeverNotified) {
             self.marks.mark(slot, since);
         }
     }

@@ -116,7 +116,7 @@ impl<K: Named> FuzzyPush<K> {
     /// Records that a name was created or deleted. Called on the applier's thread, in log order, after readers can see
     /// the change.
     pub(super) fn on_existence(&self, key: K, exists: bool) {
-        if self.watchers.load(Relaxed) == 0 || seeded::has(Bug::FuzzyNeverTold) {
+        if self.watchers.load(Relaxed) == 0 || seeded::has(Bug::FuzzyNeverNotified) {
             return;
         }
         let mut due = lock(&self.due);

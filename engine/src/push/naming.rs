@@ -102,7 +102,7 @@ impl NamingPush {
         let before = shared.pacing.wakes_at();
         for event in events {
             match event {
-                RegistryEvent::Changed { .. } if seeded::has(Bug::NeverTold) => {}
+                RegistryEvent::Changed { .. } if seeded::has(Bug::NeverNotified) => {}
                 RegistryEvent::Changed { service, .. } if shared.listeners.is_watched(&service) => {
                     shared.pacing.mark(service, now);
                 }

@@ -95,7 +95,7 @@ impl Newcomer {
     pub async fn changes(&mut self) -> Vec<ConfigKey> {
         loop {
             let changes = self.take();
-            if !changes.is_empty() && !seeded::has(Bug::NeverTold) {
+            if !changes.is_empty() && !seeded::has(Bug::NeverNotified) {
                 return changes;
             }
             if self.last_change.changed().await.is_err() {

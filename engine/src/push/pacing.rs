@@ -28,7 +28,7 @@ const WIDE_BYTES: u64 = 64 << 20;
 /// Minimum length of a window. It spares SDKs work, which compare all instances after each push.
 const WINDOW_MIN: Duration = Duration::from_millis(10);
 /// Cost of telling one subscriber, without the cost of the bytes (`docs/benchmarks.md`).
-const TELL_NS: u64 = 20_000;
+const NOTIFY_NS: u64 = 20_000;
 /// Cost of sending a byte: copying it into a frame and through TLS or the kernel.
 const BYTE_NS: u64 = 2;
 /// Telling the subscribers of one service may use at most this fraction (1/10) of a processor.
@@ -38,7 +38,7 @@ const SHARE: u64 = 10;
 /// each.
 pub fn window(subscribers: usize, bytes: usize) -> Duration {
     let (subscribers, bytes) = (subscribers as u64, bytes as u64);
-    let each_ns = bytes.saturating_mul(BYTE_NS).saturating_add(TELL_NS);
+    let each_ns = bytes.saturating_mul(BYTE_NS).saturating_add(NOTIFY_NS);
     let cost_ns = each_ns.saturating_mul(subscribers).saturating_mul(SHARE);
     let max = match bytes.saturating_mul(subscribers) > WIDE_BYTES {
         true => WINDOW_WIDE_MAX,

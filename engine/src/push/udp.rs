@@ -70,7 +70,7 @@ pub struct UdpPush {
 impl UdpPush {
     /// Records changed services. Called under the lock of the registry; takes a short lock.
     pub fn on_events(&self, events: &[RegistryEvent]) {
-        if self.count.load(Ordering::Acquire) == 0 || seeded::has(Bug::NeverTold) {
+        if self.count.load(Ordering::Acquire) == 0 || seeded::has(Bug::NeverNotified) {
             return;
         }
         let mut noted = self.noted.lock().unwrap_or_else(PoisonError::into_inner);

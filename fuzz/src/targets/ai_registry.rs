@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use domain::ai::resource::{Content, Contents, Refusal, Resource, State};
+use domain::ai::resource::{Content, Contents, Resource, ResourceRefusal, State};
 use domain::ai::version::{Version, compare};
 use domain::ai::{Object, agent, mcp};
 use domain::model::Md5;
@@ -43,7 +43,7 @@ pub fn check(data: &[u8]) {
     }
 }
 
-fn step(resource: &mut Resource, input: &mut Input<'_>) -> Result<Contents, Refusal> {
+fn step(resource: &mut Resource, input: &mut Input<'_>) -> Result<Contents, ResourceRefusal> {
     let version = VERSIONS[input.below(VERSIONS.len())];
     let content = |input: &mut Input<'_>| {
         let bytes = Bytes::copy_from_slice(input.bytes(2));

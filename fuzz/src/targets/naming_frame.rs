@@ -90,7 +90,7 @@ fn messages() -> Vec<Message> {
             begin_again: true,
         },
         Message::Alive { times },
-        Message::Tell,
+        Message::AskVerify,
         Message::Ask {
             origin: ORIGIN,
             buckets: vec![0, 7, BUCKETS - 1],

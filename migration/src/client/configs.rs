@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::limits::NO_PLACE_FOR_KEYS;
 use super::transport::Asked;
-use super::{Answer, Attributes, Client, ClientError, Result, text};
+use super::{Attributes, Client, ClientError, HttpAnswer, Result, text};
 use domain::model::Md5;
 
 /// MD5 that no content has. Servers compare it only if the config exists.
@@ -70,9 +70,9 @@ pub struct NewConfig<'a> {
 }
 
 /// Namespace, group and data id.
-pub(super) type Key<'a> = (&'a str, &'a str, &'a str);
+pub(super) type ConfigParts<'a> = (&'a str, &'a str, &'a str);
 
-pub(super) fn modern<'a>((namespace, group, data_id): Key<'a>) -> Vec<(&'static str, &'a str)> {
+pub(super) fn modern<'a>((namespace, group, data_id): ConfigParts<'a>) -> Vec<(&'static str, &'a str)> {
     vec![
         ("namespaceId", namespace),
         ("groupName", group),
@@ -80,7 +80,7 @@ pub(super) fn modern<'a>((namespace, group, data_id): Key<'a>) -> Vec<(&'static 
     ]
 }
 
-pub(super) fn old<'a>((namespace, group, data_id): Key<'a>) -> Vec<(&'static str, &'a str)> {
+pub(super) fn old<'a>((namespace, group, data_id): ConfigParts<'a>) -> Vec<(&'static str, &'a str)> {
     // Nacos 1 and 2 use an empty id for the default namespace.
     let tenant = if namespace == "public" { "" } else { namespace };
     vec![("tenant", tenant), ("group", group), ("dataId", data_id)]
@@ -91,7 +91,7 @@ impl Client {
     ///
     /// # Errors
     /// A refusal, or no answer.
-    pub async fn config(&mut self, key: Key<'_>) -> Result<Option<Config>> {
+    pub async fn config(&mut self, key: ConfigParts<'_>) -> Result<Option<Config>> {
         let found = match self
             .modern(Method::GET, "/v3/admin/cs/config", &modern(key))
             .await
@@ -121,7 +121,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError::Conflict`] if another version is there than expected; a refusal, or no answer.
-    pub async fn publish(&mut self, key: Key<'_>, new: NewConfig<'_>) -> Result<()> {
+    pub async fn publish(&mut self, key: ConfigParts<'_>, new: NewConfig<'_>) -> Result<()> {
         let condition = new.condition.header().map(|md5| ("casMd5", md5));
         let with = |mut params: Vec<_>, tags_name: &'static str| {
             params.push(("content", new.content));
@@ -170,7 +170,7 @@ impl Client {
     }
 
     /// Checks whether the expected version is there.
-    async fn check(&mut self, key: Key<'_>, condition: Condition<'_>) -> Result<()> {
+    async fn check(&mut self, key: ConfigParts<'_>, condition: Condition<'_>) -> Result<()> {
         if condition == Condition::Any || condition.allows(self.config(key).await?.as_ref()) {
             return Ok(());
         }
@@ -181,7 +181,7 @@ impl Client {
     ///
     /// # Errors
     /// A refusal, or no answer.
-    pub async fn delete_config(&mut self, key: Key<'_>) -> Result<()> {
+    pub async fn delete_config(&mut self, key: ConfigParts<'_>) -> Result<()> {
         let done = self
             .modern(Method::DELETE, "/v3/admin/cs/config", &modern(key))
             .await?;
@@ -221,11 +221,11 @@ pub(super) fn whole(found: &Value) -> Config {
 }
 
 /// r-nacos always answers with the content alone, and names its MD5.
-fn is_content(answer: &Answer) -> bool {
+fn is_content(answer: &HttpAnswer) -> bool {
     answer.headers.contains_key("content-md5")
 }
 
-fn of_content(answer: &Answer) -> Config {
+fn of_content(answer: &HttpAnswer) -> Config {
     let header = |name: &str| answer.headers.get(name).and_then(|value| value.to_str().ok());
     Config {
         content: String::from_utf8_lossy(&answer.body).into_owned(),

@@ -93,11 +93,13 @@ impl Client {
         for some in configs.chunks(ASKED_AT_ONCE) {
             let some = serde_json::json!(some).to_string();
             let params = [("namespaceId", namespace), ("configs", some.as_str())];
-            let told = self
+            let answer = self
                 .extension(Method::POST, "/v3/admin/cs/config/rights", &params)
                 .await;
-            match told {
-                Ok(Some(told)) => refused.extend(serde_json::from_value::<Vec<_>>(told).unwrap_or_default()),
+            match answer {
+                Ok(Some(answer)) => {
+                    refused.extend(serde_json::from_value::<Vec<_>>(answer).unwrap_or_default())
+                }
                 Err(error @ ClientError::Unreachable(_)) => return Err(error),
                 // Nacos, or an older version.
                 Ok(None) | Err(_) => break,

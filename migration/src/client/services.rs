@@ -73,9 +73,9 @@ pub struct Placed {
 }
 
 /// Namespace, group and name.
-type Key<'a> = (&'a str, &'a str, &'a str);
+type ServiceParts<'a> = (&'a str, &'a str, &'a str);
 
-fn params<'a>((namespace, group, name): Key<'a>) -> Vec<(&'static str, &'a str)> {
+fn params<'a>((namespace, group, name): ServiceParts<'a>) -> Vec<(&'static str, &'a str)> {
     vec![
         ("namespaceId", namespace),
         ("groupName", group),
@@ -129,7 +129,7 @@ impl Client {
     ///
     /// # Errors
     /// A refusal, or no answer.
-    pub async fn instances(&mut self, key: Key<'_>) -> Result<Vec<Instance>> {
+    pub async fn instances(&mut self, key: ServiceParts<'_>) -> Result<Vec<Instance>> {
         let Some(clusters) = self.clusters(key).await? else {
             // r-nacos. This list is the one for applications, without disabled instances.
             let answer = self
@@ -150,7 +150,7 @@ impl Client {
 
     /// Names of the clusters of a service. Nacos lists the instances of one cluster at a time. `None` if the server does
     /// not tell.
-    async fn clusters(&mut self, key: Key<'_>) -> Result<Option<Vec<String>>> {
+    async fn clusters(&mut self, key: ServiceParts<'_>) -> Result<Option<Vec<String>>> {
         let found = match self
             .modern(Method::GET, "/v3/admin/ns/service", &params(key))
             .await
@@ -183,7 +183,7 @@ impl Client {
         })
     }
 
-    async fn instances_of(&mut self, key: Key<'_>, cluster: &str) -> Result<Vec<Instance>> {
+    async fn instances_of(&mut self, key: ServiceParts<'_>, cluster: &str) -> Result<Vec<Instance>> {
         let mut found = Vec::new();
         for number in 1_u64.. {
             let number = number.to_string();
@@ -221,7 +221,7 @@ impl Client {
     /// A refusal, or no answer.
     pub async fn register(
         &mut self,
-        key: Key<'_>,
+        key: ServiceParts<'_>,
         (ip, port): (&str, &str),
         (weight, metadata): (&str, &str),
     ) -> Result<()> {
@@ -240,7 +240,7 @@ impl Client {
     ///
     /// # Errors
     /// A refusal, or no answer.
-    pub async fn deregister(&mut self, key: Key<'_>, (ip, port): (&str, &str)) -> Result<()> {
+    pub async fn deregister(&mut self, key: ServiceParts<'_>, (ip, port): (&str, &str)) -> Result<()> {
         let there = self.instances(key).await.unwrap_or_default();
         let there = there.into_iter().filter(|it| it.ip == ip && it.port == port);
         let mut clusters: Vec<_> = there.map(|it| it.cluster).collect();

@@ -6,11 +6,11 @@ use serde_json::{Map, Value};
 
 use super::configs::{Condition, NewConfig};
 use super::transport::Asked;
-use super::{Answer, Client, Result};
+use super::{Client, HttpAnswer, Result};
 
 /// A change of one config.
 #[derive(Clone, Copy, Debug)]
-pub struct Change<'a> {
+pub struct ConfigChange<'a> {
     /// Its group.
     pub group: &'a str,
     /// Its data id.
@@ -21,7 +21,7 @@ pub struct Change<'a> {
     pub condition: Condition<'a>,
 }
 
-impl Change<'_> {
+impl ConfigChange<'_> {
     /// The change by the names that a publish uses.
     fn json(&self) -> Value {
         let mut fields = vec![("groupName", self.group), ("dataId", self.data_id)];
@@ -51,13 +51,13 @@ impl Client {
     pub async fn change_together(
         &mut self,
         namespace: &str,
-        changes: &[Change<'_>],
+        changes: &[ConfigChange<'_>],
         message: &str,
     ) -> Result<bool> {
         if self.is_old {
             return Ok(false);
         }
-        let changes = Value::from_iter(changes.iter().map(Change::json)).to_string();
+        let changes = Value::from_iter(changes.iter().map(ConfigChange::json)).to_string();
         let mut params = vec![("namespaceId", namespace), ("changes", changes.as_str())];
         if !message.is_empty() {
             params.push(("changeMessage", message));
@@ -78,7 +78,7 @@ impl Client {
 
 /// Whether the server cannot change several configs together: the route has only other methods there, or the cluster still
 /// has nodes of an older version.
-fn lacks_route(answer: &Answer) -> bool {
+fn lacks_route(answer: &HttpAnswer) -> bool {
     let refused = [
         StatusCode::NOT_FOUND,
         StatusCode::METHOD_NOT_ALLOWED,

@@ -45,7 +45,7 @@ pub(super) struct Asked<'a> {
 
 /// A complete answer.
 #[derive(Clone, Debug)]
-pub struct Answer {
+pub struct HttpAnswer {
     /// Its status.
     pub status: StatusCode,
     /// Its headers.
@@ -54,7 +54,7 @@ pub struct Answer {
     pub body: Bytes,
 }
 
-impl Answer {
+impl HttpAnswer {
     /// The body as text.
     pub fn text(&self) -> String {
         String::from_utf8_lossy(&self.body).trim().to_owned()
@@ -91,7 +91,7 @@ pub struct Transport {
     /// Time of the newest login.
     logged_in: Instant,
     /// Is given the server's warnings.
-    tell: fn(&str),
+    on_warning: fn(&str),
 }
 
 impl Transport {
@@ -128,13 +128,13 @@ impl Transport {
             login,
             token: None,
             logged_in: clock::now(),
-            tell: |_| {},
+            on_warning: |_| {},
         })
     }
 
-    /// Calls `tell` with each warning of the server about a change that it has made.
-    pub fn telling(mut self, tell: fn(&str)) -> Transport {
-        self.tell = tell;
+    /// Calls `on_warning` with each warning of the server about a change that it has made.
+    pub fn with_warnings(mut self, on_warning: fn(&str)) -> Transport {
+        self.on_warning = on_warning;
         self
     }
 
@@ -148,7 +148,7 @@ impl Transport {
     ///
     /// # Errors
     /// [`ClientError::Unreachable`]. A refusal is returned as an answer.
-    pub(super) async fn ask(&mut self, asked: Asked<'_>) -> Result<Answer> {
+    pub(super) async fn ask(&mut self, asked: Asked<'_>) -> Result<HttpAnswer> {
         self.log_in().await?;
         let answer = self.ask_as_is(asked).await?;
         if self.may_ask_again(answer.status) {
@@ -167,7 +167,7 @@ impl Transport {
         path: &str,
         params: &[(&str, &str)],
         body: (&str, &Bytes),
-    ) -> Result<Answer> {
+    ) -> Result<HttpAnswer> {
         self.log_in().await?;
         let answer = self.post_body(path, params, body).await?;
         if self.may_ask_again(answer.status) {
@@ -182,7 +182,7 @@ impl Transport {
         path: &str,
         params: &[(&str, &str)],
         (content_type, body): (&str, &Bytes),
-    ) -> Result<Answer> {
+    ) -> Result<HttpAnswer> {
         let request = self
             .with_token(Request::post(with_query(path, params)))
             .header(CONTENT_TYPE, content_type)
@@ -191,10 +191,10 @@ impl Transport {
         whole(self.http.stream(request).await?).await
     }
 
-    async fn ask_as_is(&mut self, asked: Asked<'_>) -> Result<Answer> {
+    async fn ask_as_is(&mut self, asked: Asked<'_>) -> Result<HttpAnswer> {
         let answer = whole(self.send(asked).await?).await?;
         if let Some(warning) = answer.headers.get("x-rnacos-warning") {
-            (self.tell)(&unescaped(warning.as_bytes()));
+            (self.on_warning)(&unescaped(warning.as_bytes()));
         }
         Ok(answer)
     }
@@ -207,7 +207,7 @@ impl Transport {
         &mut self,
         path: &str,
         params: &[(&str, &str)],
-    ) -> Result<std::result::Result<Streamed, Answer>> {
+    ) -> Result<std::result::Result<Streamed, HttpAnswer>> {
         self.log_in().await?;
         let asked = Asked {
             verb: &Method::GET,
@@ -367,9 +367,9 @@ fn with_query(path: &str, params: &[(&str, &str)]) -> String {
     format!("{path}?{}", encoded(params))
 }
 
-async fn whole(answer: Response<Body>) -> Result<Answer> {
+async fn whole(answer: Response<Body>) -> Result<HttpAnswer> {
     let (head, body) = answer.into_parts();
-    Ok(Answer {
+    Ok(HttpAnswer {
         status: head.status,
         headers: head.headers,
         body: body.whole().await?,

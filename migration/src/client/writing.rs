@@ -2,7 +2,7 @@
 
 use http::Method;
 
-use super::configs::{Key, is_done, modern, old};
+use super::configs::{ConfigParts, is_done, modern, old};
 use super::transport::Asked;
 use super::{Attributes, Client, ClientError, Result};
 use crate::item::{Instance, Permission, Role, Service};
@@ -23,7 +23,7 @@ impl Client {
     /// A refusal, or no answer.
     pub async fn publish_variant(
         &mut self,
-        key: Key<'_>,
+        key: ConfigParts<'_>,
         audience: Audience<'_>,
         (content, attributes): (&str, &Attributes),
     ) -> Result<()> {

@@ -11,7 +11,7 @@ use mysql_async::prelude::Queryable as _;
 
 use super::rows::{attributes, change, content, text};
 use super::{Reader, broken, name};
-use crate::item::{Change, Config, HISTORY_BYTES_MAX, Item, Left, Name};
+use crate::item::{Config, HISTORY_BYTES_MAX, Item, Left, Name, PastChange};
 use crate::source::Result;
 
 /// Maximum number of configs that are read at a time.
@@ -181,7 +181,7 @@ impl Reader<'_> {
 
     /// Hands over the waiting configs with the wanted changes.
     async fn finish(&mut self, waiting: &mut Vec<Config>, wanted: &mut Vec<u64>) -> Result<()> {
-        let mut changes: BTreeMap<Name, Vec<Change>> = BTreeMap::new();
+        let mut changes: BTreeMap<Name, Vec<PastChange>> = BTreeMap::new();
         // The oldest first.
         wanted.sort_unstable();
         for part in wanted.chunks(CHANGES_AT_ONCE) {

@@ -3,7 +3,7 @@
 use mysql_async::Row;
 
 use crate::client::Attributes;
-use crate::item::{Change, Operation, Rule};
+use crate::item::{Operation, PastChange, Rule};
 
 /// The text in a column; empty for NULL, and if there is no such column.
 pub(super) fn text(row: &Row, column: &str) -> String {
@@ -49,7 +49,7 @@ pub(super) fn attributes(row: &Row) -> Attributes {
 }
 
 /// A change of the version for everybody; `None` for one of a variant, and for one that is not UTF-8.
-pub(super) fn change(row: &Row) -> Option<Change> {
+pub(super) fn change(row: &Row) -> Option<PastChange> {
     let operation = match text(row, "op_type").trim() {
         "I" => Operation::Insert,
         "U" => Operation::Update,
@@ -59,7 +59,7 @@ pub(super) fn change(row: &Row) -> Option<Change> {
     if text(row, "publish_type") == "gray" {
         return None;
     }
-    Some(Change {
+    Some(PastChange {
         operation,
         content: content(row).ok()?,
         attributes: attributes(row),

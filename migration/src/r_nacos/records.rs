@@ -5,7 +5,7 @@ use prost::Message;
 use super::accounts::Accounts;
 use super::messages::{Config, Instance, Namespace, User, Version};
 use crate::client::Attributes;
-use crate::item::{self, Change, Found, Item, Left, Name, Operation};
+use crate::item::{self, Found, Item, Left, Name, Operation, PastChange};
 use crate::source::{Each, Result, SourceError};
 
 /// Tables with data that only r-nacos itself needs: counters, logins and caches.
@@ -136,7 +136,7 @@ fn config(key: &[u8], row: Config, each: Each<'_>) -> Result<()> {
 
 /// r-nacos keeps versions, each with its author. Nacos and rnacos keep changes: the author of an update stands beside the
 /// text before it.
-fn changes(versions: Vec<Version>, attributes: &Attributes) -> Vec<Change> {
+fn changes(versions: Vec<Version>, attributes: &Attributes) -> Vec<PastChange> {
     let mut changes = Vec::with_capacity(versions.len());
     let mut before: Option<String> = None;
     for version in versions {
@@ -144,7 +144,7 @@ fn changes(versions: Vec<Version>, attributes: &Attributes) -> Vec<Change> {
             None => (Operation::Insert, version.content.clone()),
             Some(before) => (Operation::Update, before),
         };
-        changes.push(Change {
+        changes.push(PastChange {
             operation,
             content,
             attributes: Attributes {

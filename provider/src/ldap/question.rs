@@ -60,7 +60,7 @@ const NOT_NOW: [u32; 8] = [1, 2, 3, 8, 13, 51, 52, 80];
 
 /// What the directory says of a name and a password.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
+pub(super) enum DirectoryAnswer {
     /// They belong to this account.
     Proven(CompanyLogin),
     /// They belong to no account.
@@ -133,7 +133,7 @@ impl Directory {
         user: &str,
         password: &str,
         deadline: Instant,
-    ) -> Result<Answer, NoAnswer> {
+    ) -> Result<DirectoryAnswer, NoAnswer> {
         let place = timeout_at(deadline, Arc::clone(&self.places).acquire_owned()).await;
         let Ok(Ok(place)) = place else {
             return Err(NoAnswer::Busy);
@@ -152,7 +152,7 @@ impl Directory {
     }
 
     /// Asks the servers in turn until one can be used.
-    async fn answer(&self, user: &str, password: &str) -> Outcome<Answer> {
+    async fn answer(&self, user: &str, password: &str) -> Outcome<DirectoryAnswer> {
         let (count, first) = (self.settings.urls.len(), self.first.load(Ordering::Relaxed));
         let mut failures = Vec::new();
         for at in (0..count).map(|step| (first + step) % count) {
@@ -170,7 +170,7 @@ impl Directory {
         Err(failures.join("; "))
     }
 
-    async fn answer_of(&self, url: &LdapUrl, user: &str, password: &str) -> Outcome<Answer> {
+    async fn answer_of(&self, url: &LdapUrl, user: &str, password: &str) -> Outcome<DirectoryAnswer> {
         let mut connection = self.connect(url).await?;
         let found = match &self.settings.login {
             LdapLogin::Search { filter, .. } => {
@@ -178,10 +178,10 @@ impl Directory {
                 let filter = filter.replace("%s", &ldap_escape(user));
                 let found = self.find(&mut connection, &self.settings.user_base, Scope::Subtree, &filter);
                 let Some(entry) = found.await? else {
-                    return Ok(Answer::Refused);
+                    return Ok(DirectoryAnswer::Refused);
                 };
                 if !bind(&mut connection, &entry.0.dn, password).await? {
-                    return Ok(Answer::Refused);
+                    return Ok(DirectoryAnswer::Refused);
                 }
                 self.bind_own(&mut connection).await?;
                 entry
@@ -189,14 +189,14 @@ impl Directory {
             LdapLogin::Direct { dn, filter } => {
                 let dn = dn.replace("%s", &dn_escape(user));
                 if !bind(&mut connection, &dn, password).await? {
-                    return Ok(Answer::Refused);
+                    return Ok(DirectoryAnswer::Refused);
                 }
                 // Only the entry that has bound counts. Below a base, another one could have the same name.
                 let filter = filter.as_deref().unwrap_or("(objectClass=*)");
                 let filter = filter.replace("%s", &ldap_escape(user));
                 match self.find(&mut connection, &dn, Scope::Base, &filter).await? {
                     Some(entry) => entry,
-                    None => return Ok(Answer::Refused),
+                    None => return Ok(DirectoryAnswer::Refused),
                 }
             }
         };
@@ -346,7 +346,7 @@ impl Directory {
         Ok(groups)
     }
 
-    fn login(&self, entry: &Entry, groups: &HashSet<Dn>) -> Outcome<Answer> {
+    fn login(&self, entry: &Entry, groups: &HashSet<Dn>) -> Outcome<DirectoryAnswer> {
         let dn = &entry.0.dn;
         let Some(id) = entry.id_in(ENTRY_UUID).or_else(|| entry.id_in(OBJECT_GUID)) else {
             return Err(format!(
@@ -363,9 +363,9 @@ impl Directory {
         let shown = shown.unwrap_or_else(|| user.clone());
         let is_member = |group: &str| self.groups.get(group).is_some_and(|group| groups.contains(group));
         let roles = self.settings.roles.of_member(is_member);
-        Ok(Answer::Proven(CompanyLogin {
+        Ok(DirectoryAnswer::Proven(CompanyLogin {
             user: user.to_lowercase().into(),
-            told: CompanyUser {
+            company: CompanyUser {
                 account: Account {
                     source: LDAP.into(),
                     id: id.into(),

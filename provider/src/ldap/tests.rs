@@ -64,7 +64,7 @@ async fn ask(logins: &LdapLogins, user: &str, password: &str) -> (Verdict, Optio
 }
 
 fn roles(login: &CompanyLogin) -> Vec<&str> {
-    login.told.roles.iter().map(AsRef::as_ref).collect()
+    login.company.roles.iter().map(AsRef::as_ref).collect()
 }
 
 #[tokio::test]
@@ -81,7 +81,7 @@ async fn a_login_tells_the_account_and_the_roles_of_its_groups() {
     let (verdict, login) = ask(&logins, "ANN", "password of 1").await;
     let login = login.expect("a login");
     assert_eq!(verdict, Verdict::Proven("1".into()));
-    assert_eq!((&*login.user, &*login.told.account.name), ("ann", "Ann Lee"));
+    assert_eq!((&*login.user, &*login.company.account.name), ("ann", "Ann Lee"));
     assert_eq!(roles(&login), ["ROLE_ADMIN", "shop"], "through {inner}");
 
     let mine = format!("cn=ops,ou=mine,{BASE}");
@@ -89,7 +89,7 @@ async fn a_login_tells_the_account_and_the_roles_of_its_groups() {
     directory.change(|entries| entries[1].attributes.push(("memberOf".to_owned(), mine)));
     let logins = self::logins(&directory, &[]);
     let (_, login) = ask(&logins, "ann", "password of 1").await;
-    assert!(login.expect("a login").told.roles.is_empty());
+    assert!(login.expect("a login").company.roles.is_empty());
 }
 
 #[tokio::test]

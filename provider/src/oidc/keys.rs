@@ -18,9 +18,9 @@ const KEYS_MAX: usize = 100;
 
 /// The keys of a provider.
 #[derive(Debug, Default)]
-pub(super) struct Keys(Vec<Key>);
+pub(super) struct Keys(Vec<SigningKey>);
 
-struct Key {
+struct SigningKey {
     id: Option<String>,
     public: PublicKey,
 }
@@ -62,9 +62,9 @@ struct KeySet {
     keys: Vec<serde_json::Value>,
 }
 
-impl fmt::Debug for Key {
+impl fmt::Debug for SigningKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Key")
+        f.debug_struct("SigningKey")
             .field("id", &self.id)
             .finish_non_exhaustive()
     }
@@ -78,7 +78,7 @@ impl Keys {
             .keys
             .into_iter()
             .take(KEYS_MAX)
-            .filter_map(|key| Key::of(serde_json::from_value(key).ok()?));
+            .filter_map(|key| SigningKey::of(serde_json::from_value(key).ok()?));
         Some(Keys(keys.collect()))
     }
 
@@ -99,15 +99,15 @@ impl Keys {
             .any(|key| key.public.has_signed(algorithm, text, signature))
     }
 
-    fn with(&self, id: Option<&str>) -> impl Iterator<Item = &Key> {
+    fn with(&self, id: Option<&str>) -> impl Iterator<Item = &SigningKey> {
         self.0
             .iter()
             .filter(move |key| id.is_none() || key.id.as_deref() == id)
     }
 }
 
-impl Key {
-    fn of(published: Jwk) -> Option<Key> {
+impl SigningKey {
+    fn of(published: Jwk) -> Option<SigningKey> {
         if published.purpose.is_some_and(|purpose| purpose != "sig") {
             return None;
         }
@@ -130,7 +130,7 @@ impl Key {
             ("OKP", Some("Ed25519")) => PublicKey::Ed25519(number(published.x)?),
             _ => return None,
         };
-        Some(Key {
+        Some(SigningKey {
             id: published.kid,
             public,
         })

@@ -65,7 +65,7 @@ async fn pass(seconds: u64) {
 }
 
 fn roles(arrival: &Arrival) -> Vec<&str> {
-    arrival.login.told.roles.iter().map(AsRef::as_ref).collect()
+    arrival.login.company.roles.iter().map(AsRef::as_ref).collect()
 }
 
 #[tokio::test]
@@ -77,7 +77,7 @@ async fn any_node_finishes_a_login_and_groups_give_roles() {
     let [one, other] = [logins(&provider, &[]), logins(&provider, &[])];
     let arrival = arrive(&provider, &one, &other).await.unwrap();
     assert_eq!((&*arrival.login.user, &*arrival.page), ("ann", "/configs"));
-    let account = &arrival.login.told.account;
+    let account = &arrival.login.company.account;
     assert_eq!(
         (&*account.source, &*account.id, &*account.name),
         (provider.issuer(), "id-1", "AnnExample")
@@ -87,7 +87,7 @@ async fn any_node_finishes_a_login_and_groups_give_roles() {
     provider.tell(json!({"preferred_username": "ann", "groups": ["client:shop-ci", "other"]}));
     let arrival = arrive(&provider, &one, &other).await.unwrap();
     assert!(roles(&arrival).is_empty(), "a group does not pass for a program");
-    assert!(!arrival.login.told.lacks_groups);
+    assert!(!arrival.login.company.lacks_groups);
 }
 
 #[tokio::test]
@@ -96,14 +96,14 @@ async fn groups_may_be_in_the_user_info_or_missing() {
     let path = [("RNACOS_OIDC_GROUPS_CLAIM", "realm_access.roles")];
     let logins = logins(&provider, &path);
     let arrival = arrive(&provider, &logins, &logins).await.unwrap();
-    assert!(arrival.login.told.lacks_groups && roles(&arrival).is_empty());
+    assert!(arrival.login.company.lacks_groups && roles(&arrival).is_empty());
     provider.tell_in_user_info(json!({"sub": "id-1", "realm_access": {"roles": ["ops"]}}));
     let arrival = arrive(&provider, &logins, &logins).await.unwrap();
     assert_eq!(roles(&arrival), ["ROLE_ADMIN"]);
     // What is said of somebody else does not count.
     provider.tell_in_user_info(json!({"sub": "id-2", "realm_access": {"roles": ["ops"]}}));
     let arrival = arrive(&provider, &logins, &logins).await.unwrap();
-    assert!(arrival.login.told.lacks_groups && roles(&arrival).is_empty());
+    assert!(arrival.login.company.lacks_groups && roles(&arrival).is_empty());
 }
 
 #[tokio::test]
@@ -309,7 +309,7 @@ async fn plain_oauth_2_needs_a_lasting_id() {
     provider.tell_in_user_info(json!({"username": "Ann", "id": 42}));
     let arrival = arrive(&provider, &logins, &logins).await.unwrap();
     assert_eq!(
-        (&*arrival.login.user, &*arrival.login.told.account.id),
+        (&*arrival.login.user, &*arrival.login.company.account.id),
         ("ann", "42")
     );
     assert_eq!(roles(&arrival), ["visitor"]);

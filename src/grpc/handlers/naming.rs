@@ -200,7 +200,7 @@ async fn ready_when(
     services
         .cluster
         .readiness
-        .log_is_told()
+        .wait_until_log_readable()
         .await
         .map_err(|_| Failure::starting())?;
     is_ready(services).map_err(|_| Failure::starting())

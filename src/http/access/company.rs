@@ -50,7 +50,7 @@ fn depart(call: Call<'_>) -> Result<Answer> {
                 cookie::keep_departure(&services, &departure.cookie, COOKIE_S, is_secure, headers);
                 Ok(reply)
             }
-            Err(why) => leads_to(&login_page(CONSOLE, why.word())),
+            Err(why) => leads_to(&login_page(CONSOLE, why.code())),
         }
     }))
 }
@@ -81,7 +81,7 @@ fn arrive(call: Call<'_>) -> Result<Answer> {
                 cookie::keep(&services, &welcome.token, welcome.ttl_s, reply.headers_mut());
                 reply
             }
-            Err(why) => leads_to(&login_page(console, why.word()))?,
+            Err(why) => leads_to(&login_page(console, why.code()))?,
         };
         cookie::keep_departure(&services, "", 0, is_secure, reply.headers_mut());
         Ok(reply)
@@ -96,7 +96,7 @@ fn leave(call: Call<'_>) -> Result<Answer> {
         match services.access.provider_logout().await {
             Ok(Some(url)) => leads_to(&url),
             Ok(None) => leads_to(&login_page(CONSOLE, "stays")),
-            Err(why) => leads_to(&login_page(CONSOLE, why.word())),
+            Err(why) => leads_to(&login_page(CONSOLE, why.code())),
         }
     }))
 }
@@ -108,8 +108,8 @@ fn callback<'c>(call: &Call<'c>) -> Result<&'c str> {
 }
 
 /// The login page, with a word for what has happened.
-fn login_page(console: &str, word: &str) -> String {
-    format!("{console}#/?login={word}")
+fn login_page(console: &str, code: &str) -> String {
+    format!("{console}#/?login={code}")
 }
 
 fn leads_to(address: &str) -> Result<Reply> {

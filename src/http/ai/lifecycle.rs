@@ -10,7 +10,7 @@ use crate::http::answer::Answer;
 use crate::http::routes::{Call, Route};
 use crate::service::ai::skills::{prompt_key, skill_key};
 use domain::access::Action;
-use domain::ai::resource::{Contents, Key, Refusal, Resource};
+use domain::ai::resource::{Contents, Key, Resource, ResourceRefusal};
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -70,7 +70,7 @@ pub(super) fn is_public(scope: &str) -> Result<bool> {
 /// Changes the prompt or skill in the request.
 fn change(
     call: &Call<'_>,
-    change: impl Fn(&mut Resource) -> std::result::Result<Contents, Refusal> + Send + Sync + 'static,
+    change: impl Fn(&mut Resource) -> std::result::Result<Contents, ResourceRefusal> + Send + Sync + 'static,
 ) -> Result<Answer> {
     let (key, services) = (named(call, Action::Write)?, Arc::clone(call.services));
     let changed = async move {
@@ -113,7 +113,7 @@ fn submit(call: Call<'_>) -> Result<Answer> {
 /// Changes the state of a version.
 fn turn(
     call: &Call<'_>,
-    turn: fn(&mut Resource, &str, i64) -> std::result::Result<(), Refusal>,
+    turn: fn(&mut Resource, &str, i64) -> std::result::Result<(), ResourceRefusal>,
 ) -> Result<Answer> {
     let version = version(call)?;
     change(call, move |resource| {

@@ -26,7 +26,7 @@ fn session(call: Call<'_>) -> Result<Answer> {
     Ok(Answer::later(async move {
         // A node that has just started learns of its users from the log. Without a majority it answers with what it
         // knows, so that operators can see the state of the cluster.
-        let _late = services.cluster.readiness.log_is_told().await;
+        let _late = services.cluster.readiness.wait_until_log_readable().await;
         let credentials = Credentials {
             token: token.as_deref(),
             ..Credentials::default()

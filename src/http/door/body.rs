@@ -32,16 +32,16 @@ pub(super) fn announced(headers: &HeaderMap) -> Option<usize> {
 
 /// Reason for which a request is not read completely.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Refusal {
+pub(super) struct BodyRefusal {
     status: StatusCode,
     text: &'static str,
 }
 
-pub(super) fn refusal(status: StatusCode, text: &'static str) -> Refusal {
-    Refusal { status, text }
+pub(super) fn refusal(status: StatusCode, text: &'static str) -> BodyRefusal {
+    BodyRefusal { status, text }
 }
 
-impl Refusal {
+impl BodyRefusal {
     /// The answer in the format of the route, or as text if there is none.
     pub(super) fn answer(self, found: RouteMatch) -> Reply {
         match found {
@@ -58,7 +58,7 @@ pub(super) async fn read_body(
     mut body: Incoming,
     headers: &HeaderMap,
     read: &mut Read,
-) -> std::result::Result<Bytes, Refusal> {
+) -> std::result::Result<Bytes, BodyRefusal> {
     if body.is_end_stream() {
         return Ok(Bytes::new());
     }
@@ -109,7 +109,9 @@ pub(super) async fn read_body(
 }
 
 /// The next frame, or a refusal if it does not arrive in time. Usually it is there already, and no timer is needed.
-pub(super) async fn next_frame(body: &mut Incoming) -> std::result::Result<Option<Frame<Bytes>>, Refusal> {
+pub(super) async fn next_frame(
+    body: &mut Incoming,
+) -> std::result::Result<Option<Frame<Bytes>>, BodyRefusal> {
     let mut frame = pin!(body.frame());
     let at_once = poll_fn(|cx| Poll::Ready(frame.as_mut().poll(cx))).await;
     let arrived = match at_once {

@@ -19,7 +19,7 @@ use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::Port;
-use super::body::{Read, Refusal, announced, read_body, refusal};
+use super::body::{BodyRefusal, Read, announced, read_body, refusal};
 use super::limits::{HEADER_BYTES_MAX, HEADERS_MAX, READ_BUFFER_BYTES_MAX};
 use super::proxying::Proxying;
 use super::upload;
@@ -174,7 +174,7 @@ impl Drop for InFlight<'_> {
 fn admit(
     head: &http::request::Parts,
     long_query: Option<LongQuery>,
-) -> std::result::Result<Option<Bytes>, Refusal> {
+) -> std::result::Result<Option<Bytes>, BodyRefusal> {
     let header_bytes: usize = head
         .headers
         .iter()
@@ -205,7 +205,7 @@ async fn read_form(
     body: Incoming,
     headers: &HeaderMap,
     read: &mut Read,
-) -> std::result::Result<(Bytes, Option<Upload>), Refusal> {
+) -> std::result::Result<(Bytes, Option<Upload>), BodyRefusal> {
     let route = if let RouteMatch::Route(_, route, _) = found {
         Some(route)
     } else {
@@ -240,7 +240,7 @@ async fn answer(services: &Arc<Services>, found: RouteMatch, request: Request) -
     };
     count(services, route, &request);
     if route.needs == Needs::Log
-        && let Err(not_yet) = services.cluster.readiness.log_is_told().await
+        && let Err(not_yet) = services.cluster.readiness.wait_until_log_readable().await
     {
         return failure(route.dialect, &not_yet);
     }

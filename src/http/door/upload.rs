@@ -10,7 +10,7 @@ use http::header::{CONTENT_TYPE, HeaderMap};
 use hyper::body::{Body as _, Incoming};
 use tokio::sync::Semaphore;
 
-use super::body::{Refusal, announced, next_frame, refusal};
+use super::body::{BodyRefusal, announced, next_frame, refusal};
 use super::limits::{BODY_BYTES_MAX, UPLOAD_BYTES_MAX, UPLOAD_FROM_BYTES, UPLOADS_MAX};
 use crate::http::file::Upload;
 use crate::http::multipart::Cutter;
@@ -48,7 +48,7 @@ pub(super) async fn receive(
     services: &Services,
     mut body: Incoming,
     headers: &HeaderMap,
-) -> Result<(Bytes, Upload), Refusal> {
+) -> Result<(Bytes, Upload), BodyRefusal> {
     let too_large = || refusal(StatusCode::PAYLOAD_TOO_LARGE, "the file is larger than 1 GiB");
     let expected = announced(headers).unwrap_or(UPLOAD_BYTES_MAX);
     if expected > UPLOAD_BYTES_MAX {

@@ -62,7 +62,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
         service: &service,
         filter: &filter,
         port: udp_port(params)?,
-        told_ip: claimed_ip,
+        claimed_ip,
         peer: request.reachable_at(claimed_ip),
         agent: agent.unwrap_or_default(),
         app: params.get("app").unwrap_or_default(),

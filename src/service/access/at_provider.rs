@@ -45,7 +45,7 @@ pub enum NoArrival {
 
 impl NoArrival {
     /// A word for the login page, which has the sentence in the language of the reader.
-    pub fn word(self) -> &'static str {
+    pub fn code(self) -> &'static str {
         match self {
             NoArrival::Provider(OidcError::Silent) => "silent",
             NoArrival::Provider(OidcError::Late) => "late",

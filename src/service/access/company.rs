@@ -69,7 +69,7 @@ impl CompanyLogins {
     }
 
     fn note_stranger(&self, login: &CompanyLogin) {
-        let Account { source, id, name } = &login.told.account;
+        let Account { source, id, name } = &login.company.account;
         let mut strangers = self.strangers();
         strangers.retain(|one| (&*one.source, &*one.id) != (&**source, &**id));
         if strangers.len() == STRANGERS_MAX {
@@ -183,15 +183,15 @@ impl Access {
         from: IpAddr,
     ) -> std::result::Result<Arc<str>, Denied> {
         let directory = self.directory();
-        let account = &login.told.account;
+        let account = &login.company.account;
         let (source, id) = (Arc::clone(&account.source), Arc::clone(&account.id));
         if let Some(name) = directory.user_of_account(&source, &id) {
             let user = directory.user(name);
             if user.is_some_and(|user| user.locked) {
                 return Err(Denied::Locked);
             }
-            let told = user.and_then(|user| user.company.as_ref());
-            if told.is_some_and(|told| told.is_same(&login.told)) {
+            let known = user.and_then(|user| user.company.as_ref());
+            if known.is_some_and(|known| known.is_same(&login.company)) {
                 return Ok(Arc::clone(name));
             }
         } else if !directory.has_begun() {
@@ -225,7 +225,7 @@ impl Access {
     fn refuse_name(&self, login: &CompanyLogin) -> Denied {
         self.company.note_stranger(login);
         tracing::warn!(
-            target: "rnacos::audit", user = %login.user, source = %login.told.account.source,
+            target: "rnacos::audit", user = %login.user, source = %login.company.account.source,
             "an account of the company has the name of another user: an administrator can link them"
         );
         Denied::NameTaken

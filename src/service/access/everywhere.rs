@@ -73,8 +73,7 @@ impl Services {
             return;
         };
         self.access.note_ended(&[login]);
-        self.tell_others(&Question::EndLogins { logins: vec![login] })
-            .await;
+        self.broadcast(&Question::EndLogins { logins: vec![login] }).await;
     }
 
     /// Learns regularly which logins have ended through other nodes; never returns.

@@ -20,7 +20,7 @@ const LOOKED_AT_MAX: usize = 200;
 const TOGETHER_MS: i64 = 60_000;
 
 /// Maximum number of rows that a node returns, latest first.
-pub(crate) const TOLD_MAX: usize = 1_000;
+pub(crate) const LISTED_MAX: usize = 1_000;
 
 /// Result of a login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -113,10 +113,10 @@ impl Logins {
     }
 }
 
-/// Sorts rows and keeps the first [`TOLD_MAX`].
+/// Sorts rows and keeps the first [`LISTED_MAX`].
 pub(crate) fn latest_first(rows: &mut Vec<Login>) {
     rows.sort_by_key(|row| std::cmp::Reverse((row.at_ms, row.node)));
-    rows.truncate(TOLD_MAX);
+    rows.truncate(LISTED_MAX);
 }
 
 impl Access {

@@ -18,7 +18,7 @@ use engine::settings::Guarded;
 const ROWS_MAX: usize = 10_000;
 
 /// Maximum number of rows that a node returns, latest first.
-pub(crate) const TOLD_MAX: usize = 1_000;
+pub(crate) const LISTED_MAX: usize = 1_000;
 
 /// Maximum length of each text that a client sends about itself, in bytes.
 const TEXT_BYTES_MAX: usize = 128;
@@ -209,7 +209,7 @@ impl Observed {
     }
 }
 
-/// Sorts rows and keeps the first [`TOLD_MAX`].
+/// Sorts rows and keeps the first [`LISTED_MAX`].
 pub(crate) fn latest_first(rows: &mut Vec<ObservedRequests>) {
     rows.sort_by(|one, other| {
         let place = |row: &ObservedRequests| (row.address.clone(), row.request.clone());
@@ -218,7 +218,7 @@ pub(crate) fn latest_first(rows: &mut Vec<ObservedRequests>) {
             .cmp(&one.last_ms)
             .then_with(|| place(one).cmp(&place(other)))
     });
-    rows.truncate(TOLD_MAX);
+    rows.truncate(LISTED_MAX);
 }
 
 fn cut(text: &str) -> String {

@@ -55,7 +55,7 @@ pub struct Outsider {
 }
 
 /// Number of administrators that a user without roles is told of.
-const ADMINISTRATORS_TOLD: usize = 5;
+const ADMINISTRATORS_NAMED_MAX: usize = 5;
 
 impl Access {
     /// Set for a user without any role: whom to ask for one.
@@ -70,7 +70,7 @@ impl Access {
         let administrators = administrators.filter(|name| directory.is_administrator(name));
         Some(Outsider {
             administrators: administrators
-                .take(ADMINISTRATORS_TOLD)
+                .take(ADMINISTRATORS_NAMED_MAX)
                 .map(str::to_owned)
                 .collect(),
             lacks_groups: company.is_some_and(|company| company.lacks_groups),

@@ -199,6 +199,6 @@ impl Services {
     /// # Errors
     /// The node has not caught up in time.
     pub async fn ai_is_ready(&self) -> Result<()> {
-        self.cluster.readiness.log_is_told().await
+        self.cluster.readiness.wait_until_log_readable().await
     }
 }

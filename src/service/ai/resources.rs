@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::while_others_change;
 use crate::service::{Services, unexpected, unreadable};
-use domain::ai::resource::{Contents, Key, Kind, Put, Refusal, Resource, TEXT_MAX, WORD_MAX};
+use domain::ai::resource::{Contents, Key, Kind, NAME_BYTES_MAX, Put, Resource, ResourceRefusal, TEXT_MAX};
 use domain::model::NamespaceId;
 use domain::state::{Command, Event, LEVEL_3, Outcome, ReadError, Reader};
 use engine::error::{Error, Result};
@@ -92,7 +92,7 @@ impl AppliedResources {
 }
 
 /// The error for a refused change.
-pub(super) fn refusal(refusal: Refusal) -> Error {
+pub(super) fn refusal(refusal: ResourceRefusal) -> Error {
     match refusal {
         refusal if refusal.is_missing() => Error::NotFound(refusal.to_string()),
         refusal if refusal.is_conflict() => Error::Ai {
@@ -128,9 +128,9 @@ pub fn tags(text: &str) -> Result<Vec<Box<str>>> {
     let tags = listed.iter().map(|tag| tag.trim()).filter(|tag| !tag.is_empty());
     let tags: Vec<Box<str>> = tags.map(Box::from).collect();
     let most = domain::ai::resource::LABELS_MAX;
-    if tags.len() > most || tags.iter().any(|tag| tag.len() > WORD_MAX) {
+    if tags.len() > most || tags.iter().any(|tag| tag.len() > NAME_BYTES_MAX) {
         return Err(Error::Invalid(format!(
-            "bizTags can have {most} words of up to {WORD_MAX} bytes"
+            "bizTags can have {most} words of up to {NAME_BYTES_MAX} bytes"
         )));
     }
     Ok(tags)
@@ -166,7 +166,7 @@ impl Services {
     pub async fn change_ai_resource<T>(
         &self,
         key: &Key,
-        change: impl Fn(&mut Resource) -> std::result::Result<(T, Contents), Refusal>,
+        change: impl Fn(&mut Resource) -> std::result::Result<(T, Contents), ResourceRefusal>,
     ) -> Result<T> {
         let (change, resources) = (&change, &self.ai.resources);
         while_others_change(|| async move {

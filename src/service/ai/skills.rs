@@ -10,7 +10,7 @@ use sha2::{Digest as _, Sha256};
 use super::resources::{check_text, refusal, tags};
 use super::while_others_change;
 use crate::service::{Caller, Services};
-use domain::ai::resource::{Content, Key, Kind, Refusal, Resource, State, Stored, WORD_MAX};
+use domain::ai::resource::{Content, Key, Kind, NAME_BYTES_MAX, Resource, ResourceRefusal, State, Stored};
 use domain::ai::skill::{self, BadSkill, Skill};
 use domain::ai::version::Version;
 use domain::model::{Md5, NamespaceId};
@@ -119,10 +119,11 @@ impl NewVersion {
 /// # Errors
 /// The name cannot be used.
 pub fn prompt_key(namespace: &NamespaceId, name: &str) -> Result<Key> {
-    let is_right = !name.trim().is_empty() && name.len() <= WORD_MAX && !name.chars().any(char::is_control);
+    let is_right =
+        !name.trim().is_empty() && name.len() <= NAME_BYTES_MAX && !name.chars().any(char::is_control);
     if !is_right {
         return Err(Error::Invalid(format!(
-            "promptKey must have 1 to {WORD_MAX} visible characters"
+            "promptKey must have 1 to {NAME_BYTES_MAX} visible characters"
         )));
     }
     Ok(key(Kind::Prompt, namespace, name))
@@ -274,7 +275,7 @@ impl Services {
         let skill = &Arc::new(skill);
         while_others_change(|| async move {
             let before = self.ai_resource(key)?;
-            let draft = before.draft().ok_or_else(|| refusal(Refusal::NoDraft))?;
+            let draft = before.draft().ok_or_else(|| refusal(ResourceRefusal::NoDraft))?;
             let content = self.packed(skill, &draft.version, "", caller).await?;
             let mut after = Resource::clone(&before);
             after.description = skill.description.as_str().into();

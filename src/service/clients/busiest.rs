@@ -31,7 +31,7 @@ const TEXT_BYTES_MAX: usize = 128;
 const KINDS: usize = 4;
 
 /// Number of clients that are returned, busiest first.
-const TOLD_MAX: usize = 100;
+const LISTED_MAX: usize = 100;
 
 /// Requests a second over a complete minute from which on a client is logged. SDKs send a few a minute.
 const LOGGED_FROM: f64 = 500.0;
@@ -325,7 +325,7 @@ fn busiest_first(clients: &mut Vec<BusyClient>) {
             .cmp(&one.requests)
             .then_with(|| names(one).cmp(&names(other)))
     });
-    clients.truncate(TOLD_MAX);
+    clients.truncate(LISTED_MAX);
 }
 
 fn cut(text: &str) -> &str {
@@ -474,7 +474,7 @@ mod tests {
         let kept: usize = busiest.parts.iter().map(|part| Busiest::part(part).len()).sum();
         assert!(kept <= PARTS * CLIENTS_MAX, "{kept}");
         let list = busiest.list(start);
-        assert_eq!((list.len(), list[0].requests), (TOLD_MAX, 50));
+        assert_eq!((list.len(), list[0].requests), (LISTED_MAX, 50));
     }
 
     #[test]

@@ -74,7 +74,7 @@ impl Readiness {
     ///
     /// # Errors
     /// It may not be shown yet.
-    pub fn tells_log(&self) -> Result<()> {
+    pub fn check_log_readable(&self) -> Result<()> {
         if self.stage() >= ALONE {
             return Ok(());
         }
@@ -87,27 +87,27 @@ impl Readiness {
     /// Waits briefly until data of the log may be shown.
     ///
     /// # Errors
-    /// As [`Readiness::tells_log`].
+    /// As [`Readiness::check_log_readable`].
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
-    pub async fn log_is_told(&self) -> Result<()> {
+    pub async fn wait_until_log_readable(&self) -> Result<()> {
         let risen = async {
             loop {
                 let mut risen = std::pin::pin!(self.risen.notified());
                 // Registers for notifications before the check, so that no change in between is missed.
                 risen.as_mut().enable();
-                if self.tells_log().is_ok() {
+                if self.check_log_readable().is_ok() {
                     return;
                 }
                 risen.await;
             }
         };
-        if self.tells_log().is_err() {
+        if self.check_log_readable().is_err() {
             // The result is checked below.
             let _late = timeout(LOG_WITHIN, risen).await;
         }
-        self.tells_log()
+        self.check_log_readable()
     }
 
     /// This node is up to date.

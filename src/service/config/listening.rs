@@ -12,7 +12,7 @@ use domain::model::{ConfigKey, NamespaceId};
 
 /// Maximum size of an answer to another node, in bytes as counted by [`cost_bytes`]. Further configs are left out. It
 /// is enough for 30,000 configs with names of ordinary length, more than an operator reads.
-const TOLD_BYTES_MAX: usize = 6 << 20;
+const ANSWER_BYTES_MAX: usize = 6 << 20;
 
 /// Clients that listen to a config: for each address the MD5 of its version, or an empty text if it has none.
 type Addresses = BTreeMap<String, String>;
@@ -68,18 +68,18 @@ impl Configs {
     }
 
     /// The answer to [`Question::Listeners`].
-    pub(in crate::service) fn told_listeners(&self, key: &ConfigKey) -> Addresses {
+    pub(in crate::service) fn answer_listeners(&self, key: &ConfigKey) -> Addresses {
         let all = self.listeners_of(key).into_iter();
         all.map(|(ip, seen)| (ip, seen.md5_text())).collect()
     }
 
     /// The answer to [`Question::Listened`].
-    pub(in crate::service) fn told_listened(&self, ip: &str) -> Vec<Listened> {
+    pub(in crate::service) fn answer_listened(&self, ip: &str) -> Vec<Listened> {
         let mut bytes = 0;
         let all = self.listened_from(ip).into_iter();
         all.take_while(|(key, _)| {
             bytes += cost_bytes(key);
-            bytes <= TOLD_BYTES_MAX
+            bytes <= ANSWER_BYTES_MAX
         })
         .map(|(key, seen)| Listened {
             namespace: key.namespace().to_owned(),

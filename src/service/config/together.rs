@@ -2,7 +2,7 @@
 
 use super::{Configs, Publication, gray_error};
 use crate::service::{Caller, unexpected};
-use domain::config::batch::{Change, Expected, Step, StepRefusal};
+use domain::config::batch::{Expected, Step, StepChange, StepRefusal};
 use domain::config::{Expectation, Publish, Removal};
 use domain::model::ConfigKey;
 use domain::state::{BATCH_STEPS_MAX, Command, LEVEL_3, Outcome};
@@ -97,7 +97,7 @@ impl Configs {
     /// A text has a syntax error and is refused; the text names the config.
     pub async fn checked_steps(&self, mut changes: Together) -> Result<Vec<Step>> {
         for step in &mut changes.steps {
-            if let Change::Publish(publish) = &mut step.change {
+            if let StepChange::Publish(publish) = &mut step.change {
                 let name = format!("{}/{}", publish.key.group(), publish.key.data_id());
                 let checked = self.check_syntax(publish, false).await;
                 checked.map_err(|error| match error {

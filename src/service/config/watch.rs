@@ -138,7 +138,7 @@ struct WatchedConfig {
 /// Sends notifications to a client.
 pub trait Courier: Sized {
     /// True if the client may be told of a config to which it has not listened.
-    fn may_tell(&self, key: &ConfigKey) -> bool;
+    fn may_notify(&self, key: &ConfigKey) -> bool;
 
     /// Sends a notification when the future is first polled. Completes with true if the client has acknowledged it, and
     /// with false if it has not within a few seconds or if sending failed.
@@ -309,7 +309,7 @@ impl ConfigWatch {
     }
 
     /// Also sends a notification if the client may ignore the answer that reports the change.
-    fn tell_besides(&self, key: &ConfigKey) {
+    fn notify_besides(&self, key: &ConfigKey) {
         if self.looks_away
             && let Some(slot) = self.inner().by_key.get(key).copied()
         {
@@ -464,7 +464,7 @@ async fn listen(
         return Ok(Vec::new());
     }
     if let [only] = &*entries {
-        watch.tell_besides(&only.key);
+        watch.notify_besides(&only.key);
     }
     let asked = watch.inner().asked.unwrap_or(asked);
     truth.caught_up(asked, deadline).await?;
@@ -490,17 +490,17 @@ fn register(
         .try_for_each(|entry| inner.put(truth, entry, asked))
 }
 
-/// The configs that differ from what the client has. With `telling`, they are marked as reported to the client.
+/// The configs that differ from what the client has. With `marks_notified`, they are marked as reported to the client.
 fn differing<'a>(
     truth: &impl Truth,
     watch: &ConfigWatch,
     entries: &'a [Listened],
-    telling: bool,
+    marks_notified: bool,
 ) -> Vec<&'a Listened> {
     let mut inner = watch.inner();
     let differ = entries.iter().filter(|entry| !inner.is_seen(truth, entry));
     let differ: Vec<_> = differ.collect();
-    if telling {
+    if marks_notified {
         for entry in &differ {
             if let Some(slot) = inner.by_key.get(&entry.key).copied() {
                 drop(inner.mark_notified(slot.0));
@@ -543,7 +543,7 @@ async fn deliver(
                 note(truth, watch, due, &mut outbox, &mut reminders).await;
             }
             mut changed = Guesses::next(&mut guesses) => {
-                changed.retain(|key| courier.may_tell(key));
+                changed.retain(|key| courier.may_notify(key));
                 watch.answered().await;
                 prove(truth, watch).await;
                 guess(watch, changed, &mut outbox);

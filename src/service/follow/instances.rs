@@ -481,19 +481,19 @@ impl Follower {
         for (service, steps) in &work {
             for step in steps {
                 if let Step::Arrived(endpoint) = step {
-                    cache.told.remove(&(service.clone(), endpoint.clone()));
+                    cache.sent_changes.remove(&(service.clone(), endpoint.clone()));
                 }
             }
         }
         share_login(clients);
-        let told = &cache.told;
+        let sent_changes = &cache.sent_changes;
         let share = work.len().div_ceil(clients.len().max(1)).max(1);
         let parts = work.chunks(share).zip(clients);
-        let done = join_all(parts.map(|(part, client)| self.change_there(client, told, part))).await;
+        let done = join_all(parts.map(|(part, client)| self.change_there(client, sent_changes, part))).await;
         let mut forgotten = Vec::new();
         for (ended, changed) in done {
             forgotten.extend(ended);
-            cache.told.extend(changed);
+            cache.sent_changes.extend(changed);
         }
         let notes = forgotten
             .iter()
@@ -506,7 +506,7 @@ impl Follower {
     async fn change_there(
         &self,
         client: &mut Client,
-        told: &HashMap<(ServiceKey, Endpoint), Registered>,
+        sent_changes: &HashMap<(ServiceKey, Endpoint), Registered>,
         work: &[(ServiceKey, Vec<Step>)],
     ) -> (
         Vec<(ServiceKey, Endpoint)>,
@@ -536,7 +536,7 @@ impl Follower {
                     }
                     Step::ChangeThere(endpoint, what) => {
                         let place = (service.clone(), endpoint.clone());
-                        if told.get(&place) == Some(what) {
+                        if sent_changes.get(&place) == Some(what) {
                             continue;
                         }
                         let change = full(service, endpoint, what, true);

@@ -24,9 +24,9 @@ const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// Interval in which other nodes read the task for their metrics.
 const READ_EVERY: Duration = Duration::from_secs(5);
 /// Interval of the reports.
-const TELL_EVERY: Duration = Duration::from_secs(10);
+const REPORT_EVERY: Duration = Duration::from_secs(10);
 /// The same until both sides were compared for the first time: somebody waits for it.
-const TELL_FIRST_EVERY: Duration = Duration::from_secs(1);
+const REPORT_FIRST_EVERY: Duration = Duration::from_secs(1);
 /// Pause after a failure.
 pub(super) const AGAIN_AFTER: Duration = Duration::from_secs(2);
 
@@ -173,27 +173,36 @@ impl Follower {
                 let mut alive = JoinSet::new();
                 let follower = Arc::clone(&self);
                 alive.spawn(async move { follower.keep_alive().await });
-                tokio::join!(self.follow_configs(), self.follow_instances(), self.tell());
+                tokio::join!(
+                    self.follow_configs(),
+                    self.follow_instances(),
+                    self.keep_reporting()
+                );
             }
             Phase::Paused => {
                 self.beat_all().await;
-                tokio::join!(self.keep_alive(), self.tell());
+                tokio::join!(self.keep_alive(), self.keep_reporting());
             }
             Phase::Ending | Phase::Dropping => {
                 tokio::select! {
                     () = self.end() => {}
-                    () = self.tell() => {}
+                    () = self.keep_reporting() => {}
                 }
             }
         }
     }
 
     /// Reports to all nodes how far this one is, again and again.
-    async fn tell(&self) {
+    async fn keep_reporting(&self) {
         loop {
             let is_first = self.report().lag_ms(0).is_none();
             self.write_report().await;
-            sleep(if is_first { TELL_FIRST_EVERY } else { TELL_EVERY }).await;
+            sleep(if is_first {
+                REPORT_FIRST_EVERY
+            } else {
+                REPORT_EVERY
+            })
+            .await;
         }
     }
 

@@ -22,7 +22,7 @@ use engine::clock;
 use migration::client::{Asker, Client, ClientError, ConfigName, FOLLOWER, News};
 
 /// Maximum number of changed names of one side that wait to be compared. Beyond it, everything is compared.
-const TOLD_MAX: usize = 20_000;
+const PENDING_MAX: usize = 20_000;
 /// Maximum number of names of a connection. Servers have limits for each client.
 const NAMES_MAX: usize = 50_000;
 /// Number of configs in a request.
@@ -47,8 +47,8 @@ pub(super) const REST: Duration = Duration::from_millis(30);
 #[derive(Debug, Default)]
 pub struct Changes {
     is_followed: AtomicBool,
-    pub(super) configs: Told<ConfigKey>,
-    pub(super) services: Told<ServiceKey>,
+    pub(super) configs: PendingNames<ConfigKey>,
+    pub(super) services: PendingNames<ServiceKey>,
 }
 
 /// Records changes as long as it exists.
@@ -100,16 +100,16 @@ impl Drop for Recording<'_> {
 
 /// What has changed on one side and was not compared yet.
 #[derive(Debug)]
-pub(super) struct Told<K> {
+pub(super) struct PendingNames<K> {
     names: Mutex<HashSet<K>>,
     /// Set when names may be missing: a connection has ended, or there are too many.
     is_incomplete: AtomicBool,
     wake: Notify,
 }
 
-impl<K> Default for Told<K> {
-    fn default() -> Told<K> {
-        Told {
+impl<K> Default for PendingNames<K> {
+    fn default() -> PendingNames<K> {
+        PendingNames {
             names: Mutex::default(),
             is_incomplete: AtomicBool::new(false),
             wake: Notify::new(),
@@ -117,7 +117,7 @@ impl<K> Default for Told<K> {
     }
 }
 
-impl<K: Eq + Hash> Told<K> {
+impl<K: Eq + Hash> PendingNames<K> {
     fn names(&self) -> MutexGuard<'_, HashSet<K>> {
         self.names.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -125,7 +125,7 @@ impl<K: Eq + Hash> Told<K> {
     fn add(&self, names: impl IntoIterator<Item = K>) {
         let mut all = self.names();
         for name in names {
-            if all.len() < TOLD_MAX {
+            if all.len() < PENDING_MAX {
                 all.insert(name);
             } else {
                 self.is_incomplete.store(true, Ordering::Release);
@@ -160,7 +160,7 @@ struct Connection {
 /// The notifications about names of one kind.
 #[derive(Debug)]
 pub(super) struct Notices<K> {
-    told: Arc<Told<K>>,
+    pending: Arc<PendingNames<K>>,
     /// All names that the connections were asked about, with the position of the connection.
     known: HashMap<K, usize>,
     connections: Vec<Connection>,
@@ -171,7 +171,7 @@ pub(super) struct Notices<K> {
 impl<K> Default for Notices<K> {
     fn default() -> Notices<K> {
         Notices {
-            told: Arc::default(),
+            pending: Arc::default(),
             known: HashMap::new(),
             connections: Vec::new(),
             rests_until: None,
@@ -181,12 +181,12 @@ impl<K> Default for Notices<K> {
 
 /// A name about which there are notifications.
 pub(super) trait Noticed: Clone + Eq + Hash + Send + 'static {
-    /// What is told about it. Notifications about services do not contain the namespace.
-    fn told(news: News) -> Option<Self>;
+    /// The name that a notification is about. Notifications about services do not contain the namespace.
+    fn named_in(news: News) -> Option<Self>;
 }
 
 impl Noticed for ConfigKey {
-    fn told(news: News) -> Option<ConfigKey> {
+    fn named_in(news: News) -> Option<ConfigKey> {
         match news {
             News::Config(name) => Some(key_of(&name)),
             News::Service { .. } => None,
@@ -195,7 +195,7 @@ impl Noticed for ConfigKey {
 }
 
 impl Noticed for ServiceKey {
-    fn told(news: News) -> Option<ServiceKey> {
+    fn named_in(news: News) -> Option<ServiceKey> {
         match news {
             News::Service { group, service, .. } => {
                 Some(ServiceKey::new(&NamespaceId::default(), &group, &service))
@@ -221,13 +221,13 @@ impl<K: Noticed> Notices<K> {
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped before it completes.
-    pub(super) async fn next(&mut self, here: &Told<K>, until: Instant) -> Heard<K> {
+    pub(super) async fn next(&mut self, here: &PendingNames<K>, until: Instant) -> Heard<K> {
         tokio::select! {
             () = here.wake.notified() => {}
-            () = self.told.wake.notified() => {}
+            () = self.pending.wake.notified() => {}
             () = sleep_until(until) => {}
         }
-        let there = self.told.take();
+        let there = self.pending.take();
         if there.is_none() {
             self.rests_until = Some(clock::now() + LOST_REST);
             self.disconnect();
@@ -260,13 +260,13 @@ impl<K: Noticed> Notices<K> {
     async fn connect(&mut self, client: &mut Client) -> Result<&mut Connection, ClientError> {
         if self.connections.last().is_none_or(|last| last.names >= NAMES_MAX) {
             let mut listening = client.listen_as(FOLLOWER).await?;
-            let (asker, told) = (listening.asker(), Arc::clone(&self.told));
+            let (asker, pending) = (listening.asker(), Arc::clone(&self.pending));
             let mut receiver = JoinSet::new();
             receiver.spawn(async move {
                 while let Ok(news) = listening.next().await {
-                    told.add(K::told(news));
+                    pending.add(K::named_in(news));
                 }
-                told.lose();
+                pending.lose();
             });
             self.connections.push(Connection {
                 asker,
@@ -323,7 +323,7 @@ impl Notices<ConfigKey> {
         self.known
             .extend(part.iter().map(|(key, _)| ((*key).clone(), at)));
         if !changed.is_empty() {
-            self.told.add(changed.iter().map(key_of));
+            self.pending.add(changed.iter().map(key_of));
         }
         Ok(())
     }
@@ -378,12 +378,12 @@ impl Notices<ServiceKey> {
     /// The services that are meant by notifications, which do not tell the namespace.
     pub(super) fn of_namespaces(
         &self,
-        told: &HashSet<ServiceKey>,
+        noticed: &HashSet<ServiceKey>,
         namespaces: &[NamespaceId],
     ) -> Vec<ServiceKey> {
-        let named = told.iter().flat_map(|told| {
+        let named = noticed.iter().flat_map(|service| {
             let named = namespaces.iter();
-            named.map(|id| ServiceKey::new(id, told.group(), told.name()))
+            named.map(|id| ServiceKey::new(id, service.group(), service.name()))
         });
         named.filter(|key| self.known.contains_key(key)).collect()
     }

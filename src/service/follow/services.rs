@@ -45,7 +45,7 @@ pub(super) struct Cache {
     /// Whether services there are for ephemeral instances.
     kinds: HashMap<ServiceKey, bool>,
     /// Changes of operators that were sent there.
-    pub(super) told: HashMap<(ServiceKey, Endpoint), Registered>,
+    pub(super) sent_changes: HashMap<(ServiceKey, Endpoint), Registered>,
 }
 
 impl Follower {

@@ -1,7 +1,7 @@
 //! Configs of other registries, with their history and variants.
 
 use migration::client::Attributes;
-use migration::item::{Change, Config, Operation, Variant};
+use migration::item::{Config, Operation, PastChange, Variant};
 
 use super::{ImportOptions, Imported, Outcome, Step};
 use crate::service::config::{Configs, Name, NewConfig, NewGray};
@@ -144,7 +144,7 @@ impl Configs {
     }
 }
 
-fn earlier(change: Change, data_id: &str) -> EarlierChange {
+fn earlier(change: PastChange, data_id: &str) -> EarlierChange {
     EarlierChange {
         operation: match change.operation {
             Operation::Insert => config::Operation::Insert,

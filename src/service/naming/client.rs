@@ -302,7 +302,7 @@ impl NamingClient {
     }
 
     /// The earliest time at which a change of the service may be pushed; `None` without a subscription.
-    pub(in crate::service) fn may_be_told(&self, service: &ServiceKey) -> Option<Instant> {
+    pub(in crate::service) fn earliest_push(&self, service: &ServiceKey) -> Option<Instant> {
         Some(self.subscriptions().get(service)?.held_until)
     }
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::subscribers::{Subscriber, Subscribers, TOLD_BYTES_MAX};
+use super::subscribers::{ANSWER_BYTES_MAX, Subscriber, Subscribers};
 use crate::service::questions::Question;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{Publisher, Stamp};
@@ -166,7 +166,7 @@ impl Subscribers {
             let names = (service.namespace(), service.group(), service.name());
             bytes += 20 + names.0.len() + names.1.len() + names.2.len();
             services.push((names.0.to_owned(), names.1.to_owned(), names.2.to_owned()));
-            bytes > TOLD_BYTES_MAX
+            bytes > ANSWER_BYTES_MAX
         });
         let who = &watcher.who;
         Some(ClientOfNode {

@@ -147,9 +147,9 @@ impl HealthReports {
             .ask_those::<Vec<HealthReport>>(&question, |member| connected.contains(&member.id.0));
         // A list without the reports of other nodes is better than a late one.
         let others = tokio::time::timeout(OTHERS_WITHIN, ask).await.unwrap_or_default();
-        for (_, told) in others {
-            for (report, told) in reports.iter_mut().zip(told.unwrap_or_default()) {
-                report.merge(told);
+        for (_, answer) in others {
+            for (report, other) in reports.iter_mut().zip(answer.unwrap_or_default()) {
+                report.merge(other);
             }
         }
         reports

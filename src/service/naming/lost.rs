@@ -220,7 +220,7 @@ impl Services {
     /// Removes a service from the lists of lost ones.
     pub async fn dismiss_lost(&self, service: &ServiceKey) {
         self.subscribers.lost.dismiss(service);
-        self.tell_others(&Question::DismissLost(NamedService::of(service)))
+        self.broadcast(&Question::DismissLost(NamedService::of(service)))
             .await;
     }
 }

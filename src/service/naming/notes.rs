@@ -27,8 +27,8 @@ impl Services {
     pub async fn notes(&self, services: &[ServiceKey]) -> Vec<Note> {
         let mut notes = self.notes_here(services);
         let question = Question::ServiceNotes(services.iter().map(NamedService::of).collect());
-        for told in self.ask_connected::<Vec<Note>>(&question).await {
-            for (note, other) in notes.iter_mut().zip(told) {
+        for answer in self.ask_connected::<Vec<Note>>(&question).await {
+            for (note, other) in notes.iter_mut().zip(answer) {
                 note.subscribers += other.subscribers;
                 // The node that has registered an instance may know more than this one.
                 note.failing_since_ms = match (note.failing_since_ms, other.failing_since_ms) {

@@ -50,7 +50,7 @@ pub struct Watchers {
     pub count: usize,
     /// The first of them, sorted by address.
     pub first: Vec<Subscriber>,
-    /// True if `first` lacks subscribers that were asked for, because of `TOLD_BYTES_MAX`.
+    /// True if `first` lacks subscribers that were asked for, because of `ANSWER_BYTES_MAX`.
     pub is_cut: bool,
 }
 
@@ -64,7 +64,7 @@ impl Watchers {
             return Err(Error::Invalid(format!(
                 "of the {} subscribers only the first {} MiB of each node can be listed: ask for a lower page",
                 self.count,
-                TOLD_BYTES_MAX >> 20
+                ANSWER_BYTES_MAX >> 20
             )));
         }
         let all = self.first.len();
@@ -75,7 +75,7 @@ impl Watchers {
 
 /// Maximum size of the subscribers that a node returns for a service, in bytes. Pages beyond them are refused. Also the
 /// maximum size of the services that it returns for a subscriber.
-pub(super) const TOLD_BYTES_MAX: usize = 6 << 20;
+pub(super) const ANSWER_BYTES_MAX: usize = 6 << 20;
 
 /// The clients of the registry on this node: what they subscribe to, and what they have registered.
 #[derive(Debug)]
@@ -141,7 +141,7 @@ impl Subscribers {
         let mut bytes = 0;
         let fit = all.iter().take_while(|one| {
             bytes += one.cost_bytes();
-            bytes <= TOLD_BYTES_MAX
+            bytes <= ANSWER_BYTES_MAX
         });
         let fit = fit.count();
         let is_cut = fit < all.len();

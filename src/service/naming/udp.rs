@@ -56,7 +56,7 @@ pub struct UdpWish<'a> {
     /// UDP port of the client; 0: no notifications.
     pub port: u16,
     /// The address that the client reports; empty: that of the connection.
-    pub told_ip: &'a str,
+    pub claimed_ip: &'a str,
     /// Remote address of the connection, or the address named by a trusted proxy.
     pub peer: IpAddr,
     /// Name and version of the SDK.
@@ -72,8 +72,9 @@ impl Subscribers {
             return;
         }
         let peer = wish.peer.to_canonical();
-        let reported: Option<IpAddr> = wish.told_ip.trim().parse().ok();
-        let is_own = wish.told_ip.trim().is_empty() || reported.is_some_and(|ip| ip.to_canonical() == peer);
+        let reported: Option<IpAddr> = wish.claimed_ip.trim().parse().ok();
+        let is_own =
+            wish.claimed_ip.trim().is_empty() || reported.is_some_and(|ip| ip.to_canonical() == peer);
         let switches = self.registry.switches();
         if !is_own || !switches.push_enabled || !listens(&switches, wish.agent) {
             return;

@@ -173,7 +173,7 @@ fn note_end(client: &NamingClient, sent: Sent, taken: bool, outbox: &mut Outbox<
         }
         (WatcherTask::Service(service), false) => {
             client.metrics().failed.fetch_add(1, Relaxed);
-            if client.may_be_told(service).is_some() {
+            if client.earliest_push(service).is_some() {
                 outbox.failed(&subject, now);
             } else {
                 outbox.drop_sent(&subject);
@@ -201,7 +201,7 @@ fn note_service(
     since: Instant,
     outbox: &mut Outbox<WatcherTask>,
 ) {
-    match client.may_be_told(&service) {
+    match client.earliest_push(&service) {
         Some(at) if at > clock::now() => outbox.mark_later(WatcherTask::Service(service), since, at),
         Some(_) => outbox.mark(WatcherTask::Service(service), since),
         None => {}

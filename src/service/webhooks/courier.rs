@@ -13,7 +13,7 @@ use super::Webhooks;
 use super::hook::{Hook, Progress};
 use super::message::{self, CHANGES_MAX};
 use super::post::Post;
-use super::troubles::{self, Told};
+use super::troubles::{self, TroubleNotice};
 use crate::service::{Services, unreadable};
 use domain::model::ServiceKey;
 use domain::proposal::Proposed;
@@ -87,7 +87,7 @@ struct Courier {
     /// Changes for the next message, and when the first of them was read.
     gathered: Vec<(u64, Record)>,
     /// Troubles for the next message.
-    troubles: Vec<Told>,
+    troubles: Vec<TroubleNotice>,
     gathered_since: Instant,
     /// Number of the first row that was not read.
     read: u64,
@@ -147,9 +147,9 @@ impl Courier {
         let registry = &services.registry.discovery;
         let has_instances =
             |service: &ServiceKey| registry.look(|registry, _| registry.has_instances(service));
-        let told = &self.progress.troubles;
-        let (news, after) = troubles::news(&self.hook.filter, told, &present, has_instances);
-        if after == *told {
+        let reported = &self.progress.troubles;
+        let (news, after) = troubles::news(&self.hook.filter, reported, &present, has_instances);
+        if after == *reported {
             return Ok(());
         }
         self.progress.troubles = after;

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::hook::{ConfigTarget, proposal_in};
-use super::troubles::Told;
+use super::troubles::TroubleNotice;
 use crate::service::node::ThisNode;
 use domain::state::Record;
 
@@ -30,16 +30,16 @@ pub(super) struct Message {
     /// Number of changes before these that the receiver is not told of.
     missed: u64,
     /// In the order in which they were made.
-    changes: Vec<Change>,
+    changes: Vec<ReportedChange>,
     /// What is wrong since the last message, or not any more.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    troubles: Vec<Told>,
+    troubles: Vec<TroubleNotice>,
 }
 
 /// A change, without any content.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Change {
+struct ReportedChange {
     /// Number in the audit log. A receiver that gets a change twice recognizes it by this number.
     number: u64,
     at_ms: i64,
@@ -69,7 +69,7 @@ pub(super) fn test(node: &ThisNode, now_ms: i64) -> Message {
 /// A message about changes and troubles. `missed` changes were left out before these.
 pub(super) fn changes(
     node: &ThisNode,
-    (records, troubles): (&[(u64, Record)], &[Told]),
+    (records, troubles): (&[(u64, Record)], &[TroubleNotice]),
     missed: u64,
     now_ms: i64,
 ) -> Message {
@@ -86,7 +86,7 @@ pub(super) fn changes(
         troubles: troubles.to_vec(),
         changes: records
             .iter()
-            .map(|(number, record)| Change {
+            .map(|(number, record)| ReportedChange {
                 number: *number,
                 at_ms: record.at_ms,
                 user: record.user.clone(),
@@ -131,9 +131,9 @@ impl Message {
         if self.missed > 0 {
             text.push_str(&format!(" ({} earlier ones were left out)", self.missed));
         }
-        for told in self.troubles.iter().take(LINES_MAX) {
+        for trouble in self.troubles.iter().take(LINES_MAX) {
             text.push('\n');
-            text.push_str(&told.text());
+            text.push_str(&trouble.text());
         }
         for change in self.changes.iter().take(LINES_MAX) {
             let who = if change.user.is_empty() {

@@ -22,8 +22,8 @@ use engine::clock;
 const LOOK_EVERY: Duration = Duration::from_secs(10);
 /// Time for which an address whose logins are refused counts as trouble, ms.
 const REFUSED_MS: i64 = 300_000;
-/// Maximum length of all troubles that a hook remembers, in bytes. Further ones are not told.
-const TOLD_BYTES_MAX: usize = 8_192;
+/// Maximum length of all troubles that a hook remembers, in bytes. Further ones are not reported.
+const REMEMBERED_BYTES_MAX: usize = 8_192;
 /// Maximum number of services of each look.
 const SERVICES_MAX: usize = 100;
 
@@ -42,14 +42,14 @@ pub(in crate::service) struct Trouble {
 /// A trouble in a message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Told {
+pub(super) struct TroubleNotice {
     #[serde(flatten)]
     pub(super) trouble: Trouble,
     /// Whether it has ended.
     pub(super) is_over: bool,
 }
 
-impl Told {
+impl TroubleNotice {
     /// A line for people.
     pub(super) fn text(&self) -> String {
         let Trouble { kind, target, reason } = &self.trouble;
@@ -96,14 +96,14 @@ fn key_of(target: &str) -> Option<ServiceKey> {
     Some(ServiceKey::new(&NamespaceId::new(namespace), group, data_id))
 }
 
-/// What differs from the troubles that were told, and what is told then. `has_instances` tells whether a service is back: the
+/// What differs from the troubles that were reported, and what is reported then. `has_instances` tells whether a service is back: the
 /// list of lost services forgets, too.
 pub(super) fn news(
     filter: &Filter,
-    told: &BTreeSet<Trouble>,
+    reported: &BTreeSet<Trouble>,
     present: &BTreeSet<Trouble>,
     has_instances: impl Fn(&ServiceKey) -> bool,
-) -> (Vec<Told>, BTreeSet<Trouble>) {
+) -> (Vec<TroubleNotice>, BTreeSet<Trouble>) {
     let is_over = |trouble: &&Trouble| match trouble.kind {
         Kind::Service => key_of(&trouble.target).is_none_or(|key| has_instances(&key)),
         // Another reason is the same trouble.
@@ -111,29 +111,29 @@ pub(super) fn news(
             .iter()
             .any(|one| (one.kind, &one.target) == (trouble.kind, &trouble.target)),
     };
-    let over: BTreeSet<_> = told.iter().filter(is_over).cloned().collect();
-    let mut after: BTreeSet<_> = told.difference(&over).cloned().collect();
+    let over: BTreeSet<_> = reported.iter().filter(is_over).cloned().collect();
+    let mut after: BTreeSet<_> = reported.difference(&over).cloned().collect();
     let length = |trouble: &Trouble| trouble.target.len() + trouble.reason.len() + 64;
     let mut bytes: usize = after.iter().map(length).sum();
     let mut news: Vec<_> = over
         .into_iter()
         // Nobody needs to know when guessing has ended.
         .filter(|trouble| trouble.kind != Kind::Login)
-        .map(|trouble| Told {
+        .map(|trouble| TroubleNotice {
             trouble,
             is_over: true,
         })
         .collect();
     for trouble in present.iter().filter(|trouble| filter.covers_trouble(trouble)) {
-        let is_told = after
+        let is_reported = after
             .iter()
             .any(|one| (one.kind, &one.target) == (trouble.kind, &trouble.target));
         bytes += length(trouble);
-        if is_told || bytes > TOLD_BYTES_MAX {
+        if is_reported || bytes > REMEMBERED_BYTES_MAX {
             continue;
         }
         after.insert(trouble.clone());
-        news.push(Told {
+        news.push(TroubleNotice {
             trouble: trouble.clone(),
             is_over: false,
         });
@@ -243,8 +243,8 @@ mod tests {
             ..Filter::default()
         };
         let present = BTreeSet::from([node.clone(), service.clone(), other, guessing.clone()]);
-        let (news, told) = super::news(&filter, &BTreeSet::new(), &present, |_| false);
-        let texts: Vec<_> = news.iter().map(Told::text).collect();
+        let (news, reported) = super::news(&filter, &BTreeSet::new(), &present, |_| false);
+        let texts: Vec<_> = news.iter().map(TroubleNotice::text).collect();
         assert_eq!(
             texts,
             [
@@ -254,20 +254,20 @@ mod tests {
             ]
         );
         assert_eq!(
-            super::news(&filter, &told, &present, |_| false),
-            (Vec::new(), told.clone())
+            super::news(&filter, &reported, &present, |_| false),
+            (Vec::new(), reported.clone())
         );
         // A leader that was restarted knows of no lost service, but the service is still empty.
-        let (news, told) = super::news(&filter, &told, &BTreeSet::new(), |_| false);
+        let (news, reported) = super::news(&filter, &reported, &BTreeSet::new(), |_| false);
         assert_eq!(
-            news.iter().map(Told::text).collect::<Vec<_>>(),
+            news.iter().map(TroubleNotice::text).collect::<Vec<_>>(),
             ["node 2 (10.0.0.2:9848) is back"]
         );
-        let (news, told) = super::news(&filter, &told, &BTreeSet::new(), |_| true);
+        let (news, reported) = super::news(&filter, &reported, &BTreeSet::new(), |_| true);
         assert_eq!(
-            news.iter().map(Told::text).collect::<Vec<_>>(),
+            news.iter().map(TroubleNotice::text).collect::<Vec<_>>(),
             ["prod:g:naming/pay has instances again"]
         );
-        assert!(told.is_empty());
+        assert!(reported.is_empty());
     }
 }

@@ -1,7 +1,7 @@
 //! Writes a whole plan as one change: clients get all of it or nothing.
 
 use super::{Desired, PublishPlan, prepared};
-use crate::client::{self, Attributes, Change, ClientError, Condition, Config, NewConfig};
+use crate::client::{self, Attributes, ClientError, Condition, Config, ConfigChange, NewConfig};
 use crate::{Context, Failure};
 
 /// Maximum number of configs that servers change together.
@@ -48,7 +48,7 @@ impl PublishPlan {
                 None => Condition::Absent,
                 Some(known) => Condition::Md5(&known.md5),
             };
-            Change {
+            ConfigChange {
                 group: &one.group,
                 data_id: &one.data_id,
                 new: Some(NewConfig {
@@ -60,7 +60,7 @@ impl PublishPlan {
                 condition,
             }
         });
-        let deleted = self.gone.iter().map(|one| Change {
+        let deleted = self.gone.iter().map(|one| ConfigChange {
             group: &one.group,
             data_id: &one.data_id,
             new: None,

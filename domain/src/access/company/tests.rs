@@ -34,7 +34,7 @@ fn account(id: &str) -> Account {
 fn login(user: &str, id: &str, roles: &[&str]) -> Edit {
     Edit::CompanyLogin(CompanyLogin {
         user: user.into(),
-        told: CompanyUser {
+        company: CompanyUser {
             account: account(id),
             roles: roles.iter().map(|role| Arc::from(*role)).collect(),
             lacks_groups: false,

@@ -7,7 +7,7 @@ use raft::Index;
 use super::{ApplyFault, Pending};
 use crate::access::{Directory, Edit as AccessEdit};
 use crate::config::Authorship;
-use crate::config::batch::{Change, Step};
+use crate::config::batch::{Step, StepChange};
 use crate::model::{ConfigKey, NamespaceId};
 use crate::proposal::{
     Actor, EMERGENCY, ENDED_MAX, Edit, Known, OPEN_MAX, Phase, Proposal, ProposalRefusal, Proposed,
@@ -365,8 +365,8 @@ fn change(proposal: &mut Proposal, edit: Edit, who: Actor<'_>, index: Index) -> 
 fn proposed(step: &Step) -> Proposed {
     let key: &ConfigKey = step.key();
     let new_md5 = match &step.change {
-        Change::Publish(publish) => publish.md5.to_string(),
-        Change::Remove(_) => String::new(),
+        StepChange::Publish(publish) => publish.md5.to_string(),
+        StepChange::Remove(_) => String::new(),
     };
     Proposed {
         namespace_id: key.public_namespace().to_owned(),

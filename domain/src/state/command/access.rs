@@ -71,11 +71,11 @@ pub(super) fn to_wire(edit: &Edit) -> wire::AccessEdit {
         Edit::ChangeSecrets(change) => Wire::ChangeSecrets(secrets_to_wire(change)),
         Edit::ForgetSecrets(now_s) => Wire::ForgetSecrets(*now_s),
         Edit::CompanyLogin(login) => Wire::CompanyLogin(wire::CompanyLogin {
-            account: Some(account_to_wire(&login.told.account)),
+            account: Some(account_to_wire(&login.company.account)),
             user: login.user.to_string(),
-            roles: login.told.roles.iter().map(ToString::to_string).collect(),
-            lacks_groups: login.told.lacks_groups,
-            now_ms: login.told.login_ms,
+            roles: login.company.roles.iter().map(ToString::to_string).collect(),
+            lacks_groups: login.company.lacks_groups,
+            now_ms: login.company.login_ms,
         }),
         Edit::Link { user, account } => Wire::Link(wire::CompanyLink {
             user: user.to_string(),
@@ -138,7 +138,7 @@ fn company_login(login: wire::CompanyLogin) -> Result<CompanyLogin, CommandError
     let roles = login.roles.into_iter().map(|role| Ok(name(role)?.into()));
     Ok(CompanyLogin {
         user: name(login.user)?,
-        told: CompanyUser {
+        company: CompanyUser {
             account: account_from_wire(login.account)?,
             roles: roles.collect::<Result<_, CommandError>>()?,
             lacks_groups: login.lacks_groups,
@@ -311,7 +311,7 @@ mod tests {
             Edit::ForgetSecrets(11),
             Edit::CompanyLogin(CompanyLogin {
                 user: user.into(),
-                told: CompanyUser {
+                company: CompanyUser {
                     account: account(),
                     roles: [role.into()].into(),
                     lacks_groups: true,

@@ -9,13 +9,13 @@ use super::{
     removal_to_wire,
 };
 use crate::config::Expectation;
-use crate::config::batch::{Change, Expected, Step};
+use crate::config::batch::{Expected, Step, StepChange};
 
 pub(in crate::state) fn to_wire(steps: &[Step]) -> wire::ConfigBatch {
     let step = |step: &Step| wire::ConfigStep {
         change: Some(match &step.change {
-            Change::Publish(publish) => Wire::Put(Box::new(publish_to_wire(publish))),
-            Change::Remove(removal) => Wire::Remove(Box::new(removal_to_wire(removal))),
+            StepChange::Publish(publish) => Wire::Put(Box::new(publish_to_wire(publish))),
+            StepChange::Remove(removal) => Wire::Remove(Box::new(removal_to_wire(removal))),
         }),
         expected: match step.expected {
             Expected::Anything => None,
@@ -44,9 +44,9 @@ fn step_from_wire(step: wire::ConfigStep) -> Result<Step, CommandError> {
                     "a publish in a batch has a part too many",
                 ));
             }
-            Change::Publish(Box::new(publish))
+            StepChange::Publish(Box::new(publish))
         }
-        Wire::Remove(removal) => Change::Remove(removal_from_wire(*removal)?),
+        Wire::Remove(removal) => StepChange::Remove(removal_from_wire(*removal)?),
     };
     let expected = match step.expected.as_deref() {
         None => Expected::Anything,

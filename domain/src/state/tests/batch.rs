@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::support::{Log, Node, Random, authorship, key};
 use super::{page, run};
-use crate::config::batch::{Change, Expected, Step, StepRefusal};
+use crate::config::batch::{Expected, Step, StepChange, StepRefusal};
 use crate::config::{Expectation, GrayError, Publish, Removal, Variant};
 use crate::model::{ConfigKey, Md5};
 use crate::state::{BATCH_STEPS_MAX, Command, Event, FEATURE_LEVEL_MAX, InvalidCommand, Outcome};
@@ -176,8 +176,8 @@ fn carried_out(model: &Model, steps: &[Step]) -> Option<Model> {
     let mut model = model.clone();
     for step in steps {
         let variant = match &step.change {
-            Change::Publish(publish) => publish.variant.gray_name().to_owned(),
-            Change::Remove(removal) => removal.variant.clone().unwrap_or_default(),
+            StepChange::Publish(publish) => publish.variant.gray_name().to_owned(),
+            StepChange::Remove(removal) => removal.variant.clone().unwrap_or_default(),
         };
         let name = (step.key().clone(), variant);
         let found = model.get(&name).map(|content| Md5::of(content.as_bytes()));
@@ -190,11 +190,11 @@ fn carried_out(model: &Model, steps: &[Step]) -> Option<Model> {
             return None;
         }
         match &step.change {
-            Change::Publish(publish) => {
+            StepChange::Publish(publish) => {
                 let content = String::from_utf8(publish.content.to_vec()).expect("a text");
                 model.insert(name, content);
             }
-            Change::Remove(_) => drop(model.remove(&name)),
+            StepChange::Remove(_) => drop(model.remove(&name)),
         }
     }
     Some(model)

@@ -44,7 +44,7 @@ enum Position {
 
 /// A key as it is compared with others. Two that are equal here are equal for applications.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Key<'a> {
+enum MappingKey<'a> {
     Text(&'a [char]),
     /// A number, a truth value, a time or null.
     Other(&'a [char]),
@@ -55,7 +55,7 @@ enum Key<'a> {
 /// An open mapping.
 #[derive(Debug, Default)]
 struct Mapping<'a> {
-    keys: HashSet<Key<'a>>,
+    keys: HashSet<MappingKey<'a>>,
     /// Whether the value of the key `<<` comes next or is being read. Its keys are not compared, as in SnakeYAML.
     is_merging: bool,
 }
@@ -403,10 +403,10 @@ impl<'a> Parser<'a> {
                 self.merging += 1;
                 return Ok(());
             }
-            Style::Plain if may_be_no_text(text) => Key::Other(text),
-            Style::Single if text.contains(&'\'') => Key::Escaped(style, text),
-            Style::Double if text.contains(&'\\') => Key::Escaped(style, text),
-            Style::Plain | Style::Single | Style::Double => Key::Text(text),
+            Style::Plain if may_be_no_text(text) => MappingKey::Other(text),
+            Style::Single if text.contains(&'\'') => MappingKey::Escaped(style, text),
+            Style::Double if text.contains(&'\\') => MappingKey::Escaped(style, text),
+            Style::Plain | Style::Single | Style::Double => MappingKey::Text(text),
             Style::Long => return Ok(()),
         };
         if is_merged || mapping.keys.insert(key) {

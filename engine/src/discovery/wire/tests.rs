@@ -146,7 +146,7 @@ impl Maker {
                 begin_again: self.chance(),
             },
             4 => Message::Alive { times: self.times() },
-            5 => Message::Tell,
+            5 => Message::AskVerify,
             7 => Message::Stamps((0..3).map(|_| (self.service(), Stamp(self.number()))).collect()),
             6 => Message::Ask {
                 origin: self.origin(),

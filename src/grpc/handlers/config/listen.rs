@@ -232,7 +232,7 @@ struct ToClient {
 impl Courier for ToClient {
     /// NOTE: the client may not have shown its login yet. This SDK sends its first request with a login up to a minute
     /// after a reconnect, and is told of changes until then. A notification contains nothing but the name of a config.
-    fn may_tell(&self, key: &ConfigKey) -> bool {
+    fn may_notify(&self, key: &ConfigKey) -> bool {
         let rights = Rights::of(Some(&self.services.access), &self.client);
         !rights.are_known() || rights.permit(&read(key))
     }

@@ -73,7 +73,7 @@ async fn answer<R: ServiceRequest>(call: &Call, request: &R) -> EncodedAnswer {
         }
         Err(failure) => failure,
     };
-    EncodedAnswer::failed(match failure.told_as::<R::Response<'_>>() {
+    EncodedAnswer::failed(match failure.into_response::<R::Response<'_>>() {
         Ok(answer) => nacos::frame_with(
             &answer.answering(id),
             SERVICE_INFO,

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use raft::NodeId;
 
 /// Difference from which it is reported, ms.
-const TOLD_FROM_MS: i64 = 1_000;
+const REPORTED_FROM_MS: i64 = 1_000;
 
 /// Number of rounds that must find it. A node that stood still for a moment answers with an old time.
 const ROUNDS: u32 = 5;
@@ -36,7 +36,7 @@ impl Offset {
     }
 
     fn is_wrong(self) -> bool {
-        self.ms.saturating_abs().saturating_sub(self.error_ms) >= TOLD_FROM_MS
+        self.ms.saturating_abs().saturating_sub(self.error_ms) >= REPORTED_FROM_MS
     }
 }
 

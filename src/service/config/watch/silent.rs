@@ -28,7 +28,7 @@ const SILENT_WITHIN: Duration = Duration::from_secs(70);
 
 /// Maximum number of configs of which a client is notified without having reported them. It finds further changes at
 /// its next comparison. Notifying it of everything in a busy namespace would be too expensive.
-const TOLD_MAX: usize = 1_000;
+const NOTIFIED_MAX: usize = 1_000;
 
 /// Properties of a client that listens to configs.
 #[derive(Clone, Copy, Debug, Default)]
@@ -101,7 +101,7 @@ impl Silence {
         Some(Guesses {
             newcomer: newcomer.take()?,
             until: self.until,
-            left: TOLD_MAX,
+            left: NOTIFIED_MAX,
         })
     }
 }

@@ -84,7 +84,7 @@ impl Client {
 }
 
 impl Courier for Client {
-    fn may_tell(&self, key: &ConfigKey) -> bool {
+    fn may_notify(&self, key: &ConfigKey) -> bool {
         !key.data_id().starts_with("secret")
     }
 
