@@ -145,7 +145,7 @@ impl Server {
         connections.peers.attach_services(&services);
         let gateway = Gateway::new(Arc::clone(&services), clients.clone());
         observers.disconnect_on_reload(Arc::clone(gateway.connections()));
-        let counters = Arc::clone(&services.metrics.grpc);
+        let counters = Arc::clone(&services.operation.metrics.grpc);
         ports.certificates.follow(&clients);
         listener.serve(Some(door), gateway, counters, &clients, &network);
         parts::start(&services, &foundation, committed).await?;

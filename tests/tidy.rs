@@ -2,6 +2,7 @@
 //! of functions, a description at the beginning of each file, and the accepted packages.
 
 mod loops;
+mod sizes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

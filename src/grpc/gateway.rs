@@ -53,7 +53,7 @@ pub fn counters() -> Grpc {
 impl Gateway {
     /// Serves requests with `services` until `stopping` begins.
     pub fn new(services: Arc<Services>, stopping: Shutdown) -> Arc<Gateway> {
-        let metrics = services.metrics.grpc.clone();
+        let metrics = services.operation.metrics.grpc.clone();
         let table = Table::new(handlers::rows());
         let gateway = Gateway::with(Some(services.clone()), table, metrics, stopping);
         services.clients.set_adapter(gateway.connections.clone());

@@ -19,7 +19,8 @@ use super::reply::{self, JSON_UTF8, Reply, TEXT};
 use super::routes::{Call, Route, rows};
 use super::{cookie, guard};
 use crate::service::Services;
-use crate::service::access::users::{AccessFilter, Welcome};
+use crate::service::access::accounts::AccessFilter;
+use crate::service::access::users::Welcome;
 use crate::service::access::{Access, Area, Denied, Identity, Needs};
 use domain::model::{Page, PageRequest};
 use engine::error::{Error, Result};
@@ -141,7 +142,7 @@ fn begin(call: Call<'_>) -> Result<Answer> {
                 "the set-up code is missing or wrong: every node prints it in its log (parameter setupCode)";
             return Err(Error::Invalid(text.to_owned()));
         }
-        let (user, password) = services.access.begin(password.as_deref(), from).await?;
+        let (user, password) = services.access.accounts.begin(password.as_deref(), from).await?;
         Ok(dialect.reply(json!({"username": user, "password": password})))
     }))
 }
@@ -163,7 +164,11 @@ fn create_user(call: Call<'_>) -> Result<Answer> {
         call.params.required("password")?.to_owned(),
     );
     changed(call, "create user ok!", move |services, who, from| async move {
-        services.access.create_user(&user, &password, &who, from).await
+        services
+            .access
+            .accounts
+            .create_user(&user, &password, &who, from)
+            .await
     })
 }
 
@@ -194,6 +199,7 @@ fn set_password(call: Call<'_>) -> Result<Answer> {
             access.confirm_password(&user, &old, from).await?;
         }
         access
+            .accounts
             .set_password((&user, &password), keep_tokens, &who, from)
             .await
     })
@@ -203,7 +209,7 @@ fn set_password(call: Call<'_>) -> Result<Answer> {
 fn delete_user(call: Call<'_>) -> Result<Answer> {
     let user = call.params.required("username")?.to_owned();
     changed(call, "delete user ok!", move |services, who, from| async move {
-        services.access.delete_user(&user, &who, from).await
+        services.access.accounts.delete_user(&user, &who, from).await
     })
 }
 
@@ -214,7 +220,7 @@ fn bind(call: Call<'_>) -> Result<Answer> {
         call.params.required("username")?.to_owned(),
     );
     changed(call, "add role ok!", move |services, who, from| async move {
-        services.access.bind(&role, &user, &who, from).await
+        services.access.accounts.bind(&role, &user, &who, from).await
     })
 }
 
@@ -224,7 +230,11 @@ fn unbind(call: Call<'_>) -> Result<Answer> {
     let user = call.params.get("username").unwrap_or_default().to_owned();
     let done = format!("delete role of user {user} ok!");
     changed(call, done, move |services, who, from| async move {
-        services.access.unbind(&role, Some(&user), &who, from).await
+        services
+            .access
+            .accounts
+            .unbind(&role, Some(&user), &who, from)
+            .await
     })
 }
 
@@ -248,6 +258,7 @@ fn permission(call: Call<'_>, done: &'static str, there: bool) -> Result<Answer>
         let permission = (role.as_str(), resource.as_str(), actions.as_str());
         services
             .access
+            .accounts
             .set_permission(permission, there, &who, from)
             .await
     })
@@ -273,7 +284,7 @@ fn users(call: Call<'_>) -> Result<Answer> {
     listed(call, |access, wanted, page| {
         // Password hashes are never shown. The empty field remains for clients that expect it.
         let shown = |user: String| json!({"username": user, "password": ""});
-        access.users(wanted, page).map(shown)
+        access.accounts.users(wanted, page).map(shown)
     })
 }
 
@@ -281,6 +292,7 @@ fn users(call: Call<'_>) -> Result<Answer> {
 fn roles(call: Call<'_>) -> Result<Answer> {
     listed(call, |access, wanted, page| {
         access
+            .accounts
             .bindings(wanted, page)
             .map(|(role, user)| json!({"role": role, "username": user}))
     })
@@ -293,7 +305,7 @@ fn permissions(call: Call<'_>) -> Result<Answer> {
     }
     listed(call, |access, wanted, page| {
         let shown = |(role, resource, actions): (String, String, domain::access::Actions)| json!({"role": role, "resource": resource, "action": actions.as_str()});
-        access.permissions(wanted, page).map(shown)
+        access.accounts.permissions(wanted, page).map(shown)
     })
 }
 
@@ -302,7 +314,11 @@ fn has_permission(call: Call<'_>) -> Result<Answer> {
     let params = &call.params;
     let (role, resource) = (params.required("role")?, params.required("resource")?);
     let actions = params.required("action")?;
-    let has = call.services.access.has_permission(role, resource, actions);
+    let has = call
+        .services
+        .access
+        .accounts
+        .has_permission(role, resource, actions);
     Ok(Answer::Ready(Dialect::V3.reply(has)))
 }
 
@@ -329,7 +345,7 @@ fn user_names(call: Call<'_>) -> Result<Answer> {
         parts: true,
         ..AccessFilter::default()
     };
-    let names = call.services.access.users(&wanted, all_names()).items;
+    let names = call.services.access.accounts.users(&wanted, all_names()).items;
     call.reply(names)
 }
 
@@ -344,6 +360,7 @@ fn role_names(call: Call<'_>) -> Result<Answer> {
     let mut names: Vec<_> = call
         .services
         .access
+        .accounts
         .bindings(&wanted, all_names())
         .items
         .into_iter()

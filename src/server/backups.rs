@@ -29,7 +29,7 @@ pub(super) async fn make(services: Arc<Services>, plan: Backups) {
         if now_ms.saturating_sub(failed_ms) < AGAIN_AFTER_MS {
             continue;
         }
-        let newest_ms = services.backups.results().good_ms;
+        let newest_ms = services.operation.backups.results().good_ms;
         // After a start, the time of the newest backup is taken from the folder.
         let newest_ms = if newest_ms == 0 {
             newest(&services, &plan)
@@ -39,7 +39,7 @@ pub(super) async fn make(services: Arc<Services>, plan: Backups) {
         if now_ms.saturating_sub(newest_ms) < every_ms {
             continue;
         }
-        let is_current = services.backups.is_current().await;
+        let is_current = services.operation.backups.is_current().await;
         let (made_by, into) = (Arc::clone(&services), plan.clone());
         let made = tokio::task::spawn_blocking(move || make_one(&made_by, &into, is_current)).await;
         let made = made.unwrap_or_else(|error| Err(error.to_string()));
@@ -50,7 +50,7 @@ pub(super) async fn make(services: Arc<Services>, plan: Backups) {
                 tracing::error!(dir = %plan.dir.display(), "no backup could be made, it is tried again: {error}");
             }
         }
-        services.backups.note(made);
+        services.operation.backups.note(made);
     }
 }
 
@@ -61,6 +61,7 @@ fn newest(services: &Services, plan: &Backups) -> i64 {
     };
     let Ok(backup) = Backup::open(&path) else { return 0 };
     services
+        .operation
         .backups
         .note(Ok((backup.manifest.made_ms, backup.size_bytes())));
     backup.manifest.made_ms
@@ -96,7 +97,7 @@ fn make_one(services: &Services, plan: &Backups, is_current: bool) -> Result<(i6
     };
     fs::create_dir_all(&plan.dir).map_err(at(&plan.dir))?;
     let volume = storage::statvfs(&plan.dir)().map_err(at(&plan.dir))?;
-    let needed = services.backups.bytes_max();
+    let needed = services.operation.backups.bytes_max();
     // The folder may be on the same volume as the log, which needs some free space.
     let free = volume
         .free_bytes
@@ -110,9 +111,12 @@ fn make_one(services: &Services, plan: &Backups, is_current: bool) -> Result<(i6
     let mut unfinished = Unfinished::create(path.clone()).map_err(|error| error.to_string())?;
     let scope = BackupScope {
         users: true,
-        secrets: services.backups.with_secrets(),
+        secrets: services.operation.backups.with_secrets(),
     };
-    let written = services.backups.write(is_current, scope, &mut unfinished);
+    let written = services
+        .operation
+        .backups
+        .write(is_current, scope, &mut unfinished);
     written.map_err(at(&path))?;
     let kept = unfinished.keep_as(|manifest| {
         let time = date_time(manifest.made_ms).replace(['-', ' ', ':'], "");

@@ -30,7 +30,7 @@ use crate::service::node::ThisNode;
 use crate::service::proposals::{self, Proposals};
 use crate::service::questions::OtherNodes;
 use crate::service::webhooks::{self, Webhooks};
-use crate::service::{Services, Shared};
+use crate::service::{Migration, Naming, Operation, Services, Shared};
 use domain::state::Reader;
 use engine::consensus::Handle;
 use engine::probe::Guard;
@@ -62,41 +62,48 @@ pub(super) fn services(from: &Foundation<'_>, company: CompanyLogins) -> Arc<Ser
     let access = Arc::new(Access::new(&shared, settings.access.clone(), company));
     let clients = Arc::new(Clients::new(&shared));
     let registry = registry(from, &shared);
+    let configs = Arc::new(configs(from, &shared));
     Arc::new(Services {
         ai: AiRegistry::new(
             &shared,
+            &configs,
+            &registry,
             Arc::clone(&observers.mcp_servers),
             Arc::clone(&observers.resources),
             settings.access.ai_is_public,
         ),
-        backups: Backups::new(&shared, &settings.storage),
         cluster: Cluster::new(&shared, Arc::clone(&clients), notices(from, &access)),
-        configs: configs(from, &shared),
-        follow: Follow::new(&shared, Arc::clone(&observers.followed)),
-        health: HealthReports::new(&shared, Arc::clone(&registry), observers.checks.probes()),
-        import_jobs: Jobs::new(&shared),
         locks: Locks::new(&shared, Arc::clone(&observers.locks)),
+        migration: Migration {
+            follow: Follow::new(&shared, Arc::clone(&observers.followed)),
+            imports: Jobs::new(&shared),
+        },
         namespaces: Namespaces::new(&shared),
+        naming: Naming {
+            health: HealthReports::new(&shared, Arc::clone(&registry), observers.checks.probes()),
+            subscribers: subscribers(from, &shared, &registry),
+            registry,
+        },
+        operation: operation(from, &shared),
         proposals: Proposals::new(&shared, Arc::clone(&observers.schedules)),
-        subscribers: subscribers(from, &shared, &registry),
-        webhooks: Webhooks::new(
-            &shared,
-            Arc::clone(&observers.board),
-            webhooks::Way {
-                guard: Guard::new(settings.operation.webhook_networks.clone(), vec![1..=u16::MAX]),
-                proxy: settings
-                    .operation
-                    .http_proxy
-                    .as_ref()
-                    .map(|url| url.expose().to_owned()),
-            },
-        ),
-        registry,
+        configs,
         clients,
         access,
-        metrics: shared.metrics,
         node: shared.node,
     })
+}
+
+fn operation(from: &Foundation<'_>, shared: &Shared) -> Operation {
+    let settings = &from.settings.operation;
+    let way = webhooks::Way {
+        guard: Guard::new(settings.webhook_networks.clone(), vec![1..=u16::MAX]),
+        proxy: settings.http_proxy.as_ref().map(|url| url.expose().to_owned()),
+    };
+    Operation {
+        backups: Backups::new(shared, &from.settings.storage),
+        metrics: Arc::clone(&shared.metrics),
+        webhooks: Webhooks::new(shared, Arc::clone(&from.observers.board), way),
+    }
 }
 
 fn shared(from: &Foundation<'_>) -> Shared {
@@ -190,9 +197,9 @@ pub(super) async fn start(
     stopping.spawn_while_running(async move { here.cluster.notices.log().await });
     let here = Arc::clone(services);
     stopping.spawn_while_running(async move { here.clients.log_busiest().await });
-    stopping.spawn_while_running(Arc::clone(&services.subscribers).serve_udp(udp));
+    stopping.spawn_while_running(Arc::clone(&services.naming.subscribers).serve_udp(udp));
     let here = Arc::clone(services);
-    stopping.spawn_while_running(async move { here.subscribers.count_those_of_lost().await });
+    stopping.spawn_while_running(async move { here.naming.subscribers.count_those_of_lost().await });
     let here = Arc::clone(services);
     stopping.spawn_while_running(async move { here.learn_ended_logins().await });
     if let Some(plan) = settings.storage.backups.clone() {

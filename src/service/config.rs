@@ -22,6 +22,8 @@ use bytes::Bytes;
 use tokio::sync::Semaphore;
 
 use self::freshness::Freshness;
+pub use self::history::Histories;
+pub use self::listening::Listeners;
 use self::request::invalid;
 pub use self::request::{Name, NewConfig, NewGray};
 pub use self::together::Together;
@@ -29,7 +31,6 @@ use super::log::ReplicatedLog;
 use super::metrics::Metrics;
 use super::namespace::Namespaces;
 use super::naming::switches::Board;
-use super::questions::OtherNodes;
 use super::{Caller, Shared, bugs, unexpected, unreadable};
 use domain::access::Visible;
 use domain::config::{
@@ -97,10 +98,13 @@ impl Reading {
 /// The configs of the cluster, and the clients of this node that listen to them.
 #[derive(Debug)]
 pub struct Configs {
+    /// Earlier versions.
+    pub history: Histories,
+    /// Who listens, for operators.
+    pub listeners: Listeners,
     log: ReplicatedLog,
     pub(super) state: Arc<Reader>,
     namespaces: Namespaces,
-    others: OtherNodes,
     /// The configs that clients listen to.
     pub(super) push: Arc<ConfigPush>,
     freshness: Freshness,
@@ -123,10 +127,17 @@ impl Configs {
         settings: settings::Config,
     ) -> Configs {
         Configs {
+            history: Histories {
+                state: Arc::clone(&shared.state),
+            },
+            listeners: Listeners {
+                state: Arc::clone(&shared.state),
+                push: Arc::clone(&push),
+                others: shared.others.clone(),
+            },
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             namespaces: Namespaces::new(shared),
-            others: shared.others.clone(),
             push,
             freshness: Freshness::default(),
             board,

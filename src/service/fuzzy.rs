@@ -204,7 +204,7 @@ impl Services {
                     None => teller.outbox.drop_sent(&subject),
                 }
             }
-            let pushes = &self.metrics.grpc.pushes;
+            let pushes = &self.operation.metrics.grpc.pushes;
             pushes.retried.fetch_add(teller.outbox.take_retries(), Relaxed);
             let rest_ends = teller.outbox.wakes_at();
             tokio::select! {

@@ -124,8 +124,8 @@ impl Services {
             Item::User(it) => self.access.import_user(&it, options).await,
             Item::Role(it) => self.access.import_role(&it, options).await,
             Item::Permission(it) => self.access.import_permission(&it, options).await,
-            Item::Service(it) => self.registry.import_service(it, options).await,
-            Item::Instance(it) => self.registry.import_instance(it, options).await,
+            Item::Service(it) => self.naming.registry.import_service(it, options).await,
+            Item::Instance(it) => self.naming.registry.import_instance(it, options).await,
         };
         match done {
             Err(error) if is_about_this_moment(&error) => Err(error),

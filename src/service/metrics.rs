@@ -25,15 +25,15 @@ pub struct Metrics {
 impl Services {
     /// The page in the text format of Prometheus; `None` if metrics are disabled.
     pub fn metrics_page(&self) -> Option<String> {
-        if !self.metrics.is_shown {
+        if !self.operation.metrics.is_shown {
             return None;
         }
         let mut page = Page::new();
         page.count(&names::BUILD, &[("version", env!("CARGO_PKG_VERSION"))], 1);
         let uptime = clock::now().saturating_duration_since(self.node.started);
         page.number(&names::UPTIME, &[], uptime.as_secs_f64());
-        self.metrics.http.render(&mut page);
-        self.metrics.grpc.render(&mut page);
+        self.operation.metrics.http.render(&mut page);
+        self.operation.metrics.grpc.render(&mut page);
         let status = self.cluster.log.consensus().status();
         cluster::raft(&mut page, &status, self.cluster.log.consensus().applied());
         self.cluster.agreement_page(&mut page);
@@ -58,9 +58,9 @@ impl Services {
         page.count(&names::PENDING_OPERATIONS, &[], operations as u64);
         page.count(&names::PENDING_BYTES, &[], bytes as u64);
         self.log_page(&mut page);
-        self.backups.render(&mut page);
-        self.follow.render(&mut page);
-        self.webhooks.render(&mut page);
+        self.operation.backups.render(&mut page);
+        self.migration.follow.render(&mut page);
+        self.operation.webhooks.render(&mut page);
         page.count(&names::CONFIGS, &[], self.configs.state.config_count() as u64);
         page.count(
             &names::CONFIG_VARIANTS,
@@ -72,25 +72,34 @@ impl Services {
             &[],
             self.configs.state.namespaces().len().saturating_sub(1) as u64,
         );
-        self.subscribers.naming_page(&mut page);
-        let (waiting, keys, watches) = self.configs.push.load();
-        page.count(&names::PUSH_WAITING, &[], waiting as u64);
-        page.count(&names::PUSH_KEYS, &[], keys as u64);
-        page.count(&names::PUSH_WATCHES, &[], watches as u64);
-        self.configs.push.metrics.render(&mut page);
-        let (clients, services, subscriptions) = self.subscribers.naming_push.load();
-        page.count(&names::NAMING_CLIENTS, &[], clients as u64);
-        page.count(&names::NAMING_SUBSCRIBED, &[], services as u64);
-        page.count(&names::NAMING_SUBSCRIPTIONS, &[], subscriptions as u64);
-        self.subscribers.naming_push.metrics.render(&mut page);
+        self.naming.subscribers.naming_page(&mut page);
+        self.push_page(&mut page);
         page.count(&names::REFUSABLE, &[], self.access.observed.refusable());
         page.count(&names::REFUSED, &[], self.access.observed.refused());
         let most = self.clients.busiest.most_per_second(clock::now());
         page.number(&names::BUSIEST_CLIENT, &[], most);
         self.nacos_page(&mut page);
         process::render(&mut page);
-        page.count(&names::LOG_LINES_DROPPED, &[], (self.metrics.log_lines_dropped)());
+        page.count(
+            &names::LOG_LINES_DROPPED,
+            &[],
+            (self.operation.metrics.log_lines_dropped)(),
+        );
         Some(page.finish())
+    }
+
+    /// Notifications of listeners and subscribers.
+    fn push_page(&self, page: &mut Page) {
+        let (waiting, keys, watches) = self.configs.push.load();
+        page.count(&names::PUSH_WAITING, &[], waiting as u64);
+        page.count(&names::PUSH_KEYS, &[], keys as u64);
+        page.count(&names::PUSH_WATCHES, &[], watches as u64);
+        self.configs.push.metrics.render(page);
+        let (clients, services, subscriptions) = self.naming.subscribers.naming_push.load();
+        page.count(&names::NAMING_CLIENTS, &[], clients as u64);
+        page.count(&names::NAMING_SUBSCRIBED, &[], services as u64);
+        page.count(&names::NAMING_SUBSCRIPTIONS, &[], subscriptions as u64);
+        self.naming.subscribers.naming_push.metrics.render(page);
     }
 
     fn log_page(&self, page: &mut Page) {

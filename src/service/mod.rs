@@ -52,37 +52,58 @@ pub struct Caller {
 pub struct Services {
     /// Users, permissions and the audit log.
     pub access: Arc<access::Access>,
-    /// What the AI registry keeps in memory.
+    /// MCP servers, agents, prompts and skills.
     pub ai: ai::AiRegistry,
-    /// Backups of this node.
-    pub backups: backup::Backups,
     /// Clients that are connected to this node.
     pub clients: Arc<clients::Clients>,
     /// Members, and what they know of each other.
     pub cluster: cluster::Cluster,
     /// Configs, and who listens to them.
-    pub configs: config::Configs,
-    /// Another registry that this cluster follows.
-    pub follow: follow::Follow,
-    /// Why instances fail.
-    pub health: naming::health::HealthReports,
-    /// Imports that this node carries out by itself.
-    pub import_jobs: imports::Jobs,
+    pub configs: Arc<config::Configs>,
     /// Distributed locks.
     pub locks: locks::Locks,
-    /// Counters of requests.
-    pub metrics: Arc<Metrics>,
+    /// Imports, and following another registry.
+    pub migration: Migration,
     /// Namespaces.
     pub namespaces: namespace::Namespaces,
+    /// Services, their instances and their subscribers.
+    pub naming: Naming,
     /// This node, as clients and other nodes see it.
     pub node: Arc<ThisNode>,
+    /// Backups, metrics and webhooks.
+    pub operation: Operation,
     /// Changes of configs that others look at first.
     pub proposals: proposals::Proposals,
+}
+
+/// The ways to move from another registry.
+#[derive(Debug)]
+pub struct Migration {
+    /// Another registry that this cluster follows.
+    pub follow: follow::Follow,
+    /// Imports that this node carries out by itself.
+    pub imports: imports::Jobs,
+}
+
+/// Service discovery.
+#[derive(Debug)]
+pub struct Naming {
+    /// Why instances fail.
+    pub health: naming::health::HealthReports,
     /// Services and their instances.
     pub registry: Arc<naming::ServiceRegistry>,
     /// Clients of the registry.
     pub subscribers: Arc<naming::subscribers::Subscribers>,
-    /// Systems that are told of changes.
+}
+
+/// What operators need to keep a node running.
+#[derive(Debug)]
+pub struct Operation {
+    /// Backups of this node.
+    pub backups: backup::Backups,
+    /// Counters of requests.
+    pub metrics: Arc<Metrics>,
+    /// Systems that are notified of changes.
     pub webhooks: webhooks::Webhooks,
 }
 

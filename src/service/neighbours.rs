@@ -101,7 +101,11 @@ struct Own {
 impl Services {
     /// The surroundings of a service, as far as the client may see them. Asks all nodes.
     pub async fn neighbours(&self, service: &ServiceKey, naming: &Visible, config: &Visible) -> Neighbours {
-        let callers = self.subscribers.watchers_everywhere(service, CALLERS_MAX).await;
+        let callers = self
+            .naming
+            .subscribers
+            .watchers_everywhere(service, CALLERS_MAX)
+            .await;
         let own = self.own(service);
         let mut wanted = LinksWanted {
             connections: own.connections.clone(),
@@ -156,7 +160,7 @@ impl Services {
 
     fn own(&self, service: &ServiceKey) -> Own {
         let mut own = Own::default();
-        self.registry.discovery.look(|registry, _| {
+        self.naming.registry.discovery.look(|registry, _| {
             for (endpoint, publisher, _) in registry.publishers(service).take(ASKED_MAX) {
                 match publisher {
                     Publisher::Connection(id) => own.connections.insert(id.to_string()),
@@ -194,7 +198,12 @@ impl Services {
             .into_iter()
             .take(ASKED_MAX)
             .map(|client| {
-                let services = self.subscribers.naming_push.subscribed_by(&client.id).into_iter();
+                let services = self
+                    .naming
+                    .subscribers
+                    .naming_push
+                    .subscribed_by(&client.id)
+                    .into_iter();
                 let services = services.map(|key| name(key.namespace(), key.group(), key.name()));
                 let configs = configs.remove(&client.id).unwrap_or_default().into_iter();
                 let configs = configs.map(|key| name(key.namespace(), key.group(), key.data_id()));
@@ -216,7 +225,7 @@ impl Services {
     ) -> Vec<Callers> {
         let ids: HashSet<&str> = callers.iter().map(|one| &*one.id).collect();
         let mut offered: HashMap<String, BTreeSet<ServiceKey>> = HashMap::new();
-        self.registry.scan_all(|registry, service| {
+        self.naming.registry.scan_all(|registry, service| {
             for (_, publisher, _) in registry.publishers(service) {
                 if let Publisher::Connection(id) = publisher
                     && ids.contains(&*id)
@@ -297,7 +306,7 @@ impl Services {
         while found.configs.len() > LISTED_MAX {
             found.configs.pop_last();
         }
-        self.registry.discovery.look(|registry, _| {
+        self.naming.registry.discovery.look(|registry, _| {
             let called = called.into_iter().take(LISTED_MAX);
             found.called = called
                 .map(|service| (service.clone(), registry.tally(&service)))

@@ -19,12 +19,8 @@ const FREE_BYTES_MIN: u64 = 256 << 20;
 #[derive(Debug)]
 pub struct ThisNode {
     id: u64,
-    /// Id of the cluster; empty while it is not known.
-    cluster_id: String,
-    /// Name that people give the cluster, if any.
-    pub cluster_title: Option<String>,
-    /// Colour by which people recognize the cluster, `#rrggbb`.
-    pub cluster_colour: Option<String>,
+    /// The cluster that it belongs to.
+    pub cluster: ClusterLabel,
     /// `host:port` of the HTTP port, as clients reach it.
     address: String,
     http_port: u16,
@@ -45,6 +41,17 @@ pub struct ThisNode {
     pub trusted_proxies: Vec<Subnet>,
 }
 
+/// What distinguishes a cluster from others.
+#[derive(Debug)]
+pub struct ClusterLabel {
+    /// Id of the cluster; empty while it is not known.
+    id: String,
+    /// Name that people give the cluster, if any.
+    pub title: Option<String>,
+    /// Colour by which people recognize the cluster, `#rrggbb`.
+    pub colour: Option<String>,
+}
+
 impl ThisNode {
     /// A node that starts now. `http_port` is the actual port; in the settings it may be 0.
     pub fn new(
@@ -57,9 +64,11 @@ impl ThisNode {
         let cluster_id = identity.cluster_id.map(|id| id.to_string());
         ThisNode {
             id: identity.node_id.0,
-            cluster_id: cluster_id.unwrap_or_default(),
-            cluster_title: settings.cluster.name.clone(),
-            cluster_colour: settings.cluster.colour.clone(),
+            cluster: ClusterLabel {
+                id: cluster_id.unwrap_or_default(),
+                title: settings.cluster.name.clone(),
+                colour: settings.cluster.colour.clone(),
+            },
             address: format!("{}:{http_port}", host_of(&settings.cluster.node_address)),
             http_port,
             scheme: if settings.network.http_tls_required {
@@ -84,7 +93,7 @@ impl ThisNode {
 
     /// First characters of the cluster id; empty while the id is not known.
     pub fn cluster_name(&self) -> &str {
-        self.cluster_id.get(..8).unwrap_or_default()
+        self.cluster.id.get(..8).unwrap_or_default()
     }
 
     /// Fingerprint of the settings that find accounts of the company and give them roles.
@@ -94,7 +103,7 @@ impl ThisNode {
 
     /// Id of the cluster; empty while it is not known.
     pub(super) fn cluster_id(&self) -> &str {
-        &self.cluster_id
+        &self.cluster.id
     }
 
     /// Name of the console's cookie. It contains the cluster, because browsers share cookies between the ports of a

@@ -292,7 +292,7 @@ impl Services {
     where
         T: DeserializeOwned + Send + 'static,
     {
-        let connected = self.registry.discovery.living();
+        let connected = self.naming.registry.discovery.living();
         let others = &self.cluster.others;
         let answers = others
             .ask_those(question, |member| connected.contains(&member.id.0))
@@ -317,7 +317,7 @@ impl Services {
                 first,
             } => {
                 let service = ServiceKey::new(&NamespaceId::new(&namespace), &group, &service);
-                written(&self.subscribers.watchers(&service, first))
+                written(&self.naming.subscribers.watchers(&service, first))
             }
             Question::Listeners {
                 namespace,
@@ -325,7 +325,7 @@ impl Services {
                 data_id,
             } => {
                 let key = ConfigKey::new(&NamespaceId::new(&namespace), &group, &data_id);
-                written(&self.configs.answer_listeners(&key))
+                written(&self.configs.listeners.answer_listeners(&key))
             }
             Question::Arrival {
                 namespace,
@@ -334,7 +334,7 @@ impl Services {
                 newest,
             } => {
                 let key = ConfigKey::new(&NamespaceId::new(&namespace), &group, &data_id);
-                let mut arrival = self.configs.arrival_here(&key, &newest);
+                let mut arrival = self.configs.listeners.arrival_here(&key, &newest);
                 self.describe_listening(&mut arrival);
                 written(&arrival)
             }
@@ -344,7 +344,7 @@ impl Services {
                 data_id,
             } => {
                 let key = ConfigKey::new(&NamespaceId::new(&namespace), &group, &data_id);
-                written(&self.configs.notify_late_here(&key))
+                written(&self.configs.listeners.notify_late_here(&key))
             }
             Question::ServiceNotes(services) => {
                 let services: Vec<_> = services.iter().map(NamedService::key).collect();
@@ -359,9 +359,9 @@ impl Services {
                 expression,
             } => {
                 let key = ConfigKey::new(&NamespaceId::new(&namespace), &group, &data_id);
-                written(&self.configs.reach_here(&key, &kind, &expression).ok()?)
+                written(&self.configs.listeners.reach_here(&key, &kind, &expression).ok()?)
             }
-            Question::Listened { ip } => written(&self.configs.answer_listened(&ip)),
+            Question::Listened { ip } => written(&self.configs.listeners.answer_listened(&ip)),
             Question::ClientMetrics(asked) => written(&self.clients.metrics_here(&asked).await),
             Question::Observed {} => written(&self.access.observed.rows()),
             Question::Busiest {} => written(&self.clients.busiest_here()),
@@ -370,11 +370,11 @@ impl Services {
             Question::Strangers {} => written(&self.access.strangers()),
             Question::Member {} => written(&self.cluster.member_here()),
             Question::Trends { day } => written(&self.cluster.trends.points(day)),
-            Question::Health { instances } => written(&self.health.answer(&instances)),
-            Question::RegistryClient { id } => written(&self.subscribers.client_here(&id)),
+            Question::Health { instances } => written(&self.naming.health.answer(&instances)),
+            Question::RegistryClient { id } => written(&self.naming.subscribers.client_here(&id)),
             Question::EndLogins { logins } => written(&self.access.note_ended(&logins)),
             Question::EndedLogins {} => written(&self.access.ended_logins()),
-            Question::DismissLost(service) => written(&self.subscribers.lost.dismiss(&service.key())),
+            Question::DismissLost(service) => written(&self.naming.subscribers.lost.dismiss(&service.key())),
             Question::Troubles {} => written(&self.troubles_here()),
             Question::Clients { part, most } => {
                 written(&self.clients.with(&part, most.unwrap_or(LISTED_MAX)))
@@ -383,7 +383,7 @@ impl Services {
                 written(&self.clients.move_all_but(keep, to.as_deref()).ok()?)
             }
             Question::ImportJob {} => written(&self.import_job_here()),
-            Question::CancelImport {} => written(&self.import_jobs.cancel_here()),
+            Question::CancelImport {} => written(&self.migration.imports.cancel_here()),
             Question::Points { at } => written(&self.cluster.points_at(&at)),
         };
         answer.filter(|answer| answer.len() < ANSWER_BYTES_MAX)

@@ -10,7 +10,7 @@ impl Services {
     /// `host:port` of the HTTP port of the member that is responsible for an HTTP client, given as `ip:port`. All nodes
     /// that are connected to the same members give the same result.
     pub async fn responsible_server(&self, client: &str) -> String {
-        let id = self.registry.discovery.responsible_for_client(client);
+        let id = self.naming.registry.discovery.responsible_for_client(client);
         self.cluster.http_address_of(id).await
     }
 
@@ -24,10 +24,12 @@ impl Services {
     /// The reason why it cannot, as a sentence for operators.
     pub fn ready(&self, asks_for_pod: bool) -> Result<(), String> {
         self.cluster.health()?;
-        if asks_for_pod && self.registry.discovery.readiness() == discovery::Readiness::AwaitingClients {
+        if asks_for_pod && self.naming.registry.discovery.readiness() == discovery::Readiness::AwaitingClients
+        {
             return Ok(());
         }
-        self.registry
+        self.naming
+            .registry
             .is_ready()
             .map_err(|error| format!("the service registry is not complete yet: {error}"))
     }

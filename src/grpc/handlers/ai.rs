@@ -17,7 +17,7 @@ use serde_json::value::RawValue;
 
 use super::naming::Connected;
 use crate::grpc::dispatch::{Call, Failure, Row, rows};
-use crate::service::ai::skills::{prompt_json, prompt_key};
+use crate::service::ai::skills::prompt_key;
 use crate::service::ai::{self, AgentRelease, McpName, McpRelease, ReleaseAs};
 use crate::service::naming::NewInstance;
 use domain::ai::agent::Endpoint as AgentEndpoint;
@@ -72,7 +72,7 @@ async fn query_mcp<'a>(
     call: &'a Call,
     request: QueryMcpServerRequest<'a>,
 ) -> Result<QueryMcpServerResponse<'a>, Failure> {
-    call.services().ai_is_ready().await?;
+    call.services().ai.wait_until_ready().await?;
     let namespace = ai::namespace(Some(&request.namespace))?;
     let name = McpName {
         name: Some(named("mcpName", &request.name)?),
@@ -80,7 +80,9 @@ async fn query_mcp<'a>(
     };
     let found = call
         .services()
-        .mcp_server(&namespace, name, given(&request.version))?;
+        .ai
+        .mcp
+        .server(&namespace, name, given(&request.version))?;
     Ok(QueryMcpServerResponse {
         server: json(found)?,
         ..QueryMcpServerResponse::ok()
@@ -110,7 +112,12 @@ async fn release_mcp<'a>(
     } else {
         ReleaseAs::Version
     };
-    let id = call.services().release_mcp(&release, how, &call.caller()).await?;
+    let id = call
+        .services()
+        .ai
+        .mcp
+        .release(&release, how, &call.caller())
+        .await?;
     Ok(ReleaseMcpServerResponse {
         id: Some(id.into()),
         ..ReleaseMcpServerResponse::ok()
@@ -140,7 +147,7 @@ async fn mcp_endpoint<'a>(
     call: &'a Call,
     request: McpServerEndpointRequest<'a>,
 ) -> Result<McpServerEndpointResponse<'a>, Failure> {
-    call.services().ai_is_ready().await?;
+    call.services().ai.wait_until_ready().await?;
     let wish = Wish::read(&request.kind)?;
     let namespace = ai::namespace(Some(&request.namespace))?;
     let (name, version) = (named("mcpName", &request.name)?, given(&request.version));
@@ -155,13 +162,13 @@ async fn mcp_endpoint<'a>(
         // Clients name no version when they leave. The latest one may be another than when they came.
         let client = &Connected::of(call)?.client;
         let registered = client.registered();
-        for service in call.services().mcp_services(&namespace, name)? {
+        for service in call.services().ai.mcp.services(&namespace, name)? {
             if registered.contains(&service) {
                 client.deregister(&service, instance.0.clone());
             }
         }
     } else {
-        let service = call.services().mcp_service(&namespace, name, version)?;
+        let service = call.services().ai.mcp.service(&namespace, name, version)?;
         change(call, &service, wish, instance)?;
     }
     Ok(McpServerEndpointResponse {
@@ -186,7 +193,7 @@ fn instance(
         metadata: metadata.collect(),
         ..NewInstance::default()
     };
-    let (endpoint, instance) = new.check(call.services().registry.metadata_max())?;
+    let (endpoint, instance) = new.check(call.services().naming.registry.metadata_max())?;
     Ok((endpoint, instance, true))
 }
 
@@ -208,9 +215,9 @@ async fn query_agent<'a>(
     call: &'a Call,
     request: QueryAgentCardRequest<'a>,
 ) -> Result<QueryAgentCardResponse<'a>, Failure> {
-    call.services().ai_is_ready().await?;
+    call.services().ai.wait_until_ready().await?;
     let namespace = ai::namespace(Some(&request.namespace))?;
-    let card = call.services().agent_card(
+    let card = call.services().ai.agents.card(
         &namespace,
         named("agentName", &request.name)?,
         given(&request.version),
@@ -233,7 +240,7 @@ async fn release_agent<'a>(
         as_latest: request.as_latest,
         is_by_client: true,
     };
-    call.services().release_agent(release, &call.caller()).await?;
+    call.services().ai.agents.release(release, &call.caller()).await?;
     Ok(ReleaseAgentCardResponse::ok())
 }
 
@@ -304,9 +311,12 @@ async fn query_prompt<'a>(
     request: QueryPromptRequest<'a>,
 ) -> Result<QueryPromptResponse<'a>, Failure> {
     let services = call.services();
-    services.ai_is_ready().await?;
+    services.ai.wait_until_ready().await?;
     let key = prompt_key(&ai::namespace(Some(&request.namespace))?, &request.name)?;
-    let selected = services.selected(&key, given(&request.version), given(&request.label))?;
+    let selected = services
+        .ai
+        .resources
+        .selected(&key, given(&request.version), given(&request.label))?;
     if given(&request.md5) == Some(selected.md5.hex().as_str()) {
         return Err(Failure::Answer {
             code: code::NOT_MODIFIED,
@@ -314,7 +324,7 @@ async fn query_prompt<'a>(
         });
     }
     let services = std::sync::Arc::clone(services);
-    let read = tokio::task::spawn_blocking(move || prompt_json(&services, &key, &selected));
+    let read = tokio::task::spawn_blocking(move || services.ai.resources.prompt_json(&key, &selected));
     let prompt = read
         .await
         .map_err(|error| engine::error::Error::Internal(error.to_string()))??;

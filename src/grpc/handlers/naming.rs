@@ -41,7 +41,7 @@ pub(super) fn connected(client: &Client, gateway: &Gateway) {
         .label("module")
         .is_none_or(|module| module == "naming");
     if is_of_registry {
-        gateway.services().subscribers.client_connected(&client.id);
+        gateway.services().naming.subscribers.client_connected(&client.id);
     }
 }
 
@@ -136,13 +136,18 @@ async fn persistent<'a>(
         "registerInstance" => {
             let (endpoint, instance, healthy) = one(call, request.instance)?;
             services
+                .naming
                 .registry
                 .register_persistent(service, endpoint, instance, healthy)
                 .await?;
         }
         "deregisterInstance" => {
             let endpoint = new_instance(request.instance)?.endpoint()?;
-            services.registry.deregister_persistent(service, endpoint).await?;
+            services
+                .naming
+                .registry
+                .deregister_persistent(service, endpoint)
+                .await?;
         }
         other => return Err(unknown_kind(other)),
     }
@@ -166,7 +171,11 @@ async fn list<'a>(
         .and_then(|page| PageRequest::new(page, number(request.page_size)))
         .ok_or_else(|| Failure::parameter("Param check invalid:pageSize begins at 1"))?;
     let visible = call.visible(Kind::Naming, &like.namespace_id())?;
-    let found = call.services().registry.services_of_group(&like, page, &visible);
+    let found = call
+        .services()
+        .naming
+        .registry
+        .services_of_group(&like, page, &visible);
     Ok(ServiceListResponse {
         count: i32::try_from(found.total).unwrap_or(i32::MAX),
         service_names: found
@@ -181,12 +190,12 @@ async fn list<'a>(
 /// Fails while this node does not know all instances yet. Clients would take an incomplete list as the truth and forget
 /// the other instances; after an error they ask again. If only the log is missing, this waits for a moment.
 pub(super) async fn ready(call: &Call) -> Result<(), Failure> {
-    ready_when(call, |services| services.registry.is_ready()).await
+    ready_when(call, |services| services.naming.registry.is_ready()).await
 }
 
 /// Like [`ready`], for one service.
 async fn ready_for(call: &Call, service: &ServiceKey) -> Result<(), Failure> {
-    ready_when(call, |services| services.registry.is_ready_for(service)).await
+    ready_when(call, |services| services.naming.registry.is_ready_for(service)).await
 }
 
 async fn ready_when(
@@ -217,7 +226,7 @@ fn service(namespace: &str, group: &str, name: &str) -> Result<ServiceKey, Failu
 
 fn one(call: &Call, sent: Sent<'_>) -> Result<(Endpoint, Instance, bool), Failure> {
     let healthy = sent.healthy;
-    let (endpoint, instance) = new_instance(sent)?.check(call.services().registry.metadata_max())?;
+    let (endpoint, instance) = new_instance(sent)?.check(call.services().naming.registry.metadata_max())?;
     Ok((endpoint, instance, healthy))
 }
 

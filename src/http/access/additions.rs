@@ -83,13 +83,17 @@ fn require(call: Call<'_>) -> Result<Answer> {
                 )));
             }
         }
-        services.access.require_logins(wanted, &who, from).await?;
+        services
+            .access
+            .accounts
+            .require_logins(wanted, &who, from)
+            .await?;
         Ok(json!({"required": wanted}))
     })
 }
 
 fn tokens(call: Call<'_>) -> Result<Answer> {
-    call.reply(call.services.access.api_tokens())
+    call.reply(call.services.access.accounts.api_tokens())
 }
 
 /// Creates a token. Its text is only contained in this answer and cannot be read again.
@@ -104,6 +108,7 @@ fn create_token(call: Call<'_>) -> Result<Answer> {
     call.reply_later(async move {
         let token = services
             .access
+            .accounts
             .create_api_token(&name, &role, days, &who, from)
             .await?;
         Ok(json!({"name": name, "role": role, "token": token}))
@@ -113,7 +118,7 @@ fn create_token(call: Call<'_>) -> Result<Answer> {
 fn revoke_token(call: Call<'_>) -> Result<Answer> {
     let name = call.params.required("name")?.to_owned();
     super::changed(call, "delete token ok!", move |services, who, from| async move {
-        services.access.revoke_api_token(&name, &who, from).await
+        services.access.accounts.revoke_api_token(&name, &who, from).await
     })
 }
 

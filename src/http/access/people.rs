@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::http::answer::Answer;
 use crate::http::pages::{PageJson, page};
 use crate::http::routes::{Call, Route, rows};
-use crate::service::access::users::AccessFilter;
+use crate::service::access::accounts::AccessFilter;
 use domain::access::Account;
 use engine::error::{Error, Result};
 

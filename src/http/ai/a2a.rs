@@ -36,21 +36,21 @@ fn get(call: Call<'_>) -> Result<Answer> {
         given(&call.params, "version"),
         given(&call.params, "registrationType"),
     );
-    call.reply(call.services.agent_card(&namespace, &name, version, kind)?)
+    call.reply(call.services.ai.agents.card(&namespace, &name, version, kind)?)
 }
 
 fn list(call: Call<'_>) -> Result<Answer> {
     let (namespace, page) = (namespace(&call)?, page_v3(&call.params)?);
     let (pattern, visible) = (pattern(&call.params, "agentName")?, visible(&call, &namespace)?);
     call.reply_listing(move |services, list| {
-        let found = services.agents(&namespace, &pattern, &visible, page);
+        let found = services.ai.agents.list(&namespace, &pattern, &visible, page);
         list.reply(PageJson::from(found))
     })
 }
 
 fn versions(call: Call<'_>) -> Result<Answer> {
     let (namespace, name) = agent(&call, Action::Read)?;
-    call.reply(call.services.agent_versions(&namespace, &name)?)
+    call.reply(call.services.ai.agents.versions(&namespace, &name)?)
 }
 
 fn card(call: &Call<'_>, default_type: &str) -> Result<AgentRelease> {
@@ -71,13 +71,19 @@ fn card(call: &Call<'_>, default_type: &str) -> Result<AgentRelease> {
 fn create(call: Call<'_>) -> Result<Answer> {
     let release = card(&call, "URL")?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.done_after(async move { services.release_agent(release, &caller).await }, OK)
+    call.done_after(
+        async move { services.ai.agents.release(release, &caller).await },
+        OK,
+    )
 }
 
 fn update(call: Call<'_>) -> Result<Answer> {
     let release = card(&call, "")?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.done_after(async move { services.change_agent(release, &caller).await }, OK)
+    call.done_after(
+        async move { services.ai.agents.change(release, &caller).await },
+        OK,
+    )
 }
 
 fn delete(call: Call<'_>) -> Result<Answer> {
@@ -86,7 +92,9 @@ fn delete(call: Call<'_>) -> Result<Answer> {
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let deleted = async move {
         services
-            .delete_agent(&namespace, &name, version.as_deref(), &caller)
+            .ai
+            .agents
+            .delete(&namespace, &name, version.as_deref(), &caller)
             .await
     };
     call.done_after(deleted, OK)

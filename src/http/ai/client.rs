@@ -13,7 +13,7 @@ use crate::http::reply::{self, Reply};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
 use crate::service::ai::http_clients;
-use crate::service::ai::skills::{prompt_json, prompt_key, skill_key};
+use crate::service::ai::skills::{prompt_key, skill_key};
 use domain::access::Action;
 use domain::ai::resource::{Key, Stored};
 use domain::model::NamespaceId;
@@ -40,7 +40,7 @@ fn capabilities(call: Call<'_>) -> Result<Answer> {
 /// The version that a client asks for.
 fn selected(call: &Call<'_>, key: &Key) -> Result<Stored> {
     let (version, label) = (given(&call.params, "version"), given(&call.params, "label"));
-    call.services.selected(key, version, label)
+    call.services.ai.resources.selected(key, version, label)
 }
 
 fn prompt(call: Call<'_>) -> Result<Answer> {
@@ -50,12 +50,12 @@ fn prompt(call: Call<'_>) -> Result<Answer> {
     if given(&call.params, "md5") == Some(selected.md5.hex().as_str()) {
         return Ok(Answer::Ready(reply::reply(StatusCode::NOT_MODIFIED, None, "")));
     }
-    call.reply_blocking(move |services| prompt_json(services, &key, &selected))
+    call.reply_blocking(move |services| services.ai.resources.prompt_json(&key, &selected))
 }
 
 fn skill(call: Call<'_>) -> Result<Answer> {
     let key = skill_key(&namespace(&call)?, required(&call.params, "name")?)?;
-    let is_open = call.services.ai_is_public() && call.services.ai_resource(&key)?.is_public;
+    let is_open = call.services.ai.is_public && call.services.ai.resources.get(&key)?.is_public;
     if !is_open {
         permit(&call, &key.namespace, Some(&key.name), Action::Read)?;
     }
@@ -74,7 +74,7 @@ fn skill(call: Call<'_>) -> Result<Answer> {
 
 /// The zip file of a skill, exactly as it was packed.
 pub(super) fn zip(services: &Services, key: &Key, stored: &Stored) -> Result<Reply> {
-    let packed = services.ai_content(key, &stored.version)?;
+    let packed = services.ai.resources.content(key, &stored.version)?;
     Ok(reply::with_headers(headers(key, stored), packed))
 }
 
@@ -150,7 +150,9 @@ fn serve(call: Call<'_>) -> Result<Answer> {
             (&*served.address, served.port),
         );
         services
-            .serve_mcp(server, version.as_deref(), at, &served.program)
+            .ai
+            .mcp
+            .serve(server, version.as_deref(), at, &served.program)
             .await?;
         Ok(times())
     })
@@ -163,7 +165,7 @@ fn stop_serving(call: Call<'_>) -> Result<Answer> {
             (&served.namespace, &*served.server),
             (&*served.address, served.port),
         );
-        services.stop_serving_mcp(server, at, &served.program).await
+        services.ai.mcp.stop_serving(server, at, &served.program).await
     };
     call.done_after(stopped, OK)
 }
@@ -172,7 +174,7 @@ fn stop_serving(call: Call<'_>) -> Result<Answer> {
 fn heartbeat(call: Call<'_>) -> Result<Answer> {
     let (program, services) = (program(&call)?, Arc::clone(call.services));
     call.reply_later(async move {
-        services.mcp_heartbeat(&program).await?;
+        services.ai.mcp.heartbeat(&program).await?;
         Ok(times())
     })
 }

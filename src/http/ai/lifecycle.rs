@@ -75,7 +75,9 @@ fn change(
     let (key, services) = (named(call, Action::Write)?, Arc::clone(call.services));
     let changed = async move {
         services
-            .change_ai_resource(&key, |resource| Ok(((), change(resource)?)))
+            .ai
+            .resources
+            .change(&key, |resource| Ok(((), change(resource)?)))
             .await
     };
     call.done_after(changed, OK)
@@ -87,7 +89,7 @@ fn version(call: &Call<'_>) -> Result<String> {
 
 fn delete(call: Call<'_>) -> Result<Answer> {
     let (key, services) = (named(&call, Action::Write)?, Arc::clone(call.services));
-    let deleted = async move { services.delete_ai_resource(&key).await };
+    let deleted = async move { services.ai.resources.delete(&key).await };
     if is_of_prompts(&call) {
         return call.done_after(deleted, true);
     }
@@ -106,7 +108,7 @@ fn submit(call: Call<'_>) -> Result<Answer> {
             let version = resource.submit(version.as_deref(), clock::wall_ms())?;
             Ok((version.into(), Contents::new()))
         };
-        services.change_ai_resource(&key, submit).await
+        services.ai.resources.change(&key, submit).await
     })
 }
 
@@ -132,7 +134,7 @@ fn force_publish(call: Call<'_>) -> Result<Answer> {
 /// There is no review here, so no version waits for one and could become a draft again.
 fn redraft(call: Call<'_>) -> Result<Answer> {
     let (key, version) = (named(&call, Action::Write)?, version(&call)?);
-    let resource = call.services.ai_resource(&key)?;
+    let resource = call.services.ai.resources.get(&key)?;
     let state = resource.version(&version).map(|stored| stored.state.as_str());
     Err(Error::Invalid(format!(
         "version {version} is {}: only a version under review becomes a draft again, and this server has no review",

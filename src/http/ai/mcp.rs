@@ -38,7 +38,7 @@ pub(super) fn server(call: &Call<'_>, action: Action) -> Result<(NamespaceId, St
     let namespace = namespace(call)?;
     let name = match (given(&call.params, "mcpName"), given(&call.params, "mcpId")) {
         (Some(name), _) => Some(name.to_owned()),
-        (None, Some(id)) => call.services.mcp_name(&namespace, id),
+        (None, Some(id)) => call.services.ai.mcp.name(&namespace, id),
         (None, None) => return Err(Error::missing("mcpName")),
     };
     permit(call, &namespace, name.as_deref(), action)?;
@@ -57,7 +57,7 @@ pub(super) fn named(name: &str) -> McpName<'_> {
 fn get(call: Call<'_>) -> Result<Answer> {
     let (namespace, name) = server(&call, Action::Read)?;
     let version = given(&call.params, "version");
-    let found = call.services.mcp_server(&namespace, named(&name), version)?;
+    let found = call.services.ai.mcp.server(&namespace, named(&name), version)?;
     reply_text(&call, found)
 }
 
@@ -65,7 +65,11 @@ fn get(call: Call<'_>) -> Result<Answer> {
 fn get_any(call: Call<'_>) -> Result<Answer> {
     let (namespace, name) = server(&call, Action::Read)?;
     let version = given(&call.params, "version");
-    let found = call.services.any_mcp_server(&namespace, named(&name), version)?;
+    let found = call
+        .services
+        .ai
+        .mcp
+        .any_server(&namespace, named(&name), version)?;
     reply_text(&call, found)
 }
 
@@ -73,7 +77,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
     let (namespace, page) = (namespace(&call)?, page_v3(&call.params)?);
     let (pattern, visible) = (pattern(&call.params, "mcpName")?, visible(&call, &namespace)?);
     call.reply_listing(move |services, list| {
-        let found = services.mcp_servers(&namespace, &pattern, &visible, page);
+        let found = services.ai.mcp.list(&namespace, &pattern, &visible, page);
         list.reply(PageJson::from(found))
     })
 }
@@ -113,7 +117,7 @@ pub(super) fn put(
     how: ReleaseAs,
 ) -> impl Future<Output = Result<String>> + Send + use<> {
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    async move { services.release_mcp(&release, how, &caller).await }
+    async move { services.ai.mcp.release(&release, how, &caller).await }
 }
 
 fn create(call: Call<'_>) -> Result<Answer> {
@@ -133,7 +137,7 @@ fn release(call: Call<'_>) -> Result<Answer> {
 fn update(call: Call<'_>) -> Result<Answer> {
     let release = specification(&call)?;
     if let Some(before) =
-        text(&release.server, "id").and_then(|id| call.services.mcp_name(&release.namespace, id))
+        text(&release.server, "id").and_then(|id| call.services.ai.mcp.name(&release.namespace, id))
     {
         // The request may give the server another name.
         permit(&call, &release.namespace, Some(&before), Action::Write)?;
@@ -149,7 +153,9 @@ fn delete(call: Call<'_>) -> Result<Answer> {
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let deleted = async move {
         services
-            .delete_mcp(&namespace, named(&name), version.as_deref(), &caller)
+            .ai
+            .mcp
+            .delete(&namespace, named(&name), version.as_deref(), &caller)
             .await
     };
     call.done_after(deleted, OK)
@@ -174,7 +180,9 @@ pub(super) fn set(call: &Call<'_>, field: &'static str, value: Value) -> Result<
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let changed = async move {
         services
-            .set_mcp(&namespace, named(&name), (field, value), &caller)
+            .ai
+            .mcp
+            .set(&namespace, named(&name), (field, value), &caller)
             .await
     };
     call.done_after(changed, OK)

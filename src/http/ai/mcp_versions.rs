@@ -50,7 +50,7 @@ fn shown(summary: &Summary, version: &str, state: State) -> Value {
 
 fn versions(call: Call<'_>) -> Result<Answer> {
     let ((namespace, name), page) = (server(&call, Action::Read)?, page_v3(&call.params)?);
-    let summary = call.services.mcp_summary(&namespace, named(&name))?;
+    let summary = call.services.ai.mcp.summary(&namespace, named(&name))?;
     let wanted = given(&call.params, "status");
     let all = summary.states();
     let all = all.filter(|(_, state)| wanted.is_none_or(|wanted| wanted == state.as_str()));
@@ -81,7 +81,7 @@ fn draft(call: &Call<'_>) -> Result<McpRelease> {
     let wanted = match wanted {
         Some(version) => version.trim().to_owned(),
         None => {
-            let known = call.services.mcp_summary(&namespace, named(&name)).ok();
+            let known = call.services.ai.mcp.summary(&namespace, named(&name)).ok();
             next_version(known.as_ref())
         }
     };
@@ -111,7 +111,10 @@ fn put_draft(call: &Call<'_>, is_there: bool) -> Result<Answer> {
     let made = put(call, release, ReleaseAs::Draft { is_there });
     Ok(Answer::later(async move {
         made.await?;
-        let found = services.any_mcp_server(&namespace, named(&name), Some(&version))?;
+        let found = services
+            .ai
+            .mcp
+            .any_server(&namespace, named(&name), Some(&version))?;
         Ok(dialect.reply_json(found.into()))
     }))
 }
@@ -126,13 +129,15 @@ fn change_draft(call: Call<'_>) -> Result<Answer> {
 
 fn delete_draft(call: Call<'_>) -> Result<Answer> {
     let (namespace, name) = server(&call, Action::Write)?;
-    let summary = call.services.mcp_summary(&namespace, named(&name))?;
+    let summary = call.services.ai.mcp.summary(&namespace, named(&name))?;
     let draft = summary.draft().map(str::to_owned);
     let draft = draft.ok_or_else(|| Error::NotFound(format!("the MCP server {name} has no draft")))?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let deleted = async move {
         services
-            .delete_mcp(&namespace, named(&name), Some(&draft), &caller)
+            .ai
+            .mcp
+            .delete(&namespace, named(&name), Some(&draft), &caller)
             .await
     };
     call.done_after(deleted, ())
@@ -146,9 +151,11 @@ fn turn(call: &Call<'_>, version: Option<&str>, turn: McpTurn) -> Result<Answer>
     call.reply_later(async move {
         let server = (&namespace, &*name);
         let version = services
-            .turn_mcp(server, version.as_deref(), turn, &caller)
+            .ai
+            .mcp
+            .turn(server, version.as_deref(), turn, &caller)
             .await?;
-        let summary = services.mcp_summary(&namespace, named(&name))?;
+        let summary = services.ai.mcp.summary(&namespace, named(&name))?;
         let state = summary.state(&version).unwrap_or(State::Offline);
         Ok(shown(&summary, &version, state))
     })
@@ -191,7 +198,7 @@ fn set_labels(call: Call<'_>) -> Result<Answer> {
     let labels: BTreeMap<String, String> = serde_json::from_str(required(&call.params, "labels")?)
         .map_err(|error| Error::Invalid(format!("labels is no JSON object of texts: {error}")))?;
     let (namespace, name) = server(&call, Action::Write)?;
-    let summary = call.services.mcp_summary(&namespace, named(&name))?;
+    let summary = call.services.ai.mcp.summary(&namespace, named(&name))?;
     let wrong = labels
         .values()
         .find(|version| summary.state(version) != Some(State::Online));

@@ -14,7 +14,7 @@ use crate::http::reply;
 use crate::http::routes::{Call, Route};
 use crate::service::Services;
 use crate::service::ai::resource as right_to;
-use crate::service::ai::skills::{NewVersion, Prompt, prompt_json, version_json};
+use crate::service::ai::skills::{NewVersion, Prompt, version_json};
 use domain::access::Action;
 use domain::ai::resource::{Key, Kind, Resource, Stored};
 use engine::error::{Error, Result};
@@ -58,7 +58,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
     let (pattern, visible) = (pattern(&call.params, "promptKey")?, visible(&call, &namespace)?);
     let tag = given(&call.params, "bizTags").map(str::to_owned);
     call.reply_listing(move |services, list| {
-        let mut found = services.ai_resources(Kind::Prompt, &namespace);
+        let mut found = services.ai.resources.list(Kind::Prompt, &namespace);
         found.retain(|(name, resource)| {
             let has_tag = tag
                 .as_ref()
@@ -72,7 +72,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
 
 fn governance(call: Call<'_>) -> Result<Answer> {
     let key = named(&call, Action::Read)?;
-    let resource = call.services.ai_resource(&key)?;
+    let resource = call.services.ai.resources.get(&key)?;
     let mut shown = summary(&key.name, &resource);
     let versions: Vec<_> = resource.versions.iter().rev().collect();
     shown["versions"] = versions
@@ -88,7 +88,7 @@ fn governance(call: Call<'_>) -> Result<Answer> {
 
 fn versions(call: Call<'_>) -> Result<Answer> {
     let (key, page) = (named(&call, Action::Read)?, page_v3(&call.params)?);
-    let resource = call.services.ai_resource(&key)?;
+    let resource = call.services.ai.resources.get(&key)?;
     let versions = resource.versions.iter().rev();
     let versions: Vec<_> = versions
         .map(|stored| version_json("promptKey", &key.name, stored))
@@ -98,7 +98,7 @@ fn versions(call: Call<'_>) -> Result<Answer> {
 
 /// The version that an operator asks for, in any state. Without one it is the draft, or else the latest.
 pub(super) fn any_version(call: &Call<'_>, key: &Key) -> Result<Stored> {
-    let resource = call.services.ai_resource(key)?;
+    let resource = call.services.ai.resources.get(key)?;
     let found = match given(&call.params, "version") {
         Some(version) => resource.version(version.trim()),
         None => resource.draft().or_else(|| resource.latest()),
@@ -117,9 +117,10 @@ fn version(call: Call<'_>) -> Result<Answer> {
     let stored = any_version(&call, &key)?;
     call.reply_blocking(move |services| {
         let mut shown = version_json("promptKey", &key.name, &stored);
-        if let (Some(shown), Value::Object(content)) =
-            (shown.as_object_mut(), prompt_json(services, &key, &stored)?)
-        {
+        if let (Some(shown), Value::Object(content)) = (
+            shown.as_object_mut(),
+            services.ai.resources.prompt_json(&key, &stored)?,
+        ) {
             shown.extend(content);
         }
         Ok(shown)
@@ -131,7 +132,7 @@ fn download(call: Call<'_>) -> Result<Answer> {
     let key = named(&call, Action::Read)?;
     let stored = any_version(&call, &key)?;
     Ok(Answer::blocking(call.services, move |services: &Services| {
-        let prompt = Prompt::stored(&services.ai_content(&key, &stored.version)?)?;
+        let prompt = Prompt::stored(&services.ai.resources.content(&key, &stored.version)?)?;
         let mut reply = reply::text(prompt.template);
         let headers = reply.headers_mut();
         headers.insert(
@@ -173,6 +174,8 @@ fn publish_at_once(call: Call<'_>) -> Result<Answer> {
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let made = async move {
         services
+            .ai
+            .resources
             .draft_prompt(&key, &prompt, &new, true, &caller)
             .await
             .map(drop)
@@ -198,12 +201,23 @@ fn make_draft(call: Call<'_>) -> Result<Answer> {
             (Some(prompt), _) => prompt,
             (None, based_on) => {
                 let (services, key) = (Arc::clone(&services), key.clone());
-                let read = move || Prompt::stored(&services.ai_content(&key, &based_on.unwrap_or_default())?);
+                let read = move || {
+                    Prompt::stored(
+                        &services
+                            .ai
+                            .resources
+                            .content(&key, &based_on.unwrap_or_default())?,
+                    )
+                };
                 let read = tokio::task::spawn_blocking(read).await;
                 read.map_err(|error| Error::Internal(error.to_string()))??
             }
         };
-        services.draft_prompt(&key, &prompt, &new, false, &caller).await
+        services
+            .ai
+            .resources
+            .draft_prompt(&key, &prompt, &new, false, &caller)
+            .await
     })
 }
 
@@ -214,6 +228,8 @@ fn change_draft(call: Call<'_>) -> Result<Answer> {
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let changed = async move {
         services
+            .ai
+            .resources
             .change_prompt_draft(&key, &prompt, &message, &caller)
             .await
     };
@@ -230,7 +246,7 @@ fn describe(call: Call<'_>) -> Result<Answer> {
             resource.description = description.as_str().into();
             Ok(((), Vec::new()))
         };
-        services.change_ai_resource(&key, change).await
+        services.ai.resources.change(&key, change).await
     };
     call.done_after(changed, OK)
 }

@@ -61,7 +61,7 @@ impl Reader {
     }
 
     fn sees(&self, namespace: &NamespaceId, name: &str, is_public: bool) -> bool {
-        let is_open = is_public && self.services.ai_is_public();
+        let is_open = is_public && self.services.ai.is_public;
         is_open
             || self
                 .rights
@@ -81,11 +81,11 @@ impl Reader {
             name: Some(name),
             id: None,
         };
-        let summary = self.services.mcp_summary(namespace, named)?;
+        let summary = self.services.ai.mcp.summary(namespace, named)?;
         if !self.sees_server(namespace, &summary.0) {
             return Err(Error::NotFound(format!("there is no server {name}")));
         }
-        let found = self.services.mcp_server(namespace, named, version)?;
+        let found = self.services.ai.mcp.server(namespace, named, version)?;
         let found: Object =
             serde_json::from_str(&found).map_err(|error| Error::Internal(error.to_string()))?;
         Ok(registered(&found))
@@ -171,7 +171,9 @@ fn servers(call: Call<'_>) -> Result<Answer> {
         };
         let all = reader
             .services
-            .mcp_servers(&namespace, &pattern, &Visible::everything(), whole);
+            .ai
+            .mcp
+            .list(&namespace, &pattern, &Visible::everything(), whole);
         let mut rest = all.items.iter().filter(|server| {
             let name = text(server, "name").unwrap_or_default();
             name > cursor.last.as_str() && reader.sees_server(&namespace, server)
@@ -198,7 +200,7 @@ fn servers(call: Call<'_>) -> Result<Answer> {
 fn versions(call: Call<'_>) -> Result<Answer> {
     let (namespace, name) = (namespace(&call)?, call.request.segment(1)?);
     let reader = Reader::of(&call);
-    let summary = call.services.mcp_summary(
+    let summary = call.services.ai.mcp.summary(
         &namespace,
         McpName {
             name: Some(&name),
@@ -301,7 +303,12 @@ fn remotes(server: &Object) -> Vec<Value> {
 impl Reader {
     /// The skills that the client can install.
     fn skills(&self, namespace: &NamespaceId) -> impl Iterator<Item = (Box<str>, Arc<Resource>, Stored)> {
-        let all = self.services.ai_resources(Kind::Skill, namespace).into_iter();
+        let all = self
+            .services
+            .ai
+            .resources
+            .list(Kind::Skill, namespace)
+            .into_iter();
         all.filter_map(move |(name, resource)| {
             let latest = resource.select(Kind::Skill, None, None)?.clone();
             let is_seen = self.sees(namespace, &name, resource.is_public);
@@ -317,7 +324,7 @@ fn skills(call: Call<'_>) -> Result<Answer> {
         let mut shown = Vec::new();
         for (name, resource, latest) in reader.skills(&namespace) {
             let key = skill_key(&namespace, &name)?;
-            let digest = reader.services.skill_digest(&key, &latest)?;
+            let digest = reader.services.ai.resources.skill_digest(&key, &latest)?;
             let description: String = resource.description.chars().take(1_024).collect();
             shown.push(json!({
                 "name": name,
@@ -374,12 +381,17 @@ fn search_skills(call: Call<'_>) -> Result<Answer> {
 fn files(reader: &Reader, namespace: &NamespaceId, name: &str) -> Result<skill::Files> {
     let missing = || Error::NotFound(format!("there is no skill {name}"));
     let key = skill_key(namespace, name).map_err(|_| missing())?;
-    let resource = reader.services.ai_resource(&key)?;
+    let resource = reader.services.ai.resources.get(&key)?;
     let latest = resource.select(Kind::Skill, None, None).ok_or_else(missing)?;
     if !reader.sees(namespace, name, resource.is_public) {
         return Err(missing());
     }
-    Ok(reader.services.skill_files(&key, &latest.version)?.files)
+    Ok(reader
+        .services
+        .ai
+        .resources
+        .skill_files(&key, &latest.version)?
+        .files)
 }
 
 /// `NAME.zip`, with `SKILL.md` at its top.

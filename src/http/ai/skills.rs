@@ -62,7 +62,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
         .map(|scope| super::lifecycle::is_public(&scope))
         .transpose()?;
     call.reply_listing(move |services, list| {
-        let mut found = services.ai_resources(Kind::Skill, &namespace);
+        let mut found = services.ai.resources.list(Kind::Skill, &namespace);
         found.retain(|(name, resource)| {
             owner.as_ref().is_none_or(|owner| **owner == *resource.owner)
                 && tag
@@ -81,7 +81,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
 
 fn get(call: Call<'_>) -> Result<Answer> {
     let key = named(&call, Action::Read)?;
-    let resource = call.services.ai_resource(&key)?;
+    let resource = call.services.ai.resources.get(&key)?;
     let mut shown = summary(&key.namespace, &key.name, &resource);
     let versions = resource.versions.iter().rev();
     shown["versions"] = versions
@@ -94,7 +94,7 @@ fn version(call: Call<'_>) -> Result<Answer> {
     let key = named(&call, Action::Read)?;
     let stored = any_version(&call, &key)?;
     call.reply_blocking(move |services| {
-        let mut card = services.skill_files(&key, &stored.version)?.card();
+        let mut card = services.ai.resources.skill_files(&key, &stored.version)?.card();
         card["namespaceId"] = key.namespace.as_public_str().into();
         card["version"] = (&*stored.version).into();
         Ok(card)
@@ -129,12 +129,16 @@ fn upload(call: Call<'_>) -> Result<Answer> {
     let (namespace, file, new) = (namespace(&call)?, file(&call)?, new_version(&call)?);
     let (services, caller, rights) = (Arc::clone(call.services), call.caller(), call.rights());
     value_after(&call, async move {
-        let skill = Skill::of_files(services.unpack_skill(file).await?);
+        let skill = Skill::of_files(services.ai.resources.unpack_skill(file).await?);
         let skill = skill.map_err(|error| Error::Invalid(error.to_string()))?;
         // The name is known only now.
         rights.permit(&ai::resource(&namespace, Some(&skill.name)), Action::Write)?;
         let name = skill.name.clone();
-        services.draft_skill(&namespace, skill, &new, &caller).await?;
+        services
+            .ai
+            .resources
+            .draft_skill(&namespace, skill, &new, &caller)
+            .await?;
         Ok(name)
     })
 }
@@ -144,7 +148,7 @@ fn upload_all(call: Call<'_>) -> Result<Answer> {
     let (namespace, file, new) = (namespace(&call)?, file(&call)?, new_version(&call)?);
     let (services, caller, rights) = (Arc::clone(call.services), call.caller(), call.rights());
     call.reply_later(async move {
-        let (skills, failed) = Skill::each_of(services.unpack_skill(file).await?);
+        let (skills, failed) = Skill::each_of(services.ai.resources.unpack_skill(file).await?);
         let failed = failed
             .into_iter()
             .map(|(folder, reason)| (folder, reason.to_string()));
@@ -152,7 +156,13 @@ fn upload_all(call: Call<'_>) -> Result<Answer> {
         for skill in skills {
             let name = skill.name.clone();
             let stored = match rights.permit(&ai::resource(&namespace, Some(&name)), Action::Write) {
-                Ok(()) => services.draft_skill(&namespace, skill, &new, &caller).await,
+                Ok(()) => {
+                    services
+                        .ai
+                        .resources
+                        .draft_skill(&namespace, skill, &new, &caller)
+                        .await
+                }
                 Err(error) => Err(error),
             };
             match stored {
@@ -189,23 +199,38 @@ fn make_draft(call: Call<'_>) -> Result<Answer> {
         let (namespace, skill) = (namespace(&call)?, card(&call)?);
         permit(&call, &namespace, Some(&skill.name), Action::Write)?;
         return value_after(&call, async move {
-            services.draft_skill(&namespace, skill, &new, &caller).await
+            services
+                .ai
+                .resources
+                .draft_skill(&namespace, skill, &new, &caller)
+                .await
         });
     };
     let key = named(&call, Action::Write)?;
     value_after(&call, async move {
         let (reader, read) = (Arc::clone(&services), key.clone());
-        let files = tokio::task::spawn_blocking(move || reader.skill_files(&read, &based_on)).await;
+        let files =
+            tokio::task::spawn_blocking(move || reader.ai.resources.skill_files(&read, &based_on)).await;
         let mut skill = files.map_err(|error| Error::Internal(error.to_string()))??;
         // The copy gets a version of its own.
         skill.version = None;
-        services.draft_skill(&key.namespace, skill, &new, &caller).await
+        services
+            .ai
+            .resources
+            .draft_skill(&key.namespace, skill, &new, &caller)
+            .await
     })
 }
 
 fn change_draft(call: Call<'_>) -> Result<Answer> {
     let (key, skill) = (named(&call, Action::Write)?, card(&call)?);
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    let changed = async move { services.change_skill_draft(&key, skill, &caller).await };
+    let changed = async move {
+        services
+            .ai
+            .resources
+            .change_skill_draft(&key, skill, &caller)
+            .await
+    };
     call.done_after(changed, OK)
 }

@@ -50,7 +50,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
     let key = call.config()?;
     let page = page(&call.params, Some(DEFAULT_PAGE))?.at_most(PAGE_SIZE_MAX);
     call.reply_blocking(move |services| {
-        let rows = services.configs.history(&key, page)?;
+        let rows = services.configs.history.page(&key, page)?;
         Ok(PageJson::from(rows.map(|row| RowJson::of(&row, false))))
     })
 }
@@ -60,7 +60,7 @@ fn one(call: Call<'_>) -> Result<Answer> {
     let (key, id) = (call.config()?, HistoryId(number(&call.params, "nid")?));
     let dialect = call.route.dialect;
     Ok(Answer::blocking(call.services, move |services| {
-        Ok(whole(dialect, services.configs.history_row(&key, id)?))
+        Ok(whole(dialect, services.configs.history.row(&key, id)?))
     }))
 }
 
@@ -69,7 +69,7 @@ fn previous(call: Call<'_>) -> Result<Answer> {
     let (key, id) = (call.config()?, ConfigId(number(&call.params, "id")?));
     let dialect = call.route.dialect;
     Ok(Answer::blocking(call.services, move |services| {
-        Ok(whole(dialect, services.configs.history_newest(&key, id)?))
+        Ok(whole(dialect, services.configs.history.newest(&key, id)?))
     }))
 }
 

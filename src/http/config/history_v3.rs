@@ -37,7 +37,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
     let page = page_v3(&call.params)?.at_most(history::PAGE_SIZE_MAX);
     let with_md5 = call.params.flag("withMd5")?.unwrap_or(false);
     call.reply_blocking(move |services| {
-        let rows = services.configs.history(&key, page)?;
+        let rows = services.configs.history.page(&key, page)?;
         let listed = |row: &History| {
             let mut shown = basic(row);
             if let Some(shown) = shown.as_object_mut().filter(|_| with_md5) {
@@ -58,7 +58,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
 fn one(call: Call<'_>) -> Result<Answer> {
     let (key, id) = (call.config()?, HistoryId(number(&call.params, "nid")?));
     Ok(Answer::blocking(call.services, move |services| {
-        match services.configs.history_row(&key, id)? {
+        match services.configs.history.row(&key, id)? {
             Some(row) => Ok(whole(&row)),
             None => missing(id.0.is_multiple_of(ROW_IDS)),
         }
@@ -70,8 +70,8 @@ fn one(call: Call<'_>) -> Result<Answer> {
 fn previous(call: Call<'_>) -> Result<Answer> {
     let (key, id) = (call.config()?, ConfigId(number(&call.params, "id")?));
     Ok(Answer::blocking(call.services, move |services| {
-        let newest = match services.configs.history_newest(&key, id)? {
-            None => services.configs.history_before(&key, HistoryId(id.0))?,
+        let newest = match services.configs.history.newest(&key, id)? {
+            None => services.configs.history.before(&key, HistoryId(id.0))?,
             newest => newest,
         };
         match newest {

@@ -230,8 +230,8 @@ fn of_config(call: Call<'_>) -> Result<Answer> {
     let (services, here) = (Arc::clone(call.services), is_about_this_node(&call.params));
     Ok(Answer::later(async move {
         let found = match here {
-            true => services.configs.listeners_of(&key),
-            false => services.configs.listeners_everywhere(&key).await,
+            true => services.configs.listeners.listeners_of(&key),
+            false => services.configs.listeners.listeners_everywhere(&key).await,
         };
         Ok(shown(dialect, "config", addresses(found)))
     }))
@@ -239,7 +239,7 @@ fn of_config(call: Call<'_>) -> Result<Answer> {
 
 /// GET `/v1/cs/communication/configWatchers`: the same for this node only.
 fn watchers(call: Call<'_>) -> Result<Answer> {
-    let found = call.services.configs.listeners_of(&call.config()?);
+    let found = call.services.configs.listeners.listeners_of(&call.config()?);
     call.reply(ListenersJson {
         collect_status: None,
         listeners: addresses(found),
@@ -267,8 +267,8 @@ fn of_address(call: Call<'_>) -> Result<Answer> {
     let (services, here) = (Arc::clone(call.services), is_about_this_node(params));
     Ok(Answer::later(async move {
         let found = match here {
-            true => services.configs.listened_from(&ip),
-            false => services.configs.listened_everywhere(&ip).await,
+            true => services.configs.listeners.listened_from(&ip),
+            false => services.configs.listeners.listened_everywhere(&ip).await,
         };
         let found = found
             .into_iter()
@@ -281,7 +281,11 @@ fn of_address(call: Call<'_>) -> Result<Answer> {
 /// GET `/v1/cs/communication/watcherConfigs`: configs that an address listens to on this node.
 fn watched(call: Call<'_>) -> Result<Answer> {
     let rights = call.rights();
-    let found = call.services.configs.listened_from(address(&call.params)?);
+    let found = call
+        .services
+        .configs
+        .listeners
+        .listened_from(address(&call.params)?);
     let may_read =
         |(key, _): &(ConfigKey, HeldVersion)| rights.permit(&Resource::config(key), Action::Read).is_ok();
     call.reply(ListenersJson {

@@ -39,15 +39,15 @@ fn backup(call: Call<'_>) -> Result<Answer> {
 }
 
 async fn file(services: Arc<Services>, scope: BackupScope) -> Reply {
-    let is_current = services.backups.is_current().await;
+    let is_current = services.operation.backups.is_current().await;
     let made = date_time(clock::wall_ms()).replace(['-', ' ', ':'], "");
     let name = format!(
         "attachment;filename=rnacos-{}-{made}.backup",
         services.node.cluster_name()
     );
-    let bytes_max = services.backups.bytes_max();
+    let bytes_max = services.operation.backups.bytes_max();
     let content = Content::written(move |writer| {
-        let made = services.backups.write(is_current, scope, writer);
+        let made = services.operation.backups.write(is_current, scope, writer);
         made.inspect_err(|error| tracing::warn!(%error, "a backup was broken off"))
     });
     let mut reply = Response::new(content);
@@ -62,14 +62,14 @@ async fn file(services: Arc<Services>, scope: BackupScope) -> Reply {
 
 /// Settings and results of automatic backups of this node.
 fn planned(call: Call<'_>) -> Result<Answer> {
-    let plan = call.services.backups.plan().map(|plan| {
+    let plan = call.services.operation.backups.plan().map(|plan| {
         json!({
             "dir": plan.dir.display().to_string(),
             "everyMs": plan.every.as_millis() as u64,
             "keep": plan.keep,
         })
     });
-    let last = call.services.backups.results();
+    let last = call.services.operation.backups.results();
     let node = call.services.node.id();
     call.reply(json!({"node": node, "plan": plan, "last": last}))
 }
@@ -77,7 +77,7 @@ fn planned(call: Call<'_>) -> Result<Answer> {
 /// A backup as in r-nacos: `token` must equal the one in the settings.
 fn with_token(call: Call<'_>) -> Result<Answer> {
     let given = call.params.get("token").unwrap_or_default();
-    if !call.services.backups.accepts(given) {
+    if !call.services.operation.backups.accepts(given) {
         let why = "the token does not fit, or RNACOS_BACKUP_TOKEN is not set (32 characters at least)";
         return Ok(Answer::Ready(reply::reply(
             StatusCode::INTERNAL_SERVER_ERROR,
@@ -88,7 +88,7 @@ fn with_token(call: Call<'_>) -> Result<Answer> {
     let services = Arc::clone(call.services);
     let scope = BackupScope {
         users: true,
-        secrets: services.backups.with_secrets(),
+        secrets: services.operation.backups.with_secrets(),
     };
     Ok(Answer::later(async move { Ok(file(services, scope).await) }))
 }

@@ -116,11 +116,12 @@ fn services(call: Call<'_>) -> Result<Answer> {
     call.reply_listing(move |services, list| {
         let namespaces = namespaces(services, one);
         let found = services
+            .naming
             .registry
             .services_found(&namespaces, &wanted, window(page), &visible);
         let (troubled, instances, out) = (found.troubled, found.instances, found.out);
         let found = Page::new(page, found.count, found.listed);
-        let (lost, lost_count) = services.subscribers.lost.seen_by(&visible, &namespaces);
+        let (lost, lost_count) = services.naming.subscribers.lost.seen_by(&visible, &namespaces);
         let found = PageJson::lazy(&found, service);
         list.reply(SummaryJson {
             found: WithLost::new(found, &lost, lost_count),
@@ -176,14 +177,14 @@ fn machines(call: Call<'_>) -> Result<Answer> {
             Machines::searched(&address)
         };
         let machines = if only_out { machines.taken_out() } else { machines };
-        let found = services.registry.instances_at(machines, &visible)?;
+        let found = services.naming.registry.instances_at(machines, &visible)?;
         let keys: Vec<_> = found
             .iter()
             .map(|found| (found.service.clone(), found.endpoint.clone()))
             .collect();
-        let health = Handle::current().block_on(services.health.of(&keys));
+        let health = Handle::current().block_on(services.naming.health.of(&keys));
         let now_ms = clock::wall_ms();
-        let site = services.follow.address();
+        let site = services.migration.follow.address();
         let shown = found.iter().zip(&health).map(|(found, report)| WithHealth {
             instance: instance(found, site.as_deref()),
             health: HealthJson::of(report, now_ms),

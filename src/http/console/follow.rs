@@ -22,7 +22,7 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// What is followed, and how far; `null` if nothing is.
 fn status(call: Call<'_>) -> Result<Answer> {
-    call.reply_blocking(|services| services.follow.status())
+    call.reply_blocking(|services| services.migration.follow.status())
 }
 
 /// Parameters: `url`, and optionally `username`, `password`, `configs` (`theirs` or `ours`: the side that wins),
@@ -57,7 +57,10 @@ fn begin(call: Call<'_>) -> Result<Answer> {
     };
     let take_over = call.params.flag("takeOver")?.unwrap_or(false);
     let services = Arc::clone(call.services);
-    call.done_after(async move { services.follow.begin(task, take_over).await }, true)
+    call.done_after(
+        async move { services.migration.follow.begin(task, take_over).await },
+        true,
+    )
 }
 
 /// `action`: `pause`, `resume`, `confirm` (removals that wait) or `dismiss` (contents that have lost).
@@ -67,7 +70,7 @@ fn turn(call: Call<'_>) -> Result<Answer> {
     let services = Arc::clone(call.services);
     call.done_after(
         async move {
-            let follow = &services.follow;
+            let follow = &services.migration.follow;
             match &*action {
                 "pause" => follow.turn(Phase::Paused).await,
                 "resume" => follow.turn(Phase::Running).await,
@@ -84,13 +87,13 @@ fn turn(call: Call<'_>) -> Result<Answer> {
 
 /// What another site must know before it copies from this one.
 fn site(call: Call<'_>) -> Result<Answer> {
-    call.reply(call.services.follow.site())
+    call.reply(call.services.migration.follow.site())
 }
 
 /// Who still uses the other registry.
 fn remaining(call: Call<'_>) -> Result<Answer> {
     let services = Arc::clone(call.services);
-    call.reply_later(async move { services.follow.remaining().await })
+    call.reply_later(async move { services.migration.follow.remaining().await })
 }
 
 /// Ends following. With `force`, also if somebody still uses the other registry, or if it does not answer.
@@ -100,11 +103,11 @@ fn finish(call: Call<'_>) -> Result<Answer> {
     call.reply_later(async move {
         let remaining = match force {
             true => Vec::new(),
-            false => services.follow.remaining().await?,
+            false => services.migration.follow.remaining().await?,
         };
         if remaining.is_empty() {
             let phase = if force { Phase::Dropping } else { Phase::Ending };
-            services.follow.turn(phase).await?;
+            services.migration.follow.turn(phase).await?;
         }
         Ok(json!({"done": remaining.is_empty(), "remaining": remaining}))
     })

@@ -147,5 +147,5 @@ fn reach(call: Call<'_>) -> Result<Answer> {
         .or_else(|_| required(&call.params, "grayRuleExp"))?
         .to_owned();
     let services = Arc::clone(call.services);
-    call.reply_later(async move { services.configs.reach(&key, &kind, &expression).await })
+    call.reply_later(async move { services.configs.listeners.reach(&key, &kind, &expression).await })
 }

@@ -52,7 +52,7 @@ fn shown(lost: &LostService) -> Value {
 fn losses(call: Call<'_>) -> Result<Answer> {
     let from_ms = call.params.number("fromMs", "long")?.unwrap_or(0);
     let visible = call.visible(Kind::Naming, None)?;
-    let all = call.services.subscribers.lost.since(from_ms, &visible);
+    let all = call.services.naming.subscribers.lost.since(from_ms, &visible);
     call.reply(all.iter().map(loss).collect::<Vec<_>>())
 }
 

@@ -74,6 +74,7 @@ fn enable(call: Call<'_>) -> Result<Answer> {
     call.reply_later(async move {
         let until_ms = seconds.map(|seconds| clock::wall_ms() + seconds * 1_000);
         let count = services
+            .naming
             .registry
             .enable_instances(chosen, enabled, until_ms)
             .await?;

@@ -55,7 +55,7 @@ fn session(call: Call<'_>) -> Result<Answer> {
             "version": env!("CARGO_PKG_VERSION"),
             "node": services.node.id(),
             "cluster": services.node.cluster_name(),
-            "healthChecks": services.registry.health_checks().to_string(),
+            "healthChecks": services.naming.registry.health_checks().to_string(),
         });
         if !is_administrator {
             // The console offers only what the user may do.
@@ -63,8 +63,8 @@ fn session(call: Call<'_>) -> Result<Answer> {
         }
         let node = &services.node;
         for (field, value) in [
-            ("clusterName", &node.cluster_title),
-            ("clusterColour", &node.cluster_colour),
+            ("clusterName", &node.cluster.title),
+            ("clusterColour", &node.cluster.colour),
         ] {
             if let Some(value) = value {
                 session[field] = value.as_str().into();

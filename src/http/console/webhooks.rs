@@ -21,7 +21,7 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 fn list(call: Call<'_>) -> Result<Answer> {
-    call.reply_blocking(|services| services.webhooks.all())
+    call.reply_blocking(|services| services.operation.webhooks.all())
 }
 
 fn number(params: &Params<'_>) -> Result<u32> {
@@ -58,7 +58,7 @@ fn add(call: Call<'_>) -> Result<Answer> {
     let change = wanted(&call.params)?;
     let services = Arc::clone(call.services);
     call.reply_later(async move {
-        let (number, secret) = services.webhooks.add(change).await?;
+        let (number, secret) = services.operation.webhooks.add(change).await?;
         Ok(json!({"number": number, "secret": secret}))
     })
 }
@@ -67,7 +67,7 @@ fn change(call: Call<'_>) -> Result<Answer> {
     let (number, change) = (number(&call.params)?, wanted(&call.params)?);
     let services = Arc::clone(call.services);
     call.done_after(
-        async move { services.webhooks.change(number, change).await },
+        async move { services.operation.webhooks.change(number, change).await },
         true,
     )
 }
@@ -75,7 +75,10 @@ fn change(call: Call<'_>) -> Result<Answer> {
 fn remove(call: Call<'_>) -> Result<Answer> {
     let number = number(&call.params)?;
     let services = Arc::clone(call.services);
-    call.done_after(async move { services.webhooks.remove(number).await }, true)
+    call.done_after(
+        async move { services.operation.webhooks.remove(number).await },
+        true,
+    )
 }
 
 /// Sends again after the server has given up. With `skip=true`, the changes until now are left out.
@@ -83,12 +86,15 @@ fn resume(call: Call<'_>) -> Result<Answer> {
     let number = number(&call.params)?;
     let skips = call.params.flag("skip")?.unwrap_or(false);
     let services = Arc::clone(call.services);
-    call.done_after(async move { services.webhooks.resume(number, skips).await }, true)
+    call.done_after(
+        async move { services.operation.webhooks.resume(number, skips).await },
+        true,
+    )
 }
 
 /// Sends a message, and returns what the receiver has answered.
 fn test(call: Call<'_>) -> Result<Answer> {
     let number = number(&call.params)?;
     let services = Arc::clone(call.services);
-    call.reply_later(async move { services.webhooks.test(number).await })
+    call.reply_later(async move { services.operation.webhooks.test(number).await })
 }

@@ -87,7 +87,7 @@ async fn exchange_one(
 ) -> Reply {
     let started = clock::now();
     exchange.begin();
-    let counts = &services.metrics.http;
+    let counts = &services.operation.metrics.http;
     let in_flight = InFlight::new(services);
     let (head, body) = request.into_parts();
     let found = match router::find(&head.method, head.uri.path()) {
@@ -159,14 +159,14 @@ struct InFlight<'a>(&'a Services);
 
 impl InFlight<'_> {
     fn new(services: &Services) -> InFlight<'_> {
-        services.metrics.http.in_flight.fetch_add(1, Relaxed);
+        services.operation.metrics.http.in_flight.fetch_add(1, Relaxed);
         InFlight(services)
     }
 }
 
 impl Drop for InFlight<'_> {
     fn drop(&mut self) {
-        self.0.metrics.http.in_flight.fetch_sub(1, Relaxed);
+        self.0.operation.metrics.http.in_flight.fetch_sub(1, Relaxed);
     }
 }
 
@@ -334,7 +334,7 @@ fn params<'a>(route: &Route, request: &'a Request) -> Result<Params<'a>> {
 }
 
 fn panicked(services: &Services, route: &Route) -> Error {
-    services.metrics.http.panics.fetch_add(1, Relaxed);
+    services.operation.metrics.http.panics.fetch_add(1, Relaxed);
     tracing::error!(path = route.path, "a handler panicked");
     Error::Internal("the server failed on this request; whether it was done is not known".to_owned())
 }

@@ -56,7 +56,7 @@ pub async fn serve(
             () = &mut stop => return,
             accepted = listener.accept() => accepted,
         };
-        let counts = &services.metrics.http;
+        let counts = &services.operation.metrics.http;
         let (socket, peer) = match accepted {
             Ok(accepted) => accepted,
             Err(error) if is_the_clients_fault(&error) => continue,
@@ -158,7 +158,7 @@ impl Open {
     fn new(services: &Arc<Services>, files: &Arc<OpenFiles>) -> Result<Open, String> {
         let file = files.take(Protocol::Http).ok_or_else(|| files.refusal())?;
         let connections_max = services.node.connections_max as u64;
-        let open = services.metrics.http.connections.fetch_add(1, Relaxed);
+        let open = services.operation.metrics.http.connections.fetch_add(1, Relaxed);
         // From here on the connection is counted, and dropping this value undoes it.
         let this = Open {
             services: Arc::clone(services),
@@ -176,7 +176,12 @@ impl Open {
 
 impl Drop for Open {
     fn drop(&mut self) {
-        self.services.metrics.http.connections.fetch_sub(1, Relaxed);
+        self.services
+            .operation
+            .metrics
+            .http
+            .connections
+            .fetch_sub(1, Relaxed);
     }
 }
 

@@ -20,7 +20,7 @@ pub(in crate::http) fn refused(
     request: &Request,
     reads: bool,
 ) -> Option<(StatusCode, String)> {
-    let switches = services.registry.switches();
+    let switches = services.naming.registry.switches();
     let path = request.uri.path();
     let turns_switches = request.method == Method::PUT && path.ends_with("/switches");
     if turns_switches {
@@ -51,7 +51,7 @@ pub(in crate::http) fn refused(
         // Its handler checks the readiness of the service in question.
         None if path.ends_with("/ns/instance/list") => None,
         None => {
-            let error = services.registry.is_ready().err()?;
+            let error = services.naming.registry.is_ready().err()?;
             Some((StatusCode::SERVICE_UNAVAILABLE, error.to_string()))
         }
     }
@@ -65,7 +65,7 @@ fn is_peer(request: &Request) -> bool {
 /// Refuses a write that another node has sent to this one as the responsible one although it is not. Forwarding it
 /// could cause a loop.
 pub(super) fn no_loop(services: &Services, request: &Request, service: &ServiceKey) -> Result<()> {
-    if is_peer(request) && !services.registry.is_responsible(service) {
+    if is_peer(request) && !services.naming.registry.is_responsible(service) {
         let from = request.peer.ip();
         return Err(Error::Invalid(format!(
             "receive invalid redirect request from peer {from}"

@@ -42,11 +42,12 @@ fn delete(call: Call<'_>) -> Result<Answer> {
 fn change(call: &Call<'_>, patch: fn(domain::naming::Metadata) -> MetadataPatch) -> Result<Answer> {
     let service = call.service()?;
     let given = metadata::parse(Some(required(&call.params, "metadata")?))?;
-    check_metadata(&given, call.services.registry.metadata_max())?;
+    check_metadata(&given, call.services.naming.registry.metadata_max())?;
     let chosen = chosen(&call.params)?;
     let services = Arc::clone(call.services);
     call.reply_later(async move {
         let changed = services
+            .naming
             .registry
             .batch_metadata(service, chosen, patch(given))
             .await?;

@@ -35,22 +35,22 @@ const UNKNOWN: u32 = 20_404;
 fn beat(call: Call<'_>) -> Result<Answer> {
     let (services, params) = (call.services, &call.params);
     let service = call.service()?;
-    let (endpoint, full) = read(params, services.registry.metadata_max())?;
+    let (endpoint, full) = read(params, services.naming.registry.metadata_max())?;
     no_loop(services, call.request, &service)?;
     if flag_of(params, &["ephemeral"]) == Some(false) {
-        let interval_ms = services.registry.beat_in_vain(&service, &endpoint)?;
+        let interval_ms = services.naming.registry.beat_in_vain(&service, &endpoint)?;
         return Ok(Answer::Ready(answer(services, Some(interval_ms))));
     }
     let services = Arc::clone(services);
     Ok(Answer::later(async move {
-        let interval_ms = services.registry.beat(service, endpoint, full).await?;
+        let interval_ms = services.naming.registry.beat(service, endpoint, full).await?;
         Ok(answer(&services, interval_ms))
     }))
 }
 
 /// `interval_ms` is the time between beats of a known instance.
 fn answer(services: &Services, interval_ms: Option<u64>) -> Reply {
-    let switches = services.registry.switches();
+    let switches = services.naming.registry.switches();
     let (interval_ms, code) = match interval_ms {
         Some(interval_ms) => (interval_ms, TAKEN),
         None => (switches.client_beat_interval, UNKNOWN),

@@ -24,7 +24,7 @@ pub(super) static ROWS: &[Route] = rows! {
 /// GET `/service`: a service with its settings and those of its clusters.
 fn service(call: Call<'_>) -> Result<Answer> {
     let service = call.bound_service()?;
-    let Some(described) = call.services.registry.describe(&service) else {
+    let Some(described) = call.services.naming.registry.describe(&service) else {
         return Err(Error::NotFound(format!(
             "service {} is not found!",
             service.grouped()
@@ -78,9 +78,10 @@ fn instances(call: Call<'_>) -> Result<Answer> {
     let window = bound_window(&call.params)?;
     let (count, found) = call
         .services
+        .naming
         .registry
         .find_instances(&service, Some(cluster), window)?;
-    let site = call.services.follow.address();
+    let site = call.services.migration.follow.address();
     let list: Vec<_> = found
         .iter()
         .map(|found| InstanceJson::with_site(&service, found, site.as_deref()))
@@ -129,6 +130,7 @@ fn services(call: Call<'_>) -> Result<Answer> {
     let window = bound_window(params)?;
     call.reply_listing(move |services, list| {
         let (count, found) = services
+            .naming
             .registry
             .find_services(&namespace, &wanted, window, &visible);
         if with_instances {
@@ -178,7 +180,7 @@ fn with_hosts(services: &Services, listed: &Listed) -> Value {
         skip: 0,
         take: usize::MAX,
     };
-    let found = services.registry.find_instances(service, None, everything);
+    let found = services.naming.registry.find_instances(service, None, everything);
     let mut clusters = Map::new();
     for (place, seen) in found.map(|(_, found)| found).unwrap_or_default() {
         let cluster = clusters
@@ -196,7 +198,7 @@ fn with_hosts(services: &Services, listed: &Listed) -> Value {
             hosts.push(host);
         }
     }
-    let described = services.registry.describe(service);
+    let described = services.naming.registry.describe(service);
     let metadata = described
         .map(|described| described.set.metadata)
         .unwrap_or_default();

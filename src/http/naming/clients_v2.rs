@@ -26,7 +26,7 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// GET `/list`: ids of all clients.
 fn list(call: Call<'_>) -> Result<Answer> {
-    call.reply_blocking(|services| Ok(services.subscribers.client_ids()))
+    call.reply_blocking(|services| Ok(services.naming.subscribers.client_ids()))
 }
 
 /// Answers a question about a client on a thread that may block, because it may visit all services.
@@ -42,7 +42,7 @@ pub(super) fn of_one<Shown: serde::Serialize>(
 /// GET: a client.
 fn detail(call: Call<'_>) -> Result<Answer> {
     of_one(&call, |services, id| {
-        Ok(shown(&services.subscribers.client_view(id)?))
+        Ok(shown(&services.naming.subscribers.client_view(id)?))
     })
 }
 
@@ -82,7 +82,7 @@ fn shown(client: &NamingClientView) -> Value {
 /// GET `/publish/list`: instances that a client has registered.
 fn published(call: Call<'_>) -> Result<Answer> {
     of_one(&call, |services, id| {
-        let published = services.subscribers.published_by(id)?;
+        let published = services.naming.subscribers.published_by(id)?;
         let shown = published.iter().map(|(service, place)| {
             let place = json!({"ip": &*place.ip, "port": place.port, "cluster": &*place.cluster});
             of_service(service, "registeredInstance", place)
@@ -94,7 +94,7 @@ fn published(call: Call<'_>) -> Result<Answer> {
 /// GET `/subscribe/list`: services that a client subscribes to.
 fn subscribed(call: Call<'_>) -> Result<Answer> {
     of_one(&call, |services, id| {
-        let subscribed = services.subscribers.subscribed_by(id)?;
+        let subscribed = services.naming.subscribers.subscribed_by(id)?;
         let shown = subscribed
             .iter()
             .map(|(service, who)| of_service(service, "subscriberInfo", subscriber(who)));
@@ -126,6 +126,7 @@ fn publishers(call: Call<'_>) -> Result<Answer> {
     };
     let found = call
         .services
+        .naming
         .subscribers
         .publishers_of(&service, Some(ip), Some(port));
     let shown = found.iter().map(|(id, place)| {
@@ -148,6 +149,7 @@ fn subscribers(call: Call<'_>) -> Result<Answer> {
     let port = any_port(&call.params)?;
     let found = call
         .services
+        .naming
         .subscribers
         .subscribers_at(&service, call.params.get("ip"), port);
     let shown = found

@@ -21,7 +21,7 @@ pub(super) static ROWS: &[Route] = rows! {
 /// GET: a client.
 fn detail(call: Call<'_>) -> Result<Answer> {
     of_one(&call, |services, id| {
-        Ok(shown(&services.subscribers.client_view(id)?))
+        Ok(shown(&services.naming.subscribers.client_view(id)?))
     })
 }
 
@@ -50,7 +50,7 @@ fn shown(client: &NamingClientView) -> Value {
 /// GET `/publish/list`: instances that a client has registered.
 fn published(call: Call<'_>) -> Result<Answer> {
     of_one(&call, |services, id| {
-        let published = services.subscribers.published_by(id)?;
+        let published = services.naming.subscribers.published_by(id)?;
         let shown = published.iter().map(|(service, place)| {
             let publisher = json!({
                 "clientId": null, "ip": &*place.ip, "port": place.port, "clusterName": &*place.cluster,
@@ -64,7 +64,7 @@ fn published(call: Call<'_>) -> Result<Answer> {
 /// GET `/subscribe/list`: services that a client subscribes to.
 fn subscribed(call: Call<'_>) -> Result<Answer> {
     of_one(&call, |services, id| {
-        let subscribed = services.subscribers.subscribed_by(id)?;
+        let subscribed = services.naming.subscribers.subscribed_by(id)?;
         let shown = subscribed.iter().map(|(service, who)| {
             let address = format!("{}:{}", who.ip, who.port);
             let subscriber = json!({
@@ -92,6 +92,7 @@ fn publishers(call: Call<'_>) -> Result<Answer> {
     let ip = call.params.get("ip").filter(|ip| !ip.trim().is_empty());
     let found = call
         .services
+        .naming
         .subscribers
         .publishers_of(&service, ip, any_port(&call.params)?);
     let shown = found.iter().map(|(id, place)| {
@@ -106,6 +107,7 @@ fn subscribers(call: Call<'_>) -> Result<Answer> {
     let port = any_port(&call.params)?;
     let found = call
         .services
+        .naming
         .subscribers
         .subscribers_at(&service, call.params.get("ip"), port);
     let shown = found.iter().map(|one| {

@@ -41,8 +41,14 @@ fn update(call: Call<'_>) -> Result<Answer> {
         checker: admin::checker(required(params, "healthChecker")?)?,
         metadata: metadata::parse(params.get("metadata"))?,
     };
-    check_metadata(&set.metadata, call.services.registry.metadata_max())?;
+    check_metadata(&set.metadata, call.services.naming.registry.metadata_max())?;
     let services = Arc::clone(call.services);
-    let updated = async move { services.registry.update_cluster(service, &cluster, set).await };
+    let updated = async move {
+        services
+            .naming
+            .registry
+            .update_cluster(service, &cluster, set)
+            .await
+    };
     call.done_after(updated, "ok")
 }

@@ -30,7 +30,13 @@ fn update(call: Call<'_>) -> Result<Answer> {
         kind: "",
     })?;
     let services = Arc::clone(call.services);
-    let updated = async move { services.registry.set_health(service, endpoint, healthy).await };
+    let updated = async move {
+        services
+            .naming
+            .registry
+            .set_health(service, endpoint, healthy)
+            .await
+    };
     call.done_after(updated, "ok")
 }
 
@@ -48,7 +54,10 @@ fn checkers(call: Call<'_>) -> Result<Answer> {
 /// GET `/server`: a sentence about the state of the server.
 fn server(call: Call<'_>) -> Result<Answer> {
     let services = call.services;
-    let (count, port) = (services.registry.service_count(), services.node.http_port());
+    let (count, port) = (
+        services.naming.registry.service_count(),
+        services.node.http_port(),
+    );
     let text = format!("Naming server is UP with {count} services on port {port}.");
     call.reply(json!({ "msg": text }))
 }

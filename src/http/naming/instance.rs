@@ -58,7 +58,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
     let filter = naming::filter(params.get(clusters).unwrap_or_default(), healthy_only)?;
     let agent = request.header("user-agent").or(request.header("client-version"));
     let claimed_ip = params.get("clientIP").unwrap_or_default();
-    services.subscribers.subscribe_udp(&UdpWish {
+    services.naming.subscribers.subscribe_udp(&UdpWish {
         service: &service,
         filter: &filter,
         port: udp_port(params)?,
@@ -67,7 +67,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
         agent: agent.unwrap_or_default(),
         app: params.get("app").unwrap_or_default(),
     });
-    let found = services.registry.query(&service, &filter, Form::Http)?;
+    let found = services.naming.registry.query(&service, &filter, Form::Http)?;
     Ok(Answer::Ready(dialect.reply_json(found)))
 }
 
@@ -82,7 +82,7 @@ fn udp_port(params: &Params<'_>) -> Result<u16> {
 pub(super) fn register(call: Call<'_>) -> Result<Answer> {
     let params = &call.params;
     let service = call.service()?;
-    let (endpoint, instance) = new_instance(params)?.check(call.services.registry.metadata_max())?;
+    let (endpoint, instance) = new_instance(params)?.check(call.services.naming.registry.metadata_max())?;
     let healthy = flag_of(params, &["healthy"]).unwrap_or(true);
     no_loop(call.services, call.request, &service)?;
     let ephemeral = is_ephemeral(call.services, params);
@@ -90,11 +90,13 @@ pub(super) fn register(call: Call<'_>) -> Result<Answer> {
     let registered = async move {
         if ephemeral {
             services
+                .naming
                 .registry
                 .register(service, endpoint, instance, healthy)
                 .await
         } else {
             services
+                .naming
                 .registry
                 .register_persistent(service, endpoint, instance, healthy)
                 .await
@@ -114,7 +116,7 @@ pub(super) fn deregister(call: Call<'_>) -> Result<Answer> {
     no_loop(call.services, call.request, &service)?;
     let services = Arc::clone(call.services);
     call.done_after(
-        async move { services.registry.deregister(service, leaving).await },
+        async move { services.naming.registry.deregister(service, leaving).await },
         "ok",
     )
 }
@@ -122,11 +124,13 @@ pub(super) fn deregister(call: Call<'_>) -> Result<Answer> {
 /// PUT: sets weight, `enabled` and metadata of an instance, which override the client's values.
 fn update(call: Call<'_>) -> Result<Answer> {
     let service = call.service()?;
-    let (endpoint, instance) = new_instance(&call.params)?.check(call.services.registry.metadata_max())?;
+    let (endpoint, instance) =
+        new_instance(&call.params)?.check(call.services.naming.registry.metadata_max())?;
     let kind = flag_of(&call.params, &["ephemeral"]).map(Kind::of);
     let services = Arc::clone(call.services);
     let updated = async move {
         services
+            .naming
             .registry
             .set_instance(service, endpoint, instance, kind)
             .await
@@ -149,7 +153,7 @@ fn patch(call: Call<'_>) -> Result<Answer> {
     let given = params.get("metadata").filter(|text| !text.trim().is_empty());
     let metadata = given.map(|text| metadata::parse(Some(text))).transpose()?;
     if let Some(metadata) = &metadata {
-        naming::check_metadata(metadata, call.services.registry.metadata_max())?;
+        naming::check_metadata(metadata, call.services.naming.registry.metadata_max())?;
     }
     let patch = OverridePatch {
         weight: weight(params)?.map(naming::weight).transpose()?,
@@ -158,7 +162,13 @@ fn patch(call: Call<'_>) -> Result<Answer> {
         ..OverridePatch::default()
     };
     let services = Arc::clone(call.services);
-    let patched = async move { services.registry.patch_instance(service, endpoint, patch).await };
+    let patched = async move {
+        services
+            .naming
+            .registry
+            .patch_instance(service, endpoint, patch)
+            .await
+    };
     if dialect == Dialect::V2 {
         return Ok(Answer::later(async move {
             patched.await?;
@@ -170,7 +180,7 @@ fn patch(call: Call<'_>) -> Result<Answer> {
 
 fn is_ephemeral(services: &Services, params: &Params<'_>) -> bool {
     let asked = flag_of(params, &["ephemeral"]);
-    asked.unwrap_or_else(|| services.registry.switches().default_instance_ephemeral)
+    asked.unwrap_or_else(|| services.naming.registry.switches().default_instance_ephemeral)
 }
 
 fn new_instance<'a>(params: &'a Params<'_>) -> Result<NewInstance<'a>> {
@@ -201,7 +211,7 @@ fn detail(call: Call<'_>) -> Result<Answer> {
 pub(super) fn one(call: &Call<'_>) -> Result<(ServiceKey, Endpoint, InstanceView)> {
     let service = call.service()?;
     let endpoint = place(&call.params)?.endpoint()?;
-    let seen = call.services.registry.instance(&service, &endpoint)?;
+    let seen = call.services.naming.registry.instance(&service, &endpoint)?;
     Ok((service, endpoint, seen))
 }
 
@@ -263,6 +273,6 @@ fn statuses(call: Call<'_>) -> Result<Answer> {
     };
     let service = name.key()?;
     call.permit(&Resource::service(&service), Action::Read)?;
-    let ips = call.services.registry.statuses(&service);
+    let ips = call.services.naming.registry.statuses(&service);
     Ok(Answer::Ready(reply::json(JSON, &StatusesJson { ips })))
 }

@@ -44,14 +44,14 @@ pub(super) static ROWS: &[Route] = rows! {
 /// GET `/metrics`: SDKs of 1.x use it to check the health of the server.
 fn metrics(call: Call<'_>) -> Result<Answer> {
     if flag_of(&call.params, &["onlyStatus"]).unwrap_or(true) {
-        return call.reply(json!({"status": call.services.registry.status()}));
+        return call.reply(json!({"status": call.services.naming.registry.status()}));
     }
-    call.reply_blocking(|services| Ok(services.subscribers.naming_metrics()))
+    call.reply_blocking(|services| Ok(services.naming.subscribers.naming_metrics()))
 }
 
 /// GET `/switches`.
 fn switches(call: Call<'_>) -> Result<Answer> {
-    call.reply(&**call.services.registry.switches())
+    call.reply(&**call.services.naming.registry.switches())
 }
 
 /// PUT `/switches`: sets a switch on all nodes, or only on this one (`debug=true`).
@@ -61,7 +61,7 @@ fn set_switch(call: Call<'_>) -> Result<Answer> {
     let here = flag_of(&call.params, &["debug"]).unwrap_or(false);
     let services = Arc::clone(call.services);
     call.done_after(
-        async move { services.registry.set_switch(&entry, &value, here).await },
+        async move { services.naming.registry.set_switch(&entry, &value, here).await },
         "ok",
     )
 }
@@ -69,7 +69,7 @@ fn set_switch(call: Call<'_>) -> Result<Answer> {
 /// GET `/push/state`: statistics of pushes since the start of this node or since the last reset.
 fn push_state(call: Call<'_>) -> Result<Answer> {
     let flag = |name| flag_of(&call.params, &[name]).unwrap_or(false);
-    let state = call.services.subscribers.push_state(flag("reset"));
+    let state = call.services.naming.subscribers.push_state(flag("reset"));
     // Whole numbers are shown without a fraction where the Java server does so.
     let ratio = if state.total == 0 {
         json!(0)

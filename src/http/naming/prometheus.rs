@@ -30,7 +30,7 @@ const TARGETS_MAX: usize = 100_000;
 fn all(call: Call<'_>) -> Result<Answer> {
     let visible = call.visible(Kind::Naming, None)?;
     Ok(targets(call.services, move |services| {
-        let names = services.registry.names_with(None, "", &visible);
+        let names = services.naming.registry.names_with(None, "", &visible);
         names.into_iter().flat_map(|(_, names)| names).collect()
     }))
 }
@@ -40,7 +40,10 @@ fn of_namespace(call: Call<'_>) -> Result<Answer> {
     let namespace = NamespaceId::new(&call.request.segment(0)?);
     let visible = call.visible(Kind::Naming, Some(&namespace))?;
     Ok(targets(call.services, move |services| {
-        let names = services.registry.names_with(Some(&namespace), "", &visible);
+        let names = services
+            .naming
+            .registry
+            .names_with(Some(&namespace), "", &visible);
         names.into_iter().flat_map(|(_, names)| names).collect()
     }))
 }
@@ -56,7 +59,10 @@ fn of_service(call: Call<'_>) -> Result<Answer> {
     }
     let visible = call.visible(Kind::Naming, Some(&namespace))?;
     Ok(targets(call.services, move |services| {
-        let names = services.registry.names_with(Some(&namespace), &service, &visible);
+        let names = services
+            .naming
+            .registry
+            .names_with(Some(&namespace), &service, &visible);
         let names = names.into_iter().flat_map(|(_, names)| names);
         names.filter(|found| found.name() == service).collect()
     }))
@@ -74,7 +80,11 @@ fn targets(
         let mut targets = Vec::new();
         for service in chosen(services) {
             // A service that was removed in the meantime has no instances.
-            let Ok((_, found)) = services.registry.find_instances(&service, None, EVERYTHING) else {
+            let Ok((_, found)) = services
+                .naming
+                .registry
+                .find_instances(&service, None, EVERYTHING)
+            else {
                 continue;
             };
             if targets.len() + found.len() > TARGETS_MAX {

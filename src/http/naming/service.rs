@@ -46,6 +46,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
     let group = call.naming_group()?;
     let (count, names) = call
         .services
+        .naming
         .registry
         .service_names(&namespace, group, window, &visible);
     let doms = names.iter().map(ServiceKey::name).collect();
@@ -74,7 +75,11 @@ fn names(call: Call<'_>) -> Result<Answer> {
     let part = call.params.get("expr").unwrap_or_default().to_owned();
     call.reply_blocking(move |services| {
         let (mut count, mut all) = (0, Map::new());
-        for (namespace, names) in services.registry.names_with(namespace.as_ref(), &part, &visible) {
+        for (namespace, names) in services
+            .naming
+            .registry
+            .names_with(namespace.as_ref(), &part, &visible)
+        {
             count += names.len();
             let names: Vec<Value> = names.iter().map(|name| name.grouped().into()).collect();
             all.insert(namespace.as_public_str().to_owned(), names.into());
@@ -90,7 +95,7 @@ fn create(call: Call<'_>) -> Result<Answer> {
     let set = settings(call.services, &call.params, threshold.unwrap_or(0.0))?;
     let services = Arc::clone(call.services);
     call.done_after(
-        async move { services.registry.create_service(service, set).await },
+        async move { services.naming.registry.create_service(service, set).await },
         "ok",
     )
 }
@@ -102,7 +107,7 @@ fn update(call: Call<'_>) -> Result<Answer> {
     let set = settings(call.services, &call.params, threshold)?;
     let services = Arc::clone(call.services);
     call.done_after(
-        async move { services.registry.update_service(service, set).await },
+        async move { services.naming.registry.update_service(service, set).await },
         "ok",
     )
 }
@@ -112,7 +117,7 @@ fn delete(call: Call<'_>) -> Result<Answer> {
     let service = call.bound_service()?;
     let services = Arc::clone(call.services);
     call.done_after(
-        async move { services.registry.delete_service(service).await },
+        async move { services.naming.registry.delete_service(service).await },
         "ok",
     )
 }
@@ -124,7 +129,7 @@ pub(super) fn settings(
     protect_threshold: f64,
 ) -> Result<ServiceMetadata> {
     let metadata = metadata::parse(params.get("metadata"))?;
-    check_metadata(&metadata, services.registry.metadata_max())?;
+    check_metadata(&metadata, services.naming.registry.metadata_max())?;
     Ok(ServiceMetadata {
         ephemeral: false,
         protect_threshold,
@@ -136,7 +141,7 @@ pub(super) fn settings(
 /// GET: a service with its clusters.
 fn detail(call: Call<'_>) -> Result<Answer> {
     let service = call.bound_service()?;
-    let described = call.services.registry.described(&service)?;
+    let described = call.services.naming.registry.described(&service)?;
     call.reply(DetailJson::of(&described))
 }
 
@@ -200,8 +205,14 @@ fn subscribers(call: Call<'_>) -> Result<Answer> {
     call.reply_later(async move {
         let first = window.skip.saturating_add(window.take);
         let found = match everywhere {
-            true => services.subscribers.watchers_everywhere(&service, first).await,
-            false => services.subscribers.watchers(&service, first),
+            true => {
+                services
+                    .naming
+                    .subscribers
+                    .watchers_everywhere(&service, first)
+                    .await
+            }
+            false => services.naming.subscribers.watchers(&service, first),
         };
         let shown = found.page(window.skip, window.take)?.iter();
         let shown: Vec<_> = shown.map(|one| SubscriberJson::of(&service, one)).collect();

@@ -61,7 +61,7 @@ fn create_service(call: Call<'_>) -> Result<Answer> {
     set.ephemeral = flag_of(&call.params, &["ephemeral"]).unwrap_or(false);
     let services = Arc::clone(call.services);
     call.done_after(
-        async move { services.registry.create_service(service, set).await },
+        async move { services.naming.registry.create_service(service, set).await },
         "ok",
     )
 }
@@ -72,7 +72,7 @@ fn update_service(call: Call<'_>) -> Result<Answer> {
     let set = service::settings(call.services, &call.params, threshold(&call.params)?)?;
     let services = Arc::clone(call.services);
     call.done_after(
-        async move { services.registry.update_service(service, set).await },
+        async move { services.naming.registry.update_service(service, set).await },
         "ok",
     )
 }
@@ -87,7 +87,7 @@ fn threshold(params: &Params<'_>) -> Result<f64> {
 /// GET `/service`.
 fn service(call: Call<'_>) -> Result<Answer> {
     let service = call.bound_service()?;
-    let described = call.services.registry.described(&service)?;
+    let described = call.services.naming.registry.described(&service)?;
     let clusters: BTreeMap<&str, Value> = described
         .clusters
         .iter()
@@ -126,6 +126,7 @@ fn services(call: Call<'_>) -> Result<Answer> {
     let visible = call.visible(Kind::Naming, Some(&namespace))?;
     let (count, names) = call
         .services
+        .naming
         .registry
         .service_names(&namespace, group, window, &visible);
     let names: Vec<_> = names.iter().map(ServiceKey::name).collect();
@@ -146,6 +147,7 @@ fn instances(call: Call<'_>) -> Result<Answer> {
     };
     let found = match call
         .services
+        .naming
         .registry
         .find_instances(&service, cluster, everything)
     {
@@ -158,7 +160,7 @@ fn instances(call: Call<'_>) -> Result<Answer> {
     };
     let wanted: Vec<_> = found.iter().filter(is_wanted).collect();
     let shown = wanted.iter().skip(window.skip).take(window.take);
-    let site = call.services.follow.address();
+    let site = call.services.migration.follow.address();
     let shown: Vec<_> = shown
         .map(|found| InstanceJson::with_site(&service, found, site.as_deref()))
         .collect();

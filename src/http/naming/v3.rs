@@ -55,11 +55,13 @@ fn register_or_beat(call: Call<'_>) -> Result<Answer> {
     let endpoint = place(&call.params)?.endpoint()?;
     let (services, dialect) = (Arc::clone(call.services), call.route.dialect);
     Ok(Answer::later(async move {
-        Ok(match services.registry.beat(service, endpoint, None).await? {
-            Some(_) => dialect.done("ok"),
-            // Status 200, as recorded from Nacos. The client then registers the instance.
-            None => coded(StatusCode::OK, 21_003, "instance not found", Value::Null),
-        })
+        Ok(
+            match services.naming.registry.beat(service, endpoint, None).await? {
+                Some(_) => dialect.done("ok"),
+                // Status 200, as recorded from Nacos. The client then registers the instance.
+                None => coded(StatusCode::OK, 21_003, "instance not found", Value::Null),
+            },
+        )
     }))
 }
 
@@ -69,7 +71,7 @@ fn deregister_persistent(call: Call<'_>) -> Result<Answer> {
     let asks_for_ephemeral = flag_of(&call.params, &["ephemeral"]).unwrap_or(false);
     let service = call.service()?;
     let endpoint = place(&call.params)?.endpoint()?;
-    let is_ephemeral = call.services.registry.has_ephemeral(&service, &endpoint);
+    let is_ephemeral = call.services.naming.registry.has_ephemeral(&service, &endpoint);
     if asks_for_ephemeral || is_ephemeral {
         return Err(Error::Invalid(
             "Console only supports deregistering persistent instances".to_owned(),
@@ -85,7 +87,7 @@ fn found(call: Call<'_>) -> Result<Answer> {
     let healthy_only = flag_of(params, &["healthyOnly"]).unwrap_or(false);
     let cluster = params.get("clusterName").filter(|name| !name.trim().is_empty());
     let filter = naming::filter(cluster.unwrap_or_default(), healthy_only)?;
-    let view = call.services.registry.view(&service, &filter)?;
+    let view = call.services.naming.registry.view(&service, &filter)?;
     call.reply(shown(&service, &view.hosts, None))
 }
 
@@ -115,6 +117,7 @@ fn looked_up(call: &Call<'_>) -> Result<(ServiceKey, Result<Vec<ListedInstance>>
     let healthy_only = flag_of(params, &["healthyOnly"]).unwrap_or(false);
     let found = call
         .services
+        .naming
         .registry
         .find_instances(&service, cluster, EVERYTHING);
     let found = found.map(|(_, mut found)| {
@@ -141,7 +144,7 @@ fn not_found(error: Error) -> Result<Answer> {
 fn instances(call: Call<'_>) -> Result<Answer> {
     match looked_up(&call)? {
         (service, Ok(found)) => {
-            let site = call.services.follow.address();
+            let site = call.services.migration.follow.address();
             call.reply(shown(&service, &found, site.as_deref()))
         }
         (_, Err(error)) => not_found(error),
@@ -162,10 +165,10 @@ fn page_of_instances(call: Call<'_>) -> Result<Answer> {
                     .iter()
                     .map(|(endpoint, _)| (service.clone(), endpoint.clone()))
                     .collect();
-                let (health, now_ms) = (services.health.of(&keys).await, clock::wall_ms());
-                let site = services.follow.address();
+                let (health, now_ms) = (services.naming.health.of(&keys).await, clock::wall_ms());
+                let site = services.migration.follow.address();
                 let places: Vec<_> = items.iter().map(|(endpoint, _)| endpoint).collect();
-                let until = services.registry.put_back_times(&service, &places);
+                let until = services.naming.registry.put_back_times(&service, &places);
                 let shown = shown(&service, &items, site.as_deref()).into_iter().zip(&health);
                 let shown = shown.zip(until).map(|((instance, report), until_ms)| {
                     let mut shown = json!(WithHealth {
@@ -199,13 +202,13 @@ fn cluster(name: &str, cluster: &ClusterMetadata, hosts: Value) -> Value {
 /// GET `/service`.
 fn service(call: Call<'_>) -> Result<Answer> {
     let service = call.bound_service()?;
-    let described = match call.services.registry.describe(&service) {
+    let described = match call.services.naming.registry.describe(&service) {
         Some(described) => described,
         None if call.is_for_console() => {
             let text = format!("service {} is not found!", service.grouped());
             return not_found(Error::NotFound(text));
         }
-        None => call.services.registry.described(&service)?,
+        None => call.services.naming.registry.described(&service)?,
     };
     let clusters = described.clusters.iter();
     let clusters: Map<String, Value> = clusters
@@ -266,9 +269,11 @@ fn services(call: Call<'_>) -> Result<Answer> {
     };
     let with_instances = flag("withInstances");
     call.reply_listing(move |services, list| {
-        let (count, found) = services
-            .registry
-            .find_services(&namespace, &wanted, window(page), &visible);
+        let (count, found) =
+            services
+                .naming
+                .registry
+                .find_services(&namespace, &wanted, window(page), &visible);
         let found = Page::new(page, count, found);
         if with_instances {
             let shown = PageJson::lazy(&found, |listed| with_hosts(services, &listed.service));
@@ -280,14 +285,19 @@ fn services(call: Call<'_>) -> Result<Answer> {
 
 /// A service with its instances. Settings of the service itself are left out, as recorded from Nacos.
 fn with_hosts(services: &Services, service: &ServiceKey) -> Value {
-    let found = services.registry.find_instances(service, None, EVERYTHING);
+    let found = services.naming.registry.find_instances(service, None, EVERYTHING);
     let found = found.map(|(_, found)| found).unwrap_or_default();
-    let Described { set, clusters, .. } = services.registry.describe(service).unwrap_or_else(|| Described {
-        service: service.clone(),
-        set: Default::default(),
-        clusters: Default::default(),
-    });
-    let site = services.follow.address();
+    let Described { set, clusters, .. } =
+        services
+            .naming
+            .registry
+            .describe(service)
+            .unwrap_or_else(|| Described {
+                service: service.clone(),
+                set: Default::default(),
+                clusters: Default::default(),
+            });
+    let site = services.migration.follow.address();
     let mut shown = Map::new();
     for (name, set) in &clusters {
         let hosts: Vec<_> = found.iter().filter(|(place, _)| place.cluster == *name).collect();
@@ -323,8 +333,14 @@ fn subscribers(call: Call<'_>) -> Result<Answer> {
     call.reply_later(async move {
         let first = page.offset().saturating_add(page.size);
         let found = match everywhere {
-            true => services.subscribers.watchers_everywhere(&service, first).await,
-            false => services.subscribers.watchers(&service, first),
+            true => {
+                services
+                    .naming
+                    .subscribers
+                    .watchers_everywhere(&service, first)
+                    .await
+            }
+            false => services.naming.subscribers.watchers(&service, first),
         };
         let shown = found.page(page.offset(), page.size)?.iter().map(|one| {
             json!({
@@ -355,7 +371,7 @@ fn switches(call: Call<'_>) -> Result<Answer> {
         ("pushJavaVersion", "pushVersionOfJava"),
         ("pushPythonVersion", "pushVersionOfPython"),
     ];
-    let mut shown = serde_json::to_value(&**call.services.registry.switches()).unwrap_or_default();
+    let mut shown = serde_json::to_value(&**call.services.naming.registry.switches()).unwrap_or_default();
     if let Some(shown) = shown.as_object_mut() {
         for (before, now) in RENAMED {
             if let Some(value) = shown.remove(*before) {

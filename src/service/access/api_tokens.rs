@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::users::check_name;
+use super::accounts::{Accounts, check_name};
 use super::{Access, Denied, Identity};
 use domain::access::{ApiToken, Edit, TokenError, TokenHash, new_token};
 use domain::model::date_time;
@@ -57,7 +57,9 @@ impl Access {
         }
         Ok(Identity::Token(Arc::clone(name)))
     }
+}
 
+impl Accounts {
     /// Creates a token and returns it. Only its hash is stored, so it cannot be read again.
     ///
     /// # Errors
@@ -100,7 +102,7 @@ impl Access {
     /// # Errors
     /// There is no token with this name; otherwise as for any write.
     pub async fn revoke_api_token(&self, name: &str, who: &Identity, from: IpAddr) -> Result<()> {
-        if self.directory().token(name).is_none() {
+        if self.state.access().token(name).is_none() {
             return Err(Error::Invalid(format!("there is no token {name}")));
         }
         self.edit(Edit::RevokeToken(name.into()), who, from).await
@@ -108,7 +110,7 @@ impl Access {
 
     /// All tokens, sorted by name.
     pub fn api_tokens(&self) -> Vec<ListedApiToken> {
-        let (directory, now_ms) = (self.directory(), clock::wall_ms());
+        let (directory, now_ms) = (self.state.access(), clock::wall_ms());
         let listed = |(name, token): (&str, &ApiToken)| ListedApiToken {
             name: name.to_owned(),
             role: token.role.to_string(),

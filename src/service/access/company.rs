@@ -14,11 +14,12 @@ use provider::ldap::{LdapLogins, Verdict};
 use provider::oidc::OidcLogins;
 use serde::{Deserialize, Serialize};
 
+use super::accounts::check_name;
 use super::logins::LoginResult;
-use super::users::{check_name, password_of};
+use super::users::password_of;
 use super::{Access, Denied, Identity};
 use domain::access::{Account, CompanyLogin, DirectoryRefusal, Edit, LDAP};
-use domain::state::{LEVEL_3, Outcome};
+use domain::state::Outcome;
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::settings;
@@ -202,10 +203,13 @@ impl Access {
         // The account may have another name by now.
         let known = directory.user_of_account(&source, &id).cloned();
         let who = Identity::User(known.unwrap_or_else(|| login.user.as_ref().into()));
-        if self.needs_company_level().is_err() {
+        if self.accounts.needs_company_level().is_err() {
             return Err(Denied::NotStored);
         }
-        let stored = self.propose(Edit::CompanyLogin(login.clone()), &who, from).await;
+        let stored = self
+            .accounts
+            .propose(Edit::CompanyLogin(login.clone()), &who, from)
+            .await;
         match stored {
             Ok(Outcome::AccessDone) => {
                 let name = self.directory().user_of_account(&source, &id).cloned();
@@ -244,9 +248,9 @@ impl Access {
                 "the account belongs to the user {other} already"
             )));
         }
-        self.needs_company_level()?;
+        self.accounts.needs_company_level()?;
         let user = user.into();
-        self.edit(Edit::Link { user, account }, who, from).await
+        self.accounts.edit(Edit::Link { user, account }, who, from).await
     }
 
     /// Locks a user, which ends all tokens, or unlocks it.
@@ -254,14 +258,11 @@ impl Access {
     /// # Errors
     /// The user does not exist, or is the last administrator; otherwise as for any write.
     pub async fn lock(&self, user: &str, locked: bool, who: &Identity, from: IpAddr) -> Result<()> {
-        self.needs_company_level()?;
+        self.accounts.needs_company_level()?;
         let user = user.into();
-        self.edit(Edit::LockUser { user, locked }, who, from).await
-    }
-
-    pub(super) fn needs_company_level(&self) -> Result<()> {
-        self.log
-            .needs_level(LEVEL_3, "accounts of the company and locks of users need")
+        self.accounts
+            .edit(Edit::LockUser { user, locked }, who, from)
+            .await
     }
 }
 

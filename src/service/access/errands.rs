@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use super::users::AccessFilter;
+use super::accounts::AccessFilter;
 use super::{Access, Identity};
 use domain::access::{ADMINISTRATOR, Edit, PasswordHash};
 use domain::model::PageRequest;
@@ -34,21 +34,22 @@ impl Access {
                 format!("the password of {user} was changed, and logins stay valid until they expire")
             }
             Errand::AddUser { user, hash } => {
-                self.add_user(&user, PasswordHash::stored(&hash), &who, HERE)
+                self.accounts
+                    .add_user(&user, PasswordHash::stored(&hash), &who, HERE)
                     .await?;
                 format!("the user {user} was made")
             }
             Errand::DeleteUser { user } => {
                 self.must_be_there(&user)?;
-                self.delete_user(&user, &who, HERE).await?;
+                self.accounts.delete_user(&user, &who, HERE).await?;
                 format!("the user {user} was deleted")
             }
             Errand::Bind { role, user } => {
-                self.bind(&role, &user, &who, HERE).await?;
+                self.accounts.bind(&role, &user, &who, HERE).await?;
                 format!("the role {role} was given to {user}")
             }
             Errand::Unbind { role, user } => {
-                self.unbind(&role, user.as_deref(), &who, HERE).await?;
+                self.accounts.unbind(&role, user.as_deref(), &who, HERE).await?;
                 format!(
                     "the role {role} was taken from {}",
                     user.as_deref().unwrap_or("everybody")
@@ -59,7 +60,8 @@ impl Access {
                 resource,
                 actions,
             } => {
-                self.set_permission((&role, &resource, &actions), true, &who, HERE)
+                self.accounts
+                    .set_permission((&role, &resource, &actions), true, &who, HERE)
                     .await?;
                 format!("{role} may {actions} {resource}")
             }
@@ -68,12 +70,13 @@ impl Access {
                 resource,
                 actions,
             } => {
-                self.set_permission((&role, &resource, &actions), false, &who, HERE)
+                self.accounts
+                    .set_permission((&role, &resource, &actions), false, &who, HERE)
                     .await?;
                 format!("{role} may not {actions} {resource} any more")
             }
             Errand::Ticket => return Ok(vec![self.tickets.give()]),
-            Errand::Users => return Ok(self.users(&AccessFilter::default(), EVERYTHING).items),
+            Errand::Users => return Ok(self.accounts.users(&AccessFilter::default(), EVERYTHING).items),
             Errand::Roles => return Ok(self.binding_lines()),
             Errand::Permissions => return Ok(self.permission_lines()),
         };
@@ -88,11 +91,12 @@ impl Access {
             password: PasswordHash::stored(hash),
             keep_tokens,
         };
-        self.edit(edit, &Identity::Machine, HERE).await
+        self.accounts.edit(edit, &Identity::Machine, HERE).await
     }
 
     fn binding_lines(&self) -> Vec<String> {
         let all = self
+            .accounts
             .bindings(&AccessFilter::default(), EVERYTHING)
             .items
             .into_iter();
@@ -101,6 +105,7 @@ impl Access {
 
     fn permission_lines(&self) -> Vec<String> {
         let all = self
+            .accounts
             .permissions(&AccessFilter::default(), EVERYTHING)
             .items
             .into_iter();

@@ -3,7 +3,7 @@
 use migration::item::{Permission, Role, User};
 
 use super::Access;
-use super::users::check_name;
+use super::accounts::check_name;
 use crate::service::imports::{ImportOptions, Imported, Outcome, Step};
 use domain::access::{Actions, Edit, PasswordHash};
 use engine::error::{Error, Result};
@@ -54,7 +54,7 @@ impl Access {
         };
         let name = it.user.clone();
         let is_guessable = tokio::task::spawn_blocking(move || hash.verify(&name)).await;
-        let write = self.edit(edit, &options.who, options.from);
+        let write = self.accounts.edit(edit, &options.who, options.from);
         let mut done = options.write(outcome, write).await?;
         if is_guessable.unwrap_or(false) {
             // So are the first users of older versions of Nacos and r-nacos.
@@ -81,7 +81,7 @@ impl Access {
             role: it.role.as_str().into(),
             user: it.user.as_str().into(),
         };
-        let write = self.edit(edit, &options.who, options.from);
+        let write = self.accounts.edit(edit, &options.who, options.from);
         options.write(Outcome::Created, write).await
     }
 
@@ -99,7 +99,10 @@ impl Access {
             Some(rest) => format!("public:{rest}"),
             None => it.resource.clone(),
         };
-        if self.has_permission(&it.role, &resource, actions.as_str()) {
+        if self
+            .accounts
+            .has_permission(&it.role, &resource, actions.as_str())
+        {
             return Ok(Outcome::Equal.into());
         }
         let edit = Edit::Grant {
@@ -108,7 +111,7 @@ impl Access {
             actions,
             is_mapped: false,
         };
-        let write = self.edit(edit, &options.who, options.from);
+        let write = self.accounts.edit(edit, &options.who, options.from);
         options.write(Outcome::Created, write).await
     }
 }

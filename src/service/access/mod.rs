@@ -5,6 +5,7 @@
 //! resource that a request uses. Users, roles and permissions are part of the replicated state, so every node decides
 //! by itself.
 
+pub mod accounts;
 pub mod api_tokens;
 pub mod at_provider;
 pub mod audit;
@@ -32,12 +33,12 @@ use std::time::Duration;
 use crate::service::Shared;
 use crate::service::config::freshness::Freshness;
 use crate::service::log::ReplicatedLog;
+use accounts::Accounts;
 pub use at_provider::{COOKIE_S, Return};
 pub use domain::access::Denied;
 use domain::access::{ADMINISTRATOR, Action, Directory, Kind, Resource, TokenError, TokenHash, Visible};
-use domain::state::{ACCESS_LEVEL, Author, Command, Outcome, Reader};
+use domain::state::{ACCESS_LEVEL, Reader};
 use engine::clock;
-use engine::error::Result;
 use engine::settings::{self, Guarded};
 use failures::Failures;
 use logins::Logins;
@@ -51,6 +52,8 @@ const CATCH_UP_WITHIN: Duration = Duration::from_millis(300);
 /// Access control of a node.
 #[derive(Debug)]
 pub struct Access {
+    /// Changes and lists of users, roles, permissions and API tokens.
+    pub accounts: Accounts,
     log: ReplicatedLog,
     state: Arc<Reader>,
     /// Shares the questions to the leader before refusals.
@@ -162,6 +165,7 @@ impl Access {
     /// Creates this part of the services.
     pub fn new(shared: &Shared, settings: settings::Access, company: company::CompanyLogins) -> Access {
         Access {
+            accounts: Accounts::new(shared, &settings),
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             freshness: Freshness::default(),
@@ -210,11 +214,7 @@ impl Access {
     ///
     /// # Errors
     /// The reason for which the credentials were rejected.
-    pub async fn identify(
-        &self,
-        credentials: &Credentials<'_>,
-        from: IpAddr,
-    ) -> std::result::Result<Identity, Denied> {
+    pub async fn identify(&self, credentials: &Credentials<'_>, from: IpAddr) -> Result<Identity, Denied> {
         if self.is_server(credentials) {
             return Ok(Identity::Server);
         }
@@ -246,7 +246,7 @@ impl Access {
     ///
     /// # Errors
     /// The client is not logged in, or has no permission.
-    pub fn permit(&self, who: &Identity, needs: &Needs<'_>) -> std::result::Result<(), Denied> {
+    pub fn permit(&self, who: &Identity, needs: &Needs<'_>) -> Result<(), Denied> {
         match (needs, who) {
             (Needs::Nothing, _) | (_, Identity::Server | Identity::Machine) => return Ok(()),
             (_, Identity::Nobody) => return Err(self.unknown()),
@@ -270,12 +270,7 @@ impl Access {
     ///
     /// # Errors
     /// As [`Access::permit`].
-    pub fn visible(
-        &self,
-        who: &Identity,
-        kind: Kind,
-        namespace: Option<&str>,
-    ) -> std::result::Result<Visible, Denied> {
+    pub fn visible(&self, who: &Identity, kind: Kind, namespace: Option<&str>) -> Result<Visible, Denied> {
         if *who == Identity::Nobody {
             return Err(self.unknown());
         }
@@ -343,17 +338,5 @@ impl Access {
     /// The present users, roles and permissions. The value is a snapshot that never changes.
     pub fn directory(&self) -> Arc<Directory> {
         self.state.access()
-    }
-
-    async fn propose(&self, edit: domain::access::Edit, who: &Identity, address: IpAddr) -> Result<Outcome> {
-        self.log.needs_level(ACCESS_LEVEL, "users need")?;
-        let author = Author {
-            now_ms: clock::wall_ms(),
-            user: who.name().to_owned(),
-            address: address.to_string(),
-            ..Author::default()
-        };
-        let command = Command::Access(Box::new(edit));
-        self.log.propose_by(Some(author), command).await
     }
 }

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, HashSet};
 
 use serde::Serialize;
 
+use super::accounts::AccessFilter;
 use super::company::Stranger;
 use super::logins::LoginResult;
-use super::users::AccessFilter;
 use super::{Access, Identity};
 use crate::service::Services;
 use crate::service::questions::Question;
@@ -121,7 +121,7 @@ impl Access {
 impl Services {
     /// A page of users.
     pub async fn listed_users(&self, wanted: &AccessFilter<'_>, page: PageRequest) -> Page<ListedUser> {
-        let page = self.access.users(wanted, page);
+        let page = self.access.accounts.users(wanted, page);
         let users = page.items.clone();
         let mut last = vec![self.access.last_logins(&users)];
         let question = Question::LastLogins { users };

@@ -1,4 +1,4 @@
-//! Logins, and changes to users, roles and permissions.
+//! Logins of users with a name and a password.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -7,17 +7,9 @@ use std::time::Duration;
 use super::logins::LoginResult;
 use super::passwords::Mark;
 use super::{Access, Area, Credentials, Denied, Identity, tokens};
-use crate::service::unexpected;
-use domain::access::{
-    ADMINISTRATOR, Actions, Directory, DirectoryRefusal, Edit, NAME_BYTES_MAX, PasswordHash,
-};
-use domain::model::{Page, PageRequest};
-use domain::state::Outcome;
+use domain::access::{Directory, PasswordHash};
 use engine::clock;
 use engine::error::{Error, Result};
-
-/// Default name of the first administrator, as in Nacos.
-const FIRST: &str = "nacos";
 
 /// Sent in place of a token while applications need no login (nacos-protocol.md, "Logins").
 const NO_TOKEN: &str = "AUTH_DISABLED";
@@ -39,31 +31,6 @@ pub struct Welcome {
     pub ttl_s: u32,
     /// True if the user is an administrator.
     pub is_administrator: bool,
-}
-
-/// Filter for lists.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct AccessFilter<'a> {
-    /// User; empty for all.
-    pub user: &'a str,
-    /// Role; empty for all.
-    pub role: &'a str,
-    /// If true, the texts may match a part of the name, with `*` for any characters.
-    pub parts: bool,
-    /// If true, capital and small letters are the same.
-    pub ignores_case: bool,
-}
-
-impl AccessFilter<'_> {
-    fn takes(&self, wanted: &str, name: &str) -> bool {
-        let part = wanted.trim_matches('*');
-        wanted.is_empty()
-            || match (self.parts, self.ignores_case) {
-                (true, true) => name.to_lowercase().contains(&part.to_lowercase()),
-                (true, false) => name.contains(part),
-                (false, _) => name == wanted,
-            }
-    }
 }
 
 impl Access {
@@ -210,61 +177,6 @@ impl Access {
         self.directory().has_begun()
     }
 
-    /// Creates the first administrator and returns its name and password. A random password is used if none is given.
-    ///
-    /// # Errors
-    /// There is an administrator already, or the password is invalid; otherwise as for any write.
-    pub async fn begin(&self, password: Option<&str>, from: IpAddr) -> Result<(&'static str, String)> {
-        let password = match password.filter(|text| !text.trim().is_empty()) {
-            Some(password) => password.to_owned(),
-            None => domain::model::Md5::of(&rand::random::<[u8; 32]>()).to_string(),
-        };
-        let edit = Edit::Begin {
-            user: FIRST.into(),
-            password: self.new_hash(&password).await?,
-        };
-        self.edit(edit, &Identity::Nobody, from).await?;
-        Ok((FIRST, password))
-    }
-
-    /// Creates a user.
-    ///
-    /// # Errors
-    /// The name is taken or invalid, or the password is invalid; otherwise as for any write.
-    pub async fn create_user(&self, user: &str, password: &str, who: &Identity, from: IpAddr) -> Result<()> {
-        self.check_new_user(user)?;
-        let password = self.new_hash(password).await?;
-        self.add_user(user, password, who, from).await
-    }
-
-    fn check_new_user(&self, user: &str) -> Result<()> {
-        check_name("username", user)?;
-        if self.directory().user(user).is_some() {
-            return Err(Error::Invalid(format!("user '{user}' already exist!")));
-        }
-        Ok(())
-    }
-
-    /// As [`Access::create_user`], with a password that is already hashed.
-    pub(super) async fn add_user(
-        &self,
-        user: &str,
-        password: PasswordHash,
-        who: &Identity,
-        from: IpAddr,
-    ) -> Result<()> {
-        self.check_new_user(user)?;
-        self.edit(
-            Edit::CreateUser {
-                user: user.into(),
-                password,
-            },
-            who,
-            from,
-        )
-        .await
-    }
-
     /// Checks the present password of a user before a new one is set.
     ///
     /// # Errors
@@ -277,214 +189,9 @@ impl Access {
         }
     }
 
-    /// Sets the password of a user. With `keep_tokens`, those who are logged in stay so until their tokens expire.
-    ///
-    /// # Errors
-    /// The user does not exist, or the password is invalid; otherwise as for any write.
-    pub async fn set_password(
-        &self,
-        (user, password): (&str, &str),
-        keep_tokens: bool,
-        who: &Identity,
-        from: IpAddr,
-    ) -> Result<()> {
-        let directory = self.directory();
-        let known = directory.user(user);
-        let known = known.ok_or_else(|| Error::Invalid(format!("user {user} not exist!")))?;
-        let is_own = matches!(who, Identity::User(name) if **name == *user);
-        if is_own && known.company.is_some() {
-            // A password here would still count after the account of the company has ended.
-            let why = "you log in with an account of the company: change the password there";
-            return Err(Error::Invalid(why.to_owned()));
-        }
-        let password = self.new_hash(password).await?;
-        let edit = Edit::SetPassword {
-            user: user.into(),
-            password,
-            keep_tokens,
-        };
-        self.edit(edit, who, from).await
-    }
-
-    /// Deletes a user. It is not an error if the user does not exist, as in Nacos.
-    ///
-    /// # Errors
-    /// The user is an administrator; otherwise as for any write.
-    pub async fn delete_user(&self, user: &str, who: &Identity, from: IpAddr) -> Result<()> {
-        let directory = self.directory();
-        if directory.is_given(user, ADMINISTRATOR) {
-            return Err(Error::Invalid(format!("cannot delete admin: {user}")));
-        }
-        if directory.user(user).is_none() {
-            return Ok(());
-        }
-        self.edit(Edit::DeleteUser(user.into()), who, from).await
-    }
-
-    /// Gives a role to a user.
-    ///
-    /// # Errors
-    /// The user does not exist or has the role already, or it is the role of administrators; otherwise as for any
-    /// write.
-    pub async fn bind(&self, role: &str, user: &str, who: &Identity, from: IpAddr) -> Result<()> {
-        check_name("role", role)?;
-        if role == ADMINISTRATOR {
-            return Err(Error::Invalid(format!(
-                "role '{ADMINISTRATOR}' is not permitted to create!"
-            )));
-        }
-        let directory = self.directory();
-        if directory.user(user).is_none() {
-            return Err(Error::Invalid(format!("user '{user}' not found!")));
-        }
-        if directory.is_given(user, role) {
-            return Err(Error::Invalid(format!(
-                "user '{user}' already bound to the role '{role}'!"
-            )));
-        }
-        self.edit(
-            Edit::Bind {
-                role: role.into(),
-                user: user.into(),
-            },
-            who,
-            from,
-        )
-        .await
-    }
-
-    /// Takes a role from a user, or deletes the role if no user is given.
-    ///
-    /// # Errors
-    /// It is the last administrator; otherwise as for any write.
-    pub async fn unbind(&self, role: &str, user: Option<&str>, who: &Identity, from: IpAddr) -> Result<()> {
-        let edit = match user.filter(|user| !user.is_empty()) {
-            Some(user) => Edit::Unbind {
-                role: role.into(),
-                user: user.into(),
-            },
-            None => Edit::DeleteRole(role.into()),
-        };
-        self.edit(edit, who, from).await
-    }
-
-    /// Adds or removes a permission.
-    ///
-    /// # Errors
-    /// The role does not exist, or a text is invalid; otherwise as for any write.
-    pub async fn set_permission(
-        &self,
-        permission: (&str, &str, &str),
-        there: bool,
-        who: &Identity,
-        from: IpAddr,
-    ) -> Result<()> {
-        let (role, resource, actions) = permission;
-        check_name("resource", resource)?;
-        let actions = Actions::parse(actions)
-            .ok_or_else(|| Error::Invalid(format!("action '{actions}' is neither r, w nor rw")))?;
-        let is_mapped = there && !self.directory().bindings().any(|(one, _)| one == role);
-        if is_mapped {
-            if !self.settings.company.names_role(role) {
-                return Err(Error::Invalid(format!("role {role} not found!")));
-            }
-            self.needs_company_level()?;
-        }
-        let (role, resource) = (role.into(), resource.into());
-        let edit = match there {
-            true => Edit::Grant {
-                role,
-                resource,
-                actions,
-                is_mapped,
-            },
-            false => Edit::Revoke {
-                role,
-                resource,
-                actions,
-            },
-        };
-        self.edit(edit, who, from).await
-    }
-
-    /// A page of user names.
-    pub fn users(&self, wanted: &AccessFilter<'_>, page: PageRequest) -> Page<String> {
-        let directory = self.directory();
-        let users = directory.users().map(|(name, _)| name);
-        page_of(
-            page,
-            users
-                .filter(|name| wanted.takes(wanted.user, name))
-                .map(str::to_owned),
-        )
-    }
-
-    /// A page of bindings, each a role and a user.
-    pub fn bindings(&self, wanted: &AccessFilter<'_>, page: PageRequest) -> Page<(String, String)> {
-        let directory = self.directory();
-        let is_wanted =
-            |(role, user): &(&str, &str)| wanted.takes(wanted.role, role) && wanted.takes(wanted.user, user);
-        let owned = |(role, user): (&str, &str)| (role.to_owned(), user.to_owned());
-        page_of(page, directory.bindings().filter(is_wanted).map(owned))
-    }
-
-    /// A page of permissions, each with role, resource and actions.
-    pub fn permissions(
-        &self,
-        wanted: &AccessFilter<'_>,
-        page: PageRequest,
-    ) -> Page<(String, String, Actions)> {
-        let directory: Arc<Directory> = self.directory();
-        let all = directory
-            .permissions()
-            .filter(|(role, ..)| wanted.takes(wanted.role, role));
-        page_of(
-            page,
-            all.map(|(role, resource, actions)| (role.to_owned(), resource.to_owned(), actions)),
-        )
-    }
-
-    /// True if a role has exactly this permission.
-    pub fn has_permission(&self, role: &str, resource: &str, actions: &str) -> bool {
-        let directory = self.directory();
-        let wanted = (role, resource);
-        directory
-            .permissions()
-            .any(|(role, resource, one)| (role, resource) == wanted && one.as_str() == actions)
-    }
-
-    /// Sets whether applications need a login. This applies to all nodes whose settings do not decide it.
-    ///
-    /// # Errors
-    /// As for any write.
-    pub async fn require_logins(&self, required: bool, who: &Identity, from: IpAddr) -> Result<()> {
-        self.edit(Edit::RequireLogins(required), who, from).await
-    }
-
     /// True if the settings of this node decide whether applications need a login, and not the cluster-wide switch.
     pub fn logins_are_set(&self) -> bool {
         self.settings.applications.is_some()
-    }
-
-    async fn new_hash(&self, password: &str) -> Result<PasswordHash> {
-        if self.settings.strong_passwords {
-            PasswordHash::check_new(password).map_err(|error| Error::Invalid(error.to_string()))?;
-        }
-        let password = password.to_owned();
-        let hash = tokio::task::spawn_blocking(move || PasswordHash::of(&password)).await;
-        let hash = hash.map_err(|error| Error::Internal(error.to_string()))?;
-        hash.map_err(|error| Error::Invalid(error.to_string()))
-    }
-
-    pub(super) async fn edit(&self, edit: Edit, who: &Identity, from: IpAddr) -> Result<()> {
-        match self.propose(edit, who, from).await? {
-            Outcome::AccessDone => Ok(()),
-            Outcome::AccessRefused(DirectoryRefusal::Begun) => {
-                Err(Error::Invalid("have admin user cannot use it".to_owned()))
-            }
-            Outcome::AccessRefused(refusal) => Err(Error::Invalid(refusal.to_string())),
-            other => Err(unexpected(other)),
-        }
     }
 }
 
@@ -500,25 +207,4 @@ impl<'a> Credentials<'a> {
 pub(super) fn password_of(directory: &Directory, user: &str) -> Option<PasswordHash> {
     let user = directory.user(user)?;
     user.company.is_none().then(|| user.password.clone())
-}
-
-pub(super) fn check_name(what: &'static str, name: &str) -> Result<()> {
-    let fits = name.len() <= NAME_BYTES_MAX && !name.contains(char::is_control);
-    if name.trim().is_empty() || !fits {
-        return Err(Error::Invalid(format!(
-            "a {what} of 1 to {NAME_BYTES_MAX} bytes without control characters is expected"
-        )));
-    }
-    Ok(())
-}
-
-fn page_of<T>(page: PageRequest, all: impl Iterator<Item = T>) -> Page<T> {
-    let (mut total, mut items) = (0, Vec::new());
-    for one in all {
-        if total >= page.offset() && items.len() < page.size {
-            items.push(one);
-        }
-        total += 1;
-    }
-    Page::new(page, total, items)
 }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::{Document, check_version, refused, resource, while_others_change};
-use crate::service::config::Together;
-use crate::service::naming::ServiceName;
-use crate::service::{Caller, Services};
+use crate::service::Caller;
+use crate::service::config::{Configs, Together};
+use crate::service::naming::{ServiceName, ServiceRegistry};
 use domain::access::Visible;
 use domain::ai::agent::{self, BadCard, Summary};
 use domain::ai::{Object, text};
@@ -49,13 +49,22 @@ fn no_version(name: &str, version: &str) -> Error {
     )
 }
 
-impl Services {
+/// The agents of the AI registry.
+#[derive(Debug)]
+pub struct Agents {
+    /// Holds their cards.
+    pub(super) configs: Arc<Configs>,
+    /// Holds their addresses.
+    pub(super) registry: Arc<ServiceRegistry>,
+}
+
+impl Agents {
     /// Makes an agent, or releases a version as an SDK does.
     ///
     /// # Errors
     /// The card is invalid; an operator makes an agent that is there; otherwise as
-    /// [`Configs::publish`](crate::service::config::Configs::publish).
-    pub async fn release_agent(&self, release: AgentRelease, caller: &Caller) -> Result<()> {
+    /// [`Configs::publish`].
+    pub async fn release(&self, release: AgentRelease, caller: &Caller) -> Result<()> {
         let card = agent::complete(release.card.clone()).map_err(|error| bad_card(&error))?;
         check_version(text(&card, "version").unwrap_or_default())?;
         let (release, card) = (&release, &card);
@@ -78,8 +87,8 @@ impl Services {
     /// Changes an agent as an operator does: adds a version, or makes a known one the latest.
     ///
     /// # Errors
-    /// There is no such agent; the version is there with another content; otherwise as [`Services::release_agent`].
-    pub async fn change_agent(&self, release: AgentRelease, caller: &Caller) -> Result<()> {
+    /// There is no such agent; the version is there with another content; otherwise as [`Agents::release`].
+    pub async fn change(&self, release: AgentRelease, caller: &Caller) -> Result<()> {
         let card = agent::complete(release.card.clone()).map_err(|error| bad_card(&error))?;
         check_version(text(&card, "version").unwrap_or_default())?;
         let (release, card) = (&release, &card);
@@ -173,7 +182,7 @@ impl Services {
     ///
     /// # Errors
     /// There is none, or this node does not know all instances yet.
-    pub fn agent_card(
+    pub fn card(
         &self,
         namespace: &NamespaceId,
         name: &str,
@@ -219,7 +228,7 @@ impl Services {
     }
 
     /// A page of the agents of a namespace that the client may see.
-    pub fn agents(
+    pub fn list(
         &self,
         namespace: &NamespaceId,
         pattern: &Pattern,
@@ -250,7 +259,7 @@ impl Services {
     ///
     /// # Errors
     /// There is no such agent.
-    pub fn agent_versions(&self, namespace: &NamespaceId, name: &str) -> Result<Value> {
+    pub fn versions(&self, namespace: &NamespaceId, name: &str) -> Result<Value> {
         let (_, summary) = self
             .agent_summary(namespace, name)
             .ok_or_else(|| no_agent(name))?;
@@ -260,8 +269,8 @@ impl Services {
     /// Deletes a version of an agent, or the whole agent. It is not an error if there is none.
     ///
     /// # Errors
-    /// As [`Configs::publish`](crate::service::config::Configs::publish).
-    pub async fn delete_agent(
+    /// As [`Configs::publish`].
+    pub async fn delete(
         &self,
         namespace: &NamespaceId,
         name: &str,

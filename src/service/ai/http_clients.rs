@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::mcp::McpServers;
 use super::refused;
-use crate::service::Services;
 use crate::service::naming::{Leaving, NewInstance, ServiceRegistry};
 use domain::ai::mcp::INSTANCE_VERSION;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
@@ -134,20 +134,20 @@ pub fn check_client(id: Option<&str>) -> Result<&str> {
     })
 }
 
-impl Services {
+impl McpServers {
     /// Registers an address of an MCP server for a program that sends heartbeats.
     ///
     /// # Errors
     /// There is no such server, or the address is invalid; otherwise as
     /// [`ServiceRegistry::register`](crate::service::naming::ServiceRegistry::register).
-    pub async fn serve_mcp(
+    pub async fn serve(
         &self,
         (namespace, server): (&NamespaceId, &str),
         version: Option<&str>,
         (address, port): (&str, u16),
         client: &str,
     ) -> Result<()> {
-        let service = self.mcp_service(namespace, server, version)?;
+        let service = self.service(namespace, server, version)?;
         let times = [
             (preserved::BEAT_TIMEOUT, UNHEALTHY_MS.to_string()),
             (preserved::DELETE_TIMEOUT, EXPIRE_MS.to_string()),
@@ -170,7 +170,7 @@ impl Services {
             endpoint: endpoint.clone(),
         };
         self.registry.register(service, endpoint, instance, true).await?;
-        self.ai.http_clients.add(client, place);
+        self.http_clients.add(client, place);
         Ok(())
     }
 
@@ -178,13 +178,13 @@ impl Services {
     ///
     /// # Errors
     /// As [`ServiceRegistry::deregister`](crate::service::naming::ServiceRegistry::deregister).
-    pub async fn stop_serving_mcp(
+    pub async fn stop_serving(
         &self,
         (namespace, server): (&NamespaceId, &str),
         (address, port): (&str, u16),
         client: &str,
     ) -> Result<()> {
-        for place in self.ai.http_clients.places(&self.registry, client) {
+        for place in self.http_clients.places(&self.registry, client) {
             let is_it = &*place.server == server
                 && place.service.namespace_id() == *namespace
                 && (&*place.endpoint.ip, place.endpoint.port) == (address, port);
@@ -194,7 +194,7 @@ impl Services {
                     kind: Some(Kind::Ephemeral),
                 };
                 self.registry.deregister(place.service.clone(), leaving).await?;
-                self.ai.http_clients.remove(client, &place);
+                self.http_clients.remove(client, &place);
             }
         }
         Ok(())
@@ -204,8 +204,8 @@ impl Services {
     ///
     /// # Errors
     /// The program has none, or one has expired: then it registers all of them again.
-    pub async fn mcp_heartbeat(&self, client: &str) -> Result<()> {
-        let places = self.ai.http_clients.places(&self.registry, client);
+    pub async fn heartbeat(&self, client: &str) -> Result<()> {
+        let places = self.http_clients.places(&self.registry, client);
         let mut is_whole = !places.is_empty();
         for place in places {
             let beat = self.registry.beat(place.service, place.endpoint, None);
@@ -214,7 +214,7 @@ impl Services {
         if is_whole {
             return Ok(());
         }
-        self.ai.http_clients.forget(client);
+        self.http_clients.forget(client);
         Err(refused(
             AiRefusal::NoClient,
             "no address of this client is known: register all of them again".to_owned(),

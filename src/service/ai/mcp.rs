@@ -6,11 +6,13 @@ use std::sync::Arc;
 use serde_json::Value;
 use serde_json::value::RawValue;
 
+use super::http_clients::HttpClients;
 use super::index::McpIndex;
 use super::mcp_contents::{Contents, of_version, publish_summary};
 use super::{check_version, refused, resource, while_others_change};
-use crate::service::config::Together;
-use crate::service::{Caller, Services};
+use crate::service::Caller;
+use crate::service::config::{Configs, Together};
+use crate::service::naming::ServiceRegistry;
 use domain::access::Visible;
 use domain::ai::mcp::{self, ServiceRef, Summary};
 use domain::ai::resource::State;
@@ -123,12 +125,25 @@ pub(super) fn no_version(name: &str, version: &str) -> Error {
     )
 }
 
-impl Services {
+/// The MCP servers of the AI registry.
+#[derive(Debug)]
+pub struct McpServers {
+    /// Holds their specifications.
+    pub(super) configs: Arc<Configs>,
+    /// Holds their addresses.
+    pub(super) registry: Arc<ServiceRegistry>,
+    /// The servers by name.
+    pub(super) index: Arc<McpIndex>,
+    /// Programs that register addresses over HTTP.
+    pub(super) http_clients: HttpClients,
+}
+
+impl McpServers {
     /// Releases a version of a server: all of its configs with one entry of the log. Returns the id of the server.
     ///
     /// # Errors
-    /// The specification is invalid, or does not fit what is stored; otherwise as [`Configs::publish`](crate::service::config::Configs::publish).
-    pub async fn release_mcp(&self, release: &McpRelease, how: ReleaseAs, caller: &Caller) -> Result<String> {
+    /// The specification is invalid, or does not fit what is stored; otherwise as [`Configs::publish`].
+    pub async fn release(&self, release: &McpRelease, how: ReleaseAs, caller: &Caller) -> Result<String> {
         let name = text(&release.server, "name").ok_or(Error::missing("serverSpecification.name"))?;
         if name.chars().count() > NAME_MAX || name.chars().any(char::is_control) {
             return Err(Error::Invalid(format!(
@@ -154,10 +169,10 @@ impl Services {
             name: Some(name),
             id: None,
         };
-        let mut known = self.ai.servers.known(namespace, named);
+        let mut known = self.index.known(namespace, named);
         if let (ReleaseAs::Change { .. }, None, Some(id)) = (how, &known, given_id) {
             // The server gets another name.
-            known = self.ai.servers.known(
+            known = self.index.known(
                 namespace,
                 McpName {
                     name: None,
@@ -209,7 +224,7 @@ impl Services {
 
     /// The id for a server whose name is new.
     fn new_mcp_id(&self, namespace: &NamespaceId, name: &str, given: Option<&str>) -> Result<String> {
-        let is_used = |id: &str| self.ai.servers.with_id(namespace, id).is_some();
+        let is_used = |id: &str| self.index.with_id(namespace, id).is_some();
         let Some(given) = given else {
             let id = mcp::new_id(namespace.as_str(), name);
             // A server that had this name before and got another one keeps its id.
@@ -235,13 +250,13 @@ impl Services {
     /// # Errors
     /// There is none; one of its configs was edited and is not readable any more; or this node does not know all instances
     /// yet.
-    pub fn mcp_server(
+    pub fn server(
         &self,
         namespace: &NamespaceId,
         named: McpName<'_>,
         version: Option<&str>,
     ) -> Result<String> {
-        let known = self.ai.servers.known(namespace, named);
+        let known = self.index.known(namespace, named);
         let known = known.ok_or_else(|| no_server(namespace, named))?;
         let version = version.map(str::trim).filter(|version| !version.is_empty());
         let version = version.or(known.summary.latest()).unwrap_or("latest");
@@ -251,18 +266,18 @@ impl Services {
         self.mcp_version(namespace, &known, version)
     }
 
-    /// As [`Services::mcp_server`], for an operator: also of versions that clients do not get. Without a version it is the
+    /// As [`McpServers::server`], for an operator: also of versions that clients do not get. Without a version it is the
     /// latest one, or else the draft.
     ///
     /// # Errors
-    /// As [`Services::mcp_server`].
-    pub fn any_mcp_server(
+    /// As [`McpServers::server`].
+    pub fn any_server(
         &self,
         namespace: &NamespaceId,
         named: McpName<'_>,
         version: Option<&str>,
     ) -> Result<String> {
-        let known = self.ai.servers.known(namespace, named);
+        let known = self.index.known(namespace, named);
         let known = known.ok_or_else(|| no_server(namespace, named))?;
         let version = version.map(str::trim).filter(|version| !version.is_empty());
         let version = version.or(known.summary.latest()).or(known.summary.draft());
@@ -342,19 +357,19 @@ impl Services {
     }
 
     /// A page of the servers of a namespace that the client may see, by name.
-    pub fn mcp_servers(
+    pub fn list(
         &self,
         namespace: &NamespaceId,
         pattern: &Pattern,
         visible: &Visible,
         page: PageRequest,
     ) -> Page<Object> {
-        let mut names = self.ai.servers.matching(namespace, pattern);
+        let mut names = self.index.matching(namespace, pattern);
         names.retain(|(name, _)| visible.shows(&resource(namespace, Some(name))));
         let total = names.len();
         let items = names.into_iter().skip(page.offset()).take(page.size);
         let items = items.filter_map(|(_, data_id)| {
-            let (_, summary) = self.ai.servers.with_id(namespace, mcp::id_of(&data_id)?)?;
+            let (_, summary) = self.index.with_id(namespace, mcp::id_of(&data_id)?)?;
             Some(shown(summary))
         });
         Page::new(page, total, items.collect())
@@ -364,17 +379,12 @@ impl Services {
     ///
     /// # Errors
     /// There is no such version, or clients start the server themselves.
-    pub fn mcp_service(
-        &self,
-        namespace: &NamespaceId,
-        name: &str,
-        version: Option<&str>,
-    ) -> Result<ServiceKey> {
+    pub fn service(&self, namespace: &NamespaceId, name: &str, version: Option<&str>) -> Result<ServiceKey> {
         let named = McpName {
             name: Some(name),
             id: None,
         };
-        let known = self.ai.servers.known(namespace, named);
+        let known = self.index.known(namespace, named);
         let known = known.ok_or_else(|| no_server(namespace, named))?;
         let version = version.or(known.summary.latest()).unwrap_or_default();
         let key = ConfigKey::new(namespace, mcp::SERVERS, &mcp::server_id(known.id(), version));
@@ -394,22 +404,22 @@ impl Services {
     ///
     /// # Errors
     /// There is no such server.
-    pub fn mcp_services(&self, namespace: &NamespaceId, name: &str) -> Result<Vec<ServiceKey>> {
+    pub fn services(&self, namespace: &NamespaceId, name: &str) -> Result<Vec<ServiceKey>> {
         let named = McpName {
             name: Some(name),
             id: None,
         };
-        let summary = self.mcp_summary(namespace, named)?;
+        let summary = self.summary(namespace, named)?;
         let services = summary.versions();
-        let services = services.filter_map(|version| self.mcp_service(namespace, name, Some(version)).ok());
+        let services = services.filter_map(|version| self.service(namespace, name, Some(version)).ok());
         Ok(services.collect())
     }
 
     /// Deletes a version of a server, or the whole server, with one entry of the log.
     ///
     /// # Errors
-    /// There is none; otherwise as [`Configs::publish`](crate::service::config::Configs::publish).
-    pub async fn delete_mcp(
+    /// There is none; otherwise as [`Configs::publish`].
+    pub async fn delete(
         &self,
         namespace: &NamespaceId,
         named: McpName<'_>,
@@ -434,7 +444,7 @@ impl Services {
         const VERSIONS_AT_ONCE: usize = 300;
         let mut deleted = Vec::new();
         loop {
-            let Some(known) = self.ai.servers.known(namespace, named) else {
+            let Some(known) = self.index.known(namespace, named) else {
                 return if deleted.is_empty() {
                     Err(no_server(namespace, named))
                 } else {
@@ -486,8 +496,8 @@ impl Services {
     /// Sets a field that all versions of a server have in common, such as `enabled`.
     ///
     /// # Errors
-    /// There is none; otherwise as [`Configs::publish`](crate::service::config::Configs::publish).
-    pub async fn set_mcp(
+    /// There is none; otherwise as [`Configs::publish`].
+    pub async fn set(
         &self,
         namespace: &NamespaceId,
         named: McpName<'_>,
@@ -496,7 +506,7 @@ impl Services {
     ) -> Result<()> {
         let value = &value;
         while_others_change(|| async move {
-            let known = self.ai.servers.known(namespace, named);
+            let known = self.index.known(namespace, named);
             let known = known.ok_or_else(|| no_server(namespace, named))?;
             let mut summary = known.summary.clone();
             summary.0.insert(field.to_owned(), value.clone());
@@ -509,8 +519,8 @@ impl Services {
     }
 
     /// The name of the server with this id.
-    pub fn mcp_name(&self, namespace: &NamespaceId, id: &str) -> Option<String> {
-        let known = self.ai.servers.known(
+    pub fn name(&self, namespace: &NamespaceId, id: &str) -> Option<String> {
+        let known = self.index.known(
             namespace,
             McpName {
                 name: None,
@@ -524,8 +534,8 @@ impl Services {
     ///
     /// # Errors
     /// There is no such server.
-    pub fn mcp_summary(&self, namespace: &NamespaceId, named: McpName<'_>) -> Result<Summary> {
-        let known = self.ai.servers.known(namespace, named);
+    pub fn summary(&self, namespace: &NamespaceId, named: McpName<'_>) -> Result<Summary> {
+        let known = self.index.known(namespace, named);
         known
             .map(|known| known.summary)
             .ok_or_else(|| no_server(namespace, named))

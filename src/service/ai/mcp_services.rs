@@ -1,7 +1,6 @@
 //! Services whose instances serve an MCP server.
 
-use super::mcp::{McpRelease, key_of};
-use crate::service::Services;
+use super::mcp::{McpRelease, McpServers, key_of};
 use crate::service::naming::NewInstance;
 use domain::ai::mcp::{self, ServiceRef};
 use domain::ai::{Object, text};
@@ -9,7 +8,7 @@ use domain::model::{NamespaceId, ServiceKey};
 use domain::naming::{ClusterMetadata, ServiceMetadata};
 use engine::error::{Error, NamingRefusal, Result};
 
-impl Services {
+impl McpServers {
     /// The service to which a released version refers. For an address it is made here.
     pub(super) async fn service_of_release(
         &self,
@@ -114,7 +113,7 @@ impl Services {
         };
         // A later version may have taken over the address.
         if self
-            .mcp_services(namespace, name)
+            .services(namespace, name)
             .is_ok_and(|others| others.contains(&service))
         {
             return;

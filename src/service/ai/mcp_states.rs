@@ -1,10 +1,10 @@
 //! States of the versions of MCP servers: drafts, published ones, and those that were taken offline.
 
-use super::mcp::{Known, McpName, no_server, no_version, unreadable};
+use super::mcp::{Known, McpName, McpServers, no_server, no_version, unreadable};
 use super::mcp_contents::publish_summary;
 use super::while_others_change;
+use crate::service::Caller;
 use crate::service::config::Together;
-use crate::service::{Caller, Services};
 use domain::ai::resource::State;
 use domain::ai::{Object, mcp, version};
 use domain::model::{ConfigKey, NamespaceId};
@@ -37,13 +37,13 @@ impl McpTurn {
     }
 }
 
-impl Services {
+impl McpServers {
     /// Changes the state of a version. Without one it is the draft. Returns the version.
     ///
     /// # Errors
     /// There is no such version, or its state does not allow this; otherwise as
     /// [`Configs::publish`](crate::service::config::Configs::publish).
-    pub async fn turn_mcp(
+    pub async fn turn(
         &self,
         (namespace, server): (&NamespaceId, &str),
         version: Option<&str>,
@@ -55,7 +55,7 @@ impl Services {
             id: None,
         };
         while_others_change(|| async move {
-            let known = self.ai.servers.known(namespace, named);
+            let known = self.index.known(namespace, named);
             let known = known.ok_or_else(|| no_server(namespace, named))?;
             let version = version.or(known.summary.draft());
             let version = version.ok_or_else(|| no_version(server, "that is a draft"))?;

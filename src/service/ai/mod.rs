@@ -16,21 +16,20 @@ mod mcp_states;
 pub mod resources;
 pub mod skills;
 
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use serde_json::value::RawValue;
-use tokio::sync::Semaphore;
 
-pub use self::agents::{AgentRelease, agent_service};
+pub use self::agents::{AgentRelease, Agents, agent_service};
 use self::http_clients::HttpClients;
 use self::index::McpIndex;
-pub use self::mcp::{McpName, McpRelease, ReleaseAs};
+pub use self::mcp::{McpName, McpRelease, McpServers, ReleaseAs};
 pub use self::mcp_states::McpTurn;
-use self::resources::AppliedResources;
+use self::resources::{AppliedResources, Resources};
+use super::cluster::readiness::Readiness;
 use super::config::{Configs, Name, NewConfig, Together};
-use super::log::ReplicatedLog;
-use super::{Caller, Services, Shared};
+use super::naming::ServiceRegistry;
+use super::{Caller, Shared};
 use domain::access::{Kind, Resource};
 use domain::ai::Object;
 use domain::config::batch::Expected;
@@ -40,46 +39,56 @@ use engine::error::{AiRefusal, Error, Result};
 /// Group under which clients sign requests for everything of the AI registry.
 const GROUP: &str = "DEFAULT_GROUP";
 
-/// Number of uploads that are unpacked at the same time. Each takes up to 150 MiB. Others are refused, and can be repeated.
-const UPLOADS_MAX: usize = 2;
-
 /// Attempts to change something that others change at the same moment.
 const ATTEMPTS: usize = 5;
 
-/// What the AI registry keeps in memory.
+/// The parts of the AI registry.
 #[derive(Debug)]
 pub struct AiRegistry {
-    log: ReplicatedLog,
-    /// MCP servers by name.
-    pub(super) servers: Arc<McpIndex>,
+    /// Agents and their cards.
+    pub agents: Agents,
+    /// MCP servers.
+    pub mcp: McpServers,
     /// Prompts and skills.
-    pub(super) resources: Arc<AppliedResources>,
-    /// Programs that register addresses over HTTP.
-    http_clients: HttpClients,
-    uploads: Semaphore,
-    /// SHA-256 of skills by their MD5.
-    digests: Mutex<HashMap<[u8; 16], String>>,
-    is_public: bool,
+    pub resources: Resources,
+    /// Whether strangers may read what has the scope `PUBLIC`.
+    pub is_public: bool,
+    readiness: Arc<Readiness>,
 }
 
 impl AiRegistry {
-    /// Both parts must be notified of changes of the state. With `is_public`, strangers may read what has the scope
-    /// `PUBLIC`.
+    /// `index` and `applied` must be notified of changes of the state.
     pub fn new(
         shared: &Shared,
-        servers: Arc<McpIndex>,
-        resources: Arc<AppliedResources>,
+        configs: &Arc<Configs>,
+        registry: &Arc<ServiceRegistry>,
+        index: Arc<McpIndex>,
+        applied: Arc<AppliedResources>,
         is_public: bool,
     ) -> AiRegistry {
         AiRegistry {
-            log: shared.log.clone(),
-            servers,
-            resources,
-            http_clients: HttpClients::default(),
-            uploads: Semaphore::new(UPLOADS_MAX),
-            digests: Mutex::default(),
+            agents: Agents {
+                configs: Arc::clone(configs),
+                registry: Arc::clone(registry),
+            },
+            mcp: McpServers {
+                configs: Arc::clone(configs),
+                registry: Arc::clone(registry),
+                index,
+                http_clients: HttpClients::default(),
+            },
+            resources: Resources::new(shared, applied),
             is_public,
+            readiness: Arc::clone(&shared.readiness),
         }
+    }
+
+    /// Waits until this node has all that the AI registry shows.
+    ///
+    /// # Errors
+    /// The node has not caught up in time.
+    pub async fn wait_until_ready(&self) -> Result<()> {
+        self.readiness.wait_until_log_readable().await
     }
 }
 
@@ -191,14 +200,4 @@ async fn while_others_change<T, F: Future<Output = Result<T>>>(attempt: impl Fn(
         result = attempt().await;
     }
     result
-}
-
-impl Services {
-    /// Waits until this node has all that the AI registry shows.
-    ///
-    /// # Errors
-    /// The node has not caught up in time.
-    pub async fn ai_is_ready(&self) -> Result<()> {
-        self.cluster.readiness.wait_until_log_readable().await
-    }
 }

@@ -1,12 +1,14 @@
 //! Prompts and skills: their versions in memory, and changes of them. Contents stay in the tables.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use bytes::Bytes;
+use tokio::sync::Semaphore;
 
 use super::while_others_change;
-use crate::service::{Services, unexpected, unreadable};
+use crate::service::log::ReplicatedLog;
+use crate::service::{Shared, unexpected, unreadable};
 use domain::ai::resource::{Contents, Key, Kind, NAME_BYTES_MAX, Put, Resource, ResourceRefusal, TEXT_MAX};
 use domain::model::NamespaceId;
 use domain::state::{Command, Event, LEVEL_3, Outcome, ReadError, Reader};
@@ -136,26 +138,51 @@ pub fn tags(text: &str) -> Result<Vec<Box<str>>> {
     Ok(tags)
 }
 
-impl Services {
+/// Number of uploads that are unpacked at the same time. Each takes up to 150 MiB. Others are refused, and can be repeated.
+const UPLOADS_MAX: usize = 2;
+
+/// The prompts and skills of the AI registry.
+#[derive(Debug)]
+pub struct Resources {
+    log: ReplicatedLog,
+    state: Arc<Reader>,
+    pub(super) applied: Arc<AppliedResources>,
+    /// Uploads that may be unpacked now.
+    pub(super) uploads: Semaphore,
+    /// SHA-256 of skills by their MD5.
+    pub(super) digests: Mutex<HashMap<[u8; 16], String>>,
+}
+
+impl Resources {
+    pub(super) fn new(shared: &Shared, applied: Arc<AppliedResources>) -> Resources {
+        Resources {
+            log: shared.log.clone(),
+            state: Arc::clone(&shared.state),
+            applied,
+            uploads: Semaphore::new(UPLOADS_MAX),
+            digests: Mutex::default(),
+        }
+    }
+
     /// A prompt or a skill.
     ///
     /// # Errors
     /// There is none.
-    pub fn ai_resource(&self, key: &Key) -> Result<Arc<Resource>> {
-        self.ai.resources.find(key).ok_or_else(|| missing(key))
+    pub fn get(&self, key: &Key) -> Result<Arc<Resource>> {
+        self.applied.find(key).ok_or_else(|| missing(key))
     }
 
     /// All prompts or skills of a namespace, by name.
-    pub fn ai_resources(&self, kind: Kind, namespace: &NamespaceId) -> Vec<(Box<str>, Arc<Resource>)> {
-        self.ai.resources.all(kind, namespace)
+    pub fn list(&self, kind: Kind, namespace: &NamespaceId) -> Vec<(Box<str>, Arc<Resource>)> {
+        self.applied.all(kind, namespace)
     }
 
     /// The content of a version. Reads the tables, so it must be called where blocking is allowed.
     ///
     /// # Errors
     /// There is none, or the tables cannot be read.
-    pub fn ai_content(&self, key: &Key, version: &str) -> Result<Bytes> {
-        let found = self.configs.state.resource_content(key, version);
+    pub fn content(&self, key: &Key, version: &str) -> Result<Bytes> {
+        let found = self.state.resource_content(key, version);
         found.map_err(unreadable)?.ok_or_else(|| missing(key))
     }
 
@@ -163,18 +190,17 @@ impl Services {
     ///
     /// # Errors
     /// There is none, or `change` refuses; otherwise as for any write.
-    pub async fn change_ai_resource<T>(
+    pub async fn change<T>(
         &self,
         key: &Key,
         change: impl Fn(&mut Resource) -> std::result::Result<(T, Contents), ResourceRefusal>,
     ) -> Result<T> {
-        let (change, resources) = (&change, &self.ai.resources);
+        let (change, resources) = (&change, &self.applied);
         while_others_change(|| async move {
             let before = resources.find(key).ok_or_else(|| missing(key))?;
             let mut after = Resource::clone(&before);
             let (value, contents) = change(&mut after).map_err(refusal)?;
-            self.put_ai_resource(key, before.revision, Some(after), contents)
-                .await?;
+            self.put(key, before.revision, Some(after), contents).await?;
             Ok(value)
         })
         .await
@@ -184,26 +210,26 @@ impl Services {
     ///
     /// # Errors
     /// As for any write.
-    pub async fn delete_ai_resource(&self, key: &Key) -> Result<()> {
+    pub async fn delete(&self, key: &Key) -> Result<()> {
         while_others_change(|| async move {
-            match self.ai.resources.find(key) {
+            match self.applied.find(key) {
                 None => Ok(()),
-                Some(before) => self.put_ai_resource(key, before.revision, None, Vec::new()).await,
+                Some(before) => self.put(key, before.revision, None, Vec::new()).await,
             }
         })
         .await
     }
 
     /// Stores a resource, unless somebody has changed it since `expected`.
-    pub(super) async fn put_ai_resource(
+    pub(super) async fn put(
         &self,
         key: &Key,
         expected: u64,
         resource: Option<Resource>,
         contents: Contents,
     ) -> Result<()> {
-        self.ai.log.needs_level(LEVEL_3, "prompts and skills need")?;
-        if expected == 0 && self.ai.resources.is_full() {
+        self.log.needs_level(LEVEL_3, "prompts and skills need")?;
+        if expected == 0 && self.applied.is_full() {
             return Err(Error::Overloaded(format!(
                 "there are {RESOURCES_MAX} prompts and skills, and there can be no more"
             )));
@@ -214,7 +240,7 @@ impl Services {
             resource,
             contents,
         };
-        match self.ai.log.propose(Command::Resource(Box::new(put))).await? {
+        match self.log.propose(Command::Resource(Box::new(put))).await? {
             Outcome::ResourceDone => Ok(()),
             Outcome::ResourceRefused => Err(Error::Conflict(format!(
                 "somebody else is changing the {} {}",

@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use super::resources::{check_text, refusal, tags};
+use super::resources::{Resources, check_text, refusal, tags};
 use super::while_others_change;
-use crate::service::{Caller, Services};
+use crate::service::Caller;
 use domain::ai::resource::{Content, Key, Kind, NAME_BYTES_MAX, Resource, ResourceRefusal, State, Stored};
 use domain::ai::skill::{self, BadSkill, Skill};
 use domain::ai::version::Version;
@@ -170,7 +170,7 @@ async fn aside<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> 
     done.map_err(|error| Error::Internal(error.to_string()))
 }
 
-impl Services {
+impl Resources {
     /// Makes a draft of a prompt, which may be new. With `publishes` it is online at once. Returns its version.
     ///
     /// # Errors
@@ -195,22 +195,21 @@ impl Services {
             if publishes {
                 resource.submit(Some(&version), content.now_ms).map_err(refusal)?;
             }
-            self.put_ai_resource(key, before, Some(resource), contents)
-                .await?;
+            self.put(key, before, Some(resource), contents).await?;
             Ok(version.into())
         })
         .await
     }
 
     fn found_or_new(&self, key: &Key) -> Resource {
-        let found = self.ai.resources.find(key);
+        let found = self.applied.find(key);
         found.map_or_else(Resource::default, |found| Resource::clone(&found))
     }
 
     /// Replaces the draft of a prompt.
     ///
     /// # Errors
-    /// There is none; otherwise as [`Services::draft_prompt`].
+    /// There is none; otherwise as [`Resources::draft_prompt`].
     pub async fn change_prompt_draft(
         &self,
         key: &Key,
@@ -221,7 +220,7 @@ impl Services {
         check_text("commitMsg", message)?;
         let json = serde_json::to_vec(prompt).map_err(|error| Error::Internal(error.to_string()))?;
         let content = &content(json, message, caller);
-        self.change_ai_resource(key, |resource| Ok(((), resource.change_draft(content.clone())?)))
+        self.change(key, |resource| Ok(((), resource.change_draft(content.clone())?)))
             .await
     }
 
@@ -230,7 +229,7 @@ impl Services {
     /// # Errors
     /// It is no zip file, exceeds a limit, or has a file outside of its folder.
     pub async fn unpack_skill(&self, packed: Bytes) -> Result<skill::Files> {
-        let Ok(_turn) = self.ai.uploads.try_acquire() else {
+        let Ok(_turn) = self.uploads.try_acquire() else {
             return Err(Error::Overloaded(
                 "other skills are being unpacked: nothing was done, try again".to_owned(),
             ));
@@ -260,8 +259,7 @@ impl Services {
             let content = self.packed(skill, &version, &new.message, caller).await?;
             let made = resource.make_draft(Some(&version), new.overwrites, content);
             let (_, contents) = made.map_err(refusal)?;
-            self.put_ai_resource(key, before, Some(resource), contents)
-                .await?;
+            self.put(key, before, Some(resource), contents).await?;
             Ok(version)
         })
         .await
@@ -270,18 +268,17 @@ impl Services {
     /// Replaces all files in the draft of a skill.
     ///
     /// # Errors
-    /// There is none; otherwise as [`Services::draft_skill`].
+    /// There is none; otherwise as [`Resources::draft_skill`].
     pub async fn change_skill_draft(&self, key: &Key, skill: Skill, caller: &Caller) -> Result<()> {
         let skill = &Arc::new(skill);
         while_others_change(|| async move {
-            let before = self.ai_resource(key)?;
+            let before = self.get(key)?;
             let draft = before.draft().ok_or_else(|| refusal(ResourceRefusal::NoDraft))?;
             let content = self.packed(skill, &draft.version, "", caller).await?;
             let mut after = Resource::clone(&before);
             after.description = skill.description.as_str().into();
             let contents = after.change_draft(content).map_err(refusal)?;
-            self.put_ai_resource(key, before.revision, Some(after), contents)
-                .await
+            self.put(key, before.revision, Some(after), contents).await
         })
         .await
     }
@@ -303,7 +300,7 @@ impl Services {
     /// # Errors
     /// There is none, or the tables cannot be read.
     pub fn skill_files(&self, key: &Key, version: &str) -> Result<Skill> {
-        let files = skill::unpack(&self.ai_content(key, version)?);
+        let files = skill::unpack(&self.content(key, version)?);
         let skill = files.and_then(Skill::of_files);
         skill.map_err(|error| Error::Internal(format!("the skill {} cannot be read: {error}", key.name)))
     }
@@ -347,13 +344,13 @@ pub fn version_json(name_field: &str, name: &str, stored: &Stored) -> Value {
     })
 }
 
-impl Services {
+impl Resources {
     /// The version of a prompt or skill for a client, which names one, or a label, or none.
     ///
     /// # Errors
     /// There is none.
     pub fn selected(&self, key: &Key, version: Option<&str>, label: Option<&str>) -> Result<Stored> {
-        let resource = self.ai_resource(key)?;
+        let resource = self.get(key)?;
         let selected = resource.select(key.kind, version, label).cloned();
         selected.ok_or_else(|| {
             let wanted = version.or(label).unwrap_or("latest");
@@ -364,31 +361,29 @@ impl Services {
             ))
         })
     }
-}
 
-/// A version of a prompt as clients get it. Must be called where blocking is allowed.
-///
-/// # Errors
-/// The tables cannot be read.
-pub fn prompt_json(services: &Services, key: &Key, stored: &Stored) -> Result<Value> {
-    let prompt = Prompt::stored(&services.ai_content(key, &stored.version)?)?;
-    Ok(serde_json::json!({
-        "promptKey": key.name,
-        "version": stored.version,
-        "template": prompt.template,
-        "md5": stored.md5.hex().as_str(),
-        "variables": prompt.variables,
-    }))
-}
+    /// A version of a prompt as clients get it. Must be called where blocking is allowed.
+    ///
+    /// # Errors
+    /// The tables cannot be read.
+    pub fn prompt_json(&self, key: &Key, stored: &Stored) -> Result<Value> {
+        let prompt = Prompt::stored(&self.content(key, &stored.version)?)?;
+        Ok(serde_json::json!({
+            "promptKey": key.name,
+            "version": stored.version,
+            "template": prompt.template,
+            "md5": stored.md5.hex().as_str(),
+            "variables": prompt.variables,
+        }))
+    }
 
-impl Services {
     /// SHA-256, in hex, of the files of a version as the index of Agent Skills offers them. Remembered, because it takes the
     /// whole skill to find it. Must be called where blocking is allowed.
     ///
     /// # Errors
     /// The skill cannot be read.
     pub fn skill_digest(&self, key: &Key, stored: &Stored) -> Result<String> {
-        let known = self.ai.digests.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = self.digests.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(digest) = known.get(&stored.md5.0) {
             return Ok(digest.clone());
         }
@@ -399,16 +394,11 @@ impl Services {
             .iter()
             .map(|byte| format!("{byte:02x}"))
             .collect();
-        let mut known = self.ai.digests.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.digests.lock().unwrap_or_else(PoisonError::into_inner);
         if known.len() >= DIGESTS_MAX {
             known.clear();
         }
         known.insert(stored.md5.0, digest.clone());
         Ok(digest)
-    }
-
-    /// Whether strangers may read what has the scope `PUBLIC`.
-    pub fn ai_is_public(&self) -> bool {
-        self.ai.is_public
     }
 }

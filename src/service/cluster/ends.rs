@@ -139,7 +139,7 @@ impl Notices {
     }
 
     fn of_api_tokens(&self, now_ms: i64) -> Vec<Notice> {
-        let tokens = self.access.api_tokens().into_iter();
+        let tokens = self.access.accounts.api_tokens().into_iter();
         let notice = |token: ListedApiToken| {
             let (ends, _) = ending(token.validity(), now_ms)?;
             Some(Notice {
@@ -239,7 +239,7 @@ impl Notices {
                 u64::from(unusable),
             );
         }
-        let tokens = self.access.api_tokens();
+        let tokens = self.access.accounts.api_tokens();
         for (family, time) in [
             (&names::API_TOKEN_EXPIRES, times[0].1),
             (&names::API_TOKEN_NOTICE, times[1].1),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::Configs;
+use super::Listeners;
 use crate::service::Services;
 use crate::service::questions::Question;
 use domain::model::{ConfigKey, Md5};
@@ -66,7 +66,7 @@ impl Services {
     /// Clients of all nodes that listen to a config, with what they say about themselves. Lists the `first` of them;
     /// those without the newest version come first.
     pub async fn arrival(&self, key: &ConfigKey, first: usize) -> ArrivalEverywhere {
-        let mut all = self.configs.arrival(key).await;
+        let mut all = self.configs.listeners.arrival(key).await;
         all.found.clients.truncate(first);
         self.describe_listening(&mut all.found);
         all
@@ -96,11 +96,11 @@ impl Services {
             data_id: key.data_id().to_owned(),
         };
         let others: Vec<usize> = self.ask_connected(&question).await;
-        self.configs.notify_late_here(key) + others.into_iter().sum::<usize>()
+        self.configs.listeners.notify_late_here(key) + others.into_iter().sum::<usize>()
     }
 }
 
-impl Configs {
+impl Listeners {
     /// The answer to [`Question::NotifyLate`].
     pub(in crate::service) fn notify_late_here(&self, key: &ConfigKey) -> usize {
         let formal = self.state.get(key).map(|entry| entry.md5);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::Configs;
+use super::{Configs, Listeners};
 use crate::service::questions::Question;
 use domain::access::{Resource, Visible};
 use domain::config::{Entry, GrayRule, History, LABEL_PRIORITY, Query, RULE_VERSION, RuleKind, label_terms};
@@ -87,7 +87,9 @@ impl Configs {
         gone.sort_by(|one, other| (other.at_ms, &other.key).cmp(&(one.at_ms, &one.key)));
         Ok(gone)
     }
+}
 
+impl Listeners {
     /// Clients of all nodes that listen to a config and would see a variant.
     ///
     /// # Errors

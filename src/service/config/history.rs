@@ -1,20 +1,28 @@
 //! Reads the history of configs.
 
-use super::Configs;
+use std::sync::Arc;
+
 use crate::service::unreadable;
 use domain::config::{ConfigId, History, HistoryId};
 use domain::model::{ConfigKey, Page, PageRequest};
+use domain::state::Reader;
 use engine::error::Result;
 
 /// Number of history rows that are read at a time.
 const HISTORY_AT_ONCE: usize = 100;
 
-impl Configs {
+/// Earlier versions of configs.
+#[derive(Debug)]
+pub struct Histories {
+    pub(super) state: Arc<Reader>,
+}
+
+impl Histories {
     /// A page of a config's history, newest first. Reads the tables.
     ///
     /// # Errors
     /// The tables cannot be read.
-    pub fn history(&self, key: &ConfigKey, page: PageRequest) -> Result<Page<History>> {
+    pub fn page(&self, key: &ConfigKey, page: PageRequest) -> Result<Page<History>> {
         self.state.history(key, page).map_err(unreadable)
     }
 
@@ -22,14 +30,14 @@ impl Configs {
     ///
     /// # Errors
     /// The tables cannot be read.
-    pub fn history_before(&self, key: &ConfigKey, id: HistoryId) -> Result<Option<History>> {
+    pub fn before(&self, key: &ConfigKey, id: HistoryId) -> Result<Option<History>> {
         let page = |number| PageRequest {
             number,
             size: HISTORY_AT_ONCE,
         };
         let mut is_next = false;
         for number in 1.. {
-            let rows = self.history(key, page(number))?;
+            let rows = self.page(key, page(number))?;
             for row in &rows.items {
                 if is_next {
                     return Ok(Some(row.clone()));
@@ -47,7 +55,7 @@ impl Configs {
     ///
     /// # Errors
     /// The tables cannot be read.
-    pub fn history_row(&self, key: &ConfigKey, id: HistoryId) -> Result<Option<History>> {
+    pub fn row(&self, key: &ConfigKey, id: HistoryId) -> Result<Option<History>> {
         self.state.history_row(key, id).map_err(unreadable)
     }
 
@@ -55,7 +63,7 @@ impl Configs {
     ///
     /// # Errors
     /// The tables cannot be read.
-    pub fn history_newest(&self, key: &ConfigKey, config: ConfigId) -> Result<Option<History>> {
+    pub fn newest(&self, key: &ConfigKey, config: ConfigId) -> Result<Option<History>> {
         self.state.history_newest(key, config).map_err(unreadable)
     }
 }

@@ -2,13 +2,15 @@
 //! out.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::Configs;
-use crate::service::questions::Question;
+use crate::service::questions::{OtherNodes, Question};
 use domain::config::HeldVersion;
 use domain::model::{ConfigKey, NamespaceId};
+use domain::state::Reader;
+use engine::push::ConfigPush;
 
 /// Maximum size of an answer to another node, in bytes as counted by [`cost_bytes`]. Further configs are left out. It
 /// is enough for 30,000 configs with names of ordinary length, more than an operator reads.
@@ -28,7 +30,15 @@ pub(in crate::service) struct Listened {
     md5: String,
 }
 
-impl Configs {
+/// What operators can find out about the clients that listen to configs, on this node and on all.
+#[derive(Debug)]
+pub struct Listeners {
+    pub(super) state: Arc<Reader>,
+    pub(super) push: Arc<ConfigPush>,
+    pub(super) others: OtherNodes,
+}
+
+impl Listeners {
     /// Clients of this node that listen to a config: their addresses and the versions that they have.
     pub fn listeners_of(&self, key: &ConfigKey) -> BTreeMap<String, HeldVersion> {
         self.push.listeners_of(key)

@@ -140,7 +140,7 @@ impl Follower {
             if !round.notices.is_connected() {
                 heed_all(round, relisting).await?;
             }
-            let here = &self.services.follow.changes.configs;
+            let here = &self.services.migration.follow.changes.configs;
             let mut scope = tokio::select! {
                 Some(newer) = lists.recv() => {
                     let changed = round.theirs.differences(&newer);
@@ -442,7 +442,7 @@ impl Follower {
             (Followed::Config(key.clone()), note)
         });
         let mut stored: Vec<_> = stored.collect();
-        let state = Arc::clone(&self.services.follow.state);
+        let state = Arc::clone(&self.services.migration.follow.state);
         let stored = tokio::task::spawn_blocking(move || {
             for (about, note) in &mut stored {
                 if let Some(note) = note {
@@ -453,7 +453,7 @@ impl Follower {
         });
         let stored = stored.await.map_err(|error| shown(&error))?;
         let stored = stored.map_err(|error| shown(&error))?;
-        let noted = self.services.follow.note(stored).await;
+        let noted = self.services.migration.follow.note(stored).await;
         noted.map_err(|error| shown(&error))?;
         let mut memory = self.memory();
         for (key, note) in notes {
@@ -467,7 +467,7 @@ impl Follower {
 
     /// Time for the limits of removals, ms.
     pub(super) fn now_ms(&self) -> u64 {
-        self.services.registry.discovery.now_ms()
+        self.services.naming.registry.discovery.now_ms()
     }
 }
 

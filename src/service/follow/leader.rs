@@ -96,13 +96,13 @@ pub async fn run(services: Arc<Services>) {
 }
 
 fn leads(services: &Services) -> bool {
-    services.follow.log.consensus().status().leads()
+    services.migration.follow.log.consensus().status().leads()
 }
 
 /// The task; `None` if there is none or it cannot be read at the moment.
 async fn task(services: &Arc<Services>) -> Option<Task> {
     let services = Arc::clone(services);
-    let read = tokio::task::spawn_blocking(move || services.follow.task()).await;
+    let read = tokio::task::spawn_blocking(move || services.migration.follow.task()).await;
     Some(read.ok()?.ok()??.0)
 }
 
@@ -111,7 +111,7 @@ async fn loses_majority(services: &Services) {
     let mut heard = clock::now();
     while leads(services) {
         let asked = clock::now();
-        match timeout_at(heard + TIME, services.follow.log.catch_up()).await {
+        match timeout_at(heard + TIME, services.migration.follow.log.catch_up()).await {
             Ok(Ok(())) => heard = asked,
             Ok(Err(_)) if clock::now() < heard + TIME => {}
             _ => return,
@@ -123,14 +123,14 @@ async fn loses_majority(services: &Services) {
 impl Follower {
     /// Reads what is remembered of the task. `None` if it cannot be read at the moment.
     async fn open(services: &Arc<Services>, task: Task, is_confirmed: bool) -> Option<Arc<Follower>> {
-        let state = Arc::clone(&services.follow.state);
+        let state = Arc::clone(&services.migration.follow.state);
         let memory = tokio::task::spawn_blocking(move || {
             let mut memory = Memory::default();
             let read = state.for_each_followed(|about, note| memory.restore(about, note));
             read.map(|()| memory)
         });
         let memory = memory.await.ok()?.ok()?;
-        let before = services.follow.seen().clone().map(|(_, report)| report);
+        let before = services.migration.follow.seen().clone().map(|(_, report)| report);
         let confirmed = match &before {
             Some(report) if is_confirmed => Confirmed {
                 configs: report.config_removals.unconfirmed,
@@ -166,7 +166,7 @@ impl Follower {
     async fn work(self: Arc<Self>) {
         match self.task.phase {
             Phase::Running => {
-                let _recording = self.services.follow.changes.record();
+                let _recording = self.services.migration.follow.changes.record();
                 // Copies there may be about to expire.
                 self.beat_all().await;
                 // A task of its own: comparing long lists takes the processor for a while. It ends with this one.
@@ -215,7 +215,13 @@ impl Follower {
             report.clone()
         };
         let text = serde_json::to_string(&report).unwrap_or_default();
-        if let Err(error) = self.services.follow.edit(Edit::Report(text.into())).await {
+        if let Err(error) = self
+            .services
+            .migration
+            .follow
+            .edit(Edit::Report(text.into()))
+            .await
+        {
             tracing::debug!(%error, "the report of the follower is written later");
         }
     }
@@ -250,7 +256,7 @@ impl Follower {
         let why = format!("the cluster {other} follows it now, so this one pauses");
         self.report().displaced_by = other;
         self.write_report().await;
-        let paused = self.services.follow.turn(Phase::Paused).await;
+        let paused = self.services.migration.follow.turn(Phase::Paused).await;
         paused.map_err(|error| error.to_string())?;
         Err(why)
     }

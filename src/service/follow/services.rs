@@ -183,7 +183,7 @@ impl Follower {
         let mut found = BTreeMap::new();
         let names: Vec<&ServiceKey> = names.iter().collect();
         for part in names.chunks(READ_TOGETHER) {
-            self.services.registry.discovery.look(|registry, _| {
+            self.services.naming.registry.discovery.look(|registry, _| {
                 for name in part {
                     found.insert((*name).clone(), registry.sides(name));
                 }
@@ -196,7 +196,7 @@ impl Follower {
     pub(super) fn list_here(&self) -> BTreeMap<ServiceKey, Sides> {
         let mut found = BTreeMap::new();
         let mut after: Option<ServiceKey> = None;
-        let discovery = &self.services.registry.discovery;
+        let discovery = &self.services.naming.registry.discovery;
         loop {
             let count = discovery.look(|registry, _| {
                 let names = registry.services(after.as_ref()).take(READ_TOGETHER);

@@ -65,13 +65,13 @@ impl Watchable for ConfigKey {
     }
 
     async fn caught_up(services: &Services, asked: Moment, deadline: Instant) -> Result<()> {
-        Ok(Truth::caught_up(&services.configs, asked, deadline).await?)
+        Ok(Truth::caught_up(&*services.configs, asked, deadline).await?)
     }
 }
 
 impl Watchable for ServiceKey {
     fn push(services: &Services) -> &Arc<FuzzyPush<ServiceKey>> {
-        &services.subscribers.naming_push.fuzzy
+        &services.naming.subscribers.naming_push.fuzzy
     }
 
     fn resource(&self) -> Resource<'_> {
@@ -80,6 +80,7 @@ impl Watchable for ServiceKey {
 
     fn exists(services: &Services, key: &ServiceKey) -> bool {
         services
+            .naming
             .registry
             .discovery
             .look(|registry, _| registry.has_instances(key))
@@ -91,7 +92,7 @@ impl Watchable for ServiceKey {
         let mut found = Vec::new();
         loop {
             let look = |registry: &Registry, _| registry.populated_after(&after, LOOKED_AT);
-            let (names, last) = services.registry.discovery.look(look);
+            let (names, last) = services.naming.registry.discovery.look(look);
             let ours = names.into_iter().filter(|name| pattern.matches(name));
             found.extend(ours.take(MATCHES_MAX + 1 - found.len()));
             match last {
@@ -104,7 +105,7 @@ impl Watchable for ServiceKey {
     /// The registry needs no leader. While it is still loading, missing services must not be reported as deleted.
     async fn caught_up(services: &Services, _: Moment, deadline: Instant) -> Result<()> {
         loop {
-            match services.registry.is_ready() {
+            match services.naming.registry.is_ready() {
                 Err(_) if clock::now() < deadline => tokio::time::sleep(PROOF_REST).await,
                 ready => return ready,
             }

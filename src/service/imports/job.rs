@@ -156,7 +156,7 @@ impl Services {
         {
             return Err(already());
         }
-        let jobs = &self.import_jobs;
+        let jobs = &self.migration.imports;
         let job = Arc::new(Job {
             source: source.to_string(),
             dry_run: options.dry_run,
@@ -195,9 +195,9 @@ impl Services {
 
     /// The job of this node, as other nodes see it.
     pub(in crate::service) fn import_job_here(&self) -> Option<JobStatus> {
-        match self.import_jobs.newest().clone() {
+        match self.migration.imports.newest().clone() {
             Some(job) => Some(job.status(self.node.id())),
-            None => self.import_jobs.earlier.clone(),
+            None => self.migration.imports.earlier.clone(),
         }
     }
 
@@ -216,7 +216,7 @@ impl Services {
 
     /// Cancels the running job, on whichever node it is. What it has written stays.
     pub async fn cancel_import(&self) {
-        if !self.import_jobs.cancel_here() {
+        if !self.migration.imports.cancel_here() {
             let _were_running: Vec<bool> = self.ask_connected(&Question::CancelImport {}).await;
         }
     }

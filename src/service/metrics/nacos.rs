@@ -6,16 +6,17 @@ use engine::metrics::{Page, names};
 impl Services {
     /// Adds `nacos_monitor` and the durations of requests. Queues that exist only in a Java server are shown as empty.
     pub(super) fn nacos_page(&self, page: &mut Page) {
-        let (http, grpc) = (&self.metrics.http, &self.metrics.grpc);
+        let (http, grpc) = (&self.operation.metrics.http, &self.operation.metrics.grpc);
         let reads = http.answered_at("GET", "/v1/cs/configs") + grpc.answered_of("ConfigQueryRequest");
         let writes = http.answered_at("POST", "/v1/cs/configs") + grpc.answered_of("ConfigPublishRequest");
         let connections = grpc.registered.load(std::sync::atomic::Ordering::Relaxed);
         let (waiting, _, _) = self.configs.push.load();
         let (services, instances) = self
+            .naming
             .registry
             .discovery
             .look(|registry, _| (registry.listed_count(), registry.instance_count()));
-        let pushes = self.subscribers.naming_push.metrics.state(false);
+        let pushes = self.naming.subscribers.naming_push.metrics.state(false);
         let leads = self.cluster.log.consensus().status().leads();
         let long_polls = (waiting as f64 - connections as f64).max(0.0);
         let core = [("longConnection", connections as f64)];
@@ -34,11 +35,11 @@ impl Services {
             // Its name in Nacos 1.
             ("domCount", services as f64),
             ("ipCount", instances as f64),
-            ("subscriberCount", self.subscribers.count() as f64),
+            ("subscriberCount", self.naming.subscribers.count() as f64),
             ("leaderStatus", f64::from(u8::from(leads))),
             (
                 "pushPendingTaskCount",
-                self.subscribers.naming_push.pending() as f64,
+                self.naming.subscribers.naming_push.pending() as f64,
             ),
             ("totalPush", pushes.total as f64),
             ("failedPush", pushes.total.saturating_sub(pushes.succeeded) as f64),

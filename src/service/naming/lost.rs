@@ -219,7 +219,7 @@ impl LostServices {
 impl Services {
     /// Removes a service from the lists of lost ones.
     pub async fn dismiss_lost(&self, service: &ServiceKey) {
-        self.subscribers.lost.dismiss(service);
+        self.naming.subscribers.lost.dismiss(service);
         self.broadcast(&Question::DismissLost(NamedService::of(service)))
             .await;
     }

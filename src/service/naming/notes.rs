@@ -43,11 +43,11 @@ impl Services {
     /// The answer to [`Question::ServiceNotes`].
     pub(in crate::service) fn notes_here(&self, services: &[ServiceKey]) -> Vec<Note> {
         let (wall_ms, now) = (clock::wall_ms(), clock::now());
-        let subscribers = &self.subscribers;
+        let subscribers = &self.naming.subscribers;
         let note = |service: &ServiceKey| {
             let over_grpc = subscribers.naming_push.subscribers_of(service).len();
             let over_udp = subscribers.udp_push.subscribers_of(now, service).len();
-            let oldest_ms = self.registry.discovery.look(|registry, now_ms| {
+            let oldest_ms = self.naming.registry.discovery.look(|registry, now_ms| {
                 let failing = registry
                     .instances(service)
                     .filter(|(_, seen)| !seen.healthy && seen.instance.enabled);

@@ -48,7 +48,7 @@ const ROWS_MAX: usize = 2_000;
 pub async fn deliver(services: Arc<Services>, number: u32) {
     let mut courier: Option<Courier> = None;
     loop {
-        let webhooks = &services.webhooks;
+        let webhooks = &services.operation.webhooks;
         webhooks.until(|webhooks| webhooks.is_on(number)).await;
         sleep(LOOK_EVERY).await;
         let hook = webhooks.hook(number).filter(|hook| hook.is_on);
@@ -84,11 +84,7 @@ struct Courier {
     /// What the log has.
     stored: Progress,
     stored_at: Instant,
-    /// Changes for the next message, and when the first of them was read.
-    gathered: Vec<(u64, Record)>,
-    /// Troubles for the next message.
-    troubles: Vec<TroubleNotice>,
-    gathered_since: Instant,
+    gathered: Gathered,
     /// Number of the first row that was not read.
     read: u64,
     /// Maximum number of changes in a message. Halved when the receiver says that a message is too large.
@@ -99,6 +95,15 @@ struct Courier {
     due: Instant,
     /// Times of the messages within [`RATE_WITHIN`].
     sent: VecDeque<Instant>,
+}
+
+/// What waits for the next message.
+struct Gathered {
+    /// Rows of the audit log with their numbers.
+    changes: Vec<(u64, Record)>,
+    troubles: Vec<TroubleNotice>,
+    /// When the first of the changes was read.
+    since: Instant,
 }
 
 impl Courier {
@@ -112,9 +117,11 @@ impl Courier {
             stored: progress.clone(),
             stored_at: now,
             progress,
-            gathered: Vec::new(),
-            troubles: Vec::new(),
-            gathered_since: now,
+            gathered: Gathered {
+                changes: Vec::new(),
+                troubles: Vec::new(),
+                since: now,
+            },
             changes_max: CHANGES_MAX,
             attempts: 0,
             due: now,
@@ -125,26 +132,28 @@ impl Courier {
     async fn step(&mut self, services: &Services) -> Result<()> {
         let now = clock::now();
         if self.progress.is_stopped || now < self.due {
-            return self.store(&services.webhooks).await;
+            return self.store(&services.operation.webhooks).await;
         }
-        let is_quiet = self.gather(&services.webhooks).await?;
-        let is_late = now >= self.gathered_since + GATHER_MAX || self.gathered.len() >= CHANGES_MAX;
+        let is_quiet = self.gather(&services.operation.webhooks).await?;
+        let is_late = now >= self.gathered.since + GATHER_MAX || self.gathered.changes.len() >= CHANGES_MAX;
         self.look(services).await?;
-        let has_news = !self.gathered.is_empty() || self.progress.missed > 0 || !self.troubles.is_empty();
+        let has_news = !self.gathered.changes.is_empty()
+            || self.progress.missed > 0
+            || !self.gathered.troubles.is_empty();
         if !has_news {
             self.progress.next = self.read;
         } else if (is_quiet || is_late) && self.may_send(now) {
             self.send(services).await;
         }
-        self.store(&services.webhooks).await
+        self.store(&services.operation.webhooks).await
     }
 
     /// Notes what is wrong since the last look, or not any more. It is stored at once: a new leader repeats nothing.
     async fn look(&mut self, services: &Services) -> Result<()> {
-        let Some(present) = services.webhooks.troubles.load_full() else {
+        let Some(present) = services.operation.webhooks.troubles.load_full() else {
             return Ok(());
         };
-        let registry = &services.registry.discovery;
+        let registry = &services.naming.registry.discovery;
         let has_instances =
             |service: &ServiceKey| registry.look(|registry, _| registry.has_instances(service));
         let reported = &self.progress.troubles;
@@ -153,14 +162,14 @@ impl Courier {
             return Ok(());
         }
         self.progress.troubles = after;
-        self.troubles.extend(news);
-        self.store_now(&services.webhooks).await
+        self.gathered.troubles.extend(news);
+        self.store_now(&services.operation.webhooks).await
     }
 
     /// Reads the next rows. True if none of them is for this hook.
     async fn gather(&mut self, webhooks: &Webhooks) -> Result<bool> {
-        let before = self.gathered.len();
-        while self.gathered.len() < CHANGES_MAX {
+        let before = self.gathered.changes.len();
+        while self.gathered.changes.len() < CHANGES_MAX {
             let (state, from, filter) = (Arc::clone(&webhooks.state), self.read, self.hook.filter.clone());
             let read = move || -> std::result::Result<(AuditRows, u64), ReadError> {
                 let mut rows = state.audit_since(from, ROWS_MAX)?;
@@ -178,13 +187,13 @@ impl Courier {
             if count == 0 {
                 break;
             }
-            if self.gathered.is_empty() {
-                self.gathered_since = clock::now();
+            if self.gathered.changes.is_empty() {
+                self.gathered.since = clock::now();
             }
             self.read += count;
-            self.gathered.extend(rows.rows);
+            self.gathered.changes.extend(rows.rows);
         }
-        Ok(self.gathered.len() == before)
+        Ok(self.gathered.changes.len() == before)
     }
 
     fn may_send(&mut self, now: Instant) -> bool {
@@ -196,10 +205,10 @@ impl Courier {
 
     async fn send(&mut self, services: &Services) {
         let now_ms = clock::wall_ms();
-        let count = self.gathered.len().min(self.changes_max);
+        let count = self.gathered.changes.len().min(self.changes_max);
         let message = message::changes(
             &services.node,
-            (&self.gathered[..count], &self.troubles),
+            (&self.gathered.changes[..count], &self.gathered.troubles),
             self.progress.missed,
             now_ms,
         );
@@ -207,14 +216,18 @@ impl Courier {
         let now = clock::now();
         self.sent.push_back(now);
         if answered.is_accepted {
-            self.gathered.drain(..count);
+            self.gathered.changes.drain(..count);
             self.progress = Progress {
-                next: self.gathered.first().map_or(self.read, |(number, _)| *number),
+                next: self
+                    .gathered
+                    .changes
+                    .first()
+                    .map_or(self.read, |(number, _)| *number),
                 resumed: self.progress.resumed,
                 troubles: std::mem::take(&mut self.progress.troubles),
                 ..Progress::default()
             };
-            self.troubles.clear();
+            self.gathered.troubles.clear();
             self.attempts = 0;
             return;
         }

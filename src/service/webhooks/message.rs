@@ -77,7 +77,8 @@ pub(super) fn changes(
     Message {
         r#type: "changes",
         cluster: node
-            .cluster_title
+            .cluster
+            .title
             .clone()
             .unwrap_or_else(|| node.cluster_name().to_owned()),
         cluster_id: id,

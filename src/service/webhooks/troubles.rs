@@ -145,7 +145,7 @@ pub(super) fn news(
 pub async fn look(services: Arc<Services>) {
     let mut silent = BTreeSet::new();
     loop {
-        let webhooks = &services.webhooks;
+        let webhooks = &services.operation.webhooks;
         if !webhooks.has_hooks() {
             silent.clear();
             webhooks.troubles.store(None);
@@ -184,7 +184,7 @@ impl Services {
                 reason: String::new(),
             })
             .collect();
-        let failure = self.backups.results().failure;
+        let failure = self.operation.backups.results().failure;
         if !failure.is_empty() {
             found.insert(Trouble {
                 kind: Kind::Backup,
@@ -196,7 +196,7 @@ impl Services {
     }
 
     fn lost_services(&self) -> impl Iterator<Item = Trouble> {
-        let lost = self.subscribers.lost.names(SERVICES_MAX).into_iter();
+        let lost = self.naming.subscribers.lost.names(SERVICES_MAX).into_iter();
         lost.map(|service| Trouble {
             kind: Kind::Service,
             target: domain::access::Resource::service(&service).to_string(),
@@ -206,8 +206,8 @@ impl Services {
 
     /// Members that this node has no connection to.
     fn silent_nodes(&self) -> BTreeSet<Trouble> {
-        let living = self.registry.discovery.living();
-        let status = self.webhooks.log.consensus().status();
+        let living = self.naming.registry.discovery.living();
+        let status = self.operation.webhooks.log.consensus().status();
         let members = status.raft.configuration.members.values();
         let silent = members.filter(|member| !living.contains(&member.id.0));
         silent

@@ -42,14 +42,14 @@ impl Connected {
     pub(in crate::grpc::handlers) fn of(call: &Call) -> Result<Arc<Connected>, Failure> {
         let client = &call.client;
         let connected = client.extension(|| {
-            let naming = Arc::new(call.services().subscribers.open(who(client)));
+            let naming = Arc::new(call.services().naming.subscribers.open(who(client)));
             let (alive, gone) = oneshot::channel::<Infallible>();
             let (services, courier) = (Arc::clone(call.services()), ToClient(Arc::clone(client)));
             let served = Arc::clone(&naming);
             call.tasks().spawn_while_running(async move {
                 tokio::select! {
                     _ = gone => {}
-                    () = services.subscribers.serve(&served, &courier) => {}
+                    () = services.naming.subscribers.serve(&served, &courier) => {}
                 }
             });
             Connected {

@@ -103,7 +103,7 @@ impl ServiceRequest for ServiceQueryRequest<'_> {
         let key = service(&self.namespace, &self.group_name, &self.service_name)?;
         let filter = filter(&self.cluster, self.healthy_only)?;
         ready_for(call, &key).await?;
-        Ok(call.services().registry.query(&key, &filter, Form::Grpc)?)
+        Ok(call.services().naming.registry.query(&key, &filter, Form::Grpc)?)
     }
 }
 
@@ -148,7 +148,7 @@ impl ServiceRequest for SubscribeServiceRequest<'_> {
         if let Some(connected) = call.client.find_extension::<Connected>() {
             connected.client.unsubscribe(&key);
         }
-        Ok(call.services().registry.query(&key, &filter, Form::Grpc)?)
+        Ok(call.services().naming.registry.query(&key, &filter, Form::Grpc)?)
     }
 }
 

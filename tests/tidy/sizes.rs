@@ -1,0 +1,106 @@
+//! Sizes of the structs in `src/service`.
+
+use std::collections::BTreeMap;
+
+use super::{is_test, read, rust_files};
+
+/// Maximum number of fields of a struct with behaviour.
+const FIELDS_MAX: usize = 12;
+/// Maximum number of public methods of a type.
+const METHODS_MAX: usize = 40;
+
+/// Plain data with more fields: requests, serialized answers and counters. Their fields are given by an API.
+const PLAIN_DATA: &[&str] = &[
+    "src/service/cluster/members.rs: MemberState",
+    "src/service/config/request.rs: NewConfig",
+    "src/service/follow/report.rs: Report",
+    "src/service/naming/metrics.rs: NamingMetrics",
+    "src/service/naming/switches.rs: Switches",
+];
+
+/// Named fields count, whatever their visibility.
+#[test]
+fn structs_with_behaviour_have_few_fields() {
+    let is_field = |line: &&String| line.starts_with(|c: char| c.is_ascii_lowercase()) && line.contains(':');
+    let mut large: Vec<String> = blocks("struct")
+        .iter()
+        .filter(|block| block.lines.iter().filter(is_field).count() > FIELDS_MAX)
+        .map(|block| format!("{}: {}", block.file, block.name))
+        .collect();
+    large.sort();
+    assert_eq!(
+        large, PLAIN_DATA,
+        "only plain data may have more than {FIELDS_MAX} fields; group the fields of other structs by topic"
+    );
+}
+
+/// Every `pub fn` counts, also `async` and `const` ones and constructors, in all `impl` blocks of types with the same name.
+/// Methods of traits and those with a restricted visibility, such as `pub(super)`, do not.
+#[test]
+fn types_have_few_public_methods() {
+    let is_method = |line: &&String| line.starts_with("pub ") && line.contains(" fn ");
+    let mut methods: BTreeMap<String, usize> = BTreeMap::new();
+    for block in blocks("impl") {
+        *methods.entry(block.name).or_default() += block.lines.iter().filter(is_method).count();
+    }
+    assert!(
+        methods.get("Services").is_some_and(|count| *count > 0),
+        "no methods were recognized"
+    );
+    methods.retain(|_, count| *count > METHODS_MAX);
+    assert!(
+        methods.is_empty(),
+        "more than {METHODS_MAX} public methods; move those of one topic to a struct of their own: {methods:?}"
+    );
+}
+
+/// A `struct` or `impl` with braces at the top level of a file.
+struct Block {
+    file: String,
+    /// The first name after the keyword, without path and parameters.
+    name: String,
+    /// The lines inside, without the first level of indentation.
+    lines: Vec<String>,
+}
+
+/// All blocks with this keyword, except in tests. This relies on the formatting of rustfmt.
+fn blocks(keyword: &str) -> Vec<Block> {
+    let mut found = Vec::new();
+    for file in rust_files("src/service")
+        .into_iter()
+        .filter(|file| !is_test(file))
+    {
+        let text = read(&file);
+        let mut lines = text.lines();
+        while let Some(line) = lines.next() {
+            let Some(name) = name_after(keyword, line) else {
+                continue;
+            };
+            let inside = lines.by_ref().take_while(|line| *line != "}");
+            found.push(Block {
+                file: file.display().to_string(),
+                name: name.to_owned(),
+                lines: inside
+                    .filter_map(|line| line.strip_prefix("    "))
+                    .map(str::to_owned)
+                    .collect(),
+            });
+        }
+    }
+    found
+}
+
+/// The name in the first line of a block; `None` for any other line.
+fn name_after<'a>(keyword: &str, line: &'a str) -> Option<&'a str> {
+    let (before, rest) = line.split_once(keyword)?;
+    let is_top =
+        before.is_empty() || before == "pub " || before.starts_with("pub(") && before.ends_with(") ");
+    if !is_top || line.ends_with([';', '}', '(']) {
+        return None;
+    }
+    let rest = match rest.strip_prefix('<') {
+        Some(parameters) => parameters.split_once("> ")?.1,
+        None => rest.strip_prefix(' ')?,
+    };
+    rest.split([' ', '<']).next()?.rsplit("::").next()
+}
