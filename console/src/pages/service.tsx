@@ -16,6 +16,7 @@ import { TimeOut, secondsOf } from '../ui/timeout';
 import { Noticed, WhoCalls } from './service/callers';
 import { Cause, failingSince } from './service/cause';
 import { Changes } from './service/changes';
+import { WhenLost } from './service/lost';
 import { MetadataField, ServiceSettings, fromLines } from './service/settings';
 import { servicePath } from './services';
 
@@ -54,7 +55,7 @@ export function ServicePage() {
             <Link to="/services">{t('Services')}</Link> / <NamespaceName id={namespaceId} /> / {groupName}
           </>
         }
-        about={instances.data && t('{{some}} of {{all}} instances take traffic.', { some: all.filter(takesTraffic).length, all: all.length })}
+        about={all.length > 0 && t('{{some}} of {{all}} instances take traffic.', { some: all.filter(takesTraffic).length, all: all.length })}
       />
       <Tabs
         label={t('This service')}
@@ -67,6 +68,7 @@ export function ServicePage() {
         ]}
       />
       {sinceMs !== undefined && <Cause service={service} sinceMs={sinceMs} />}
+      {instances.data?.totalCount === 0 && <WhenLost service={service} />}
       {tab === 'callers' && <WhoCalls service={service} instances={all} />}
       {tab === 'changes' && <Changes service={service} />}
       {tab === 'subscribers' && <Subscribers service={service} />}

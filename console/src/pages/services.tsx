@@ -10,9 +10,11 @@ import { Cells, Field, FormDialog, Head, Pager, SearchField, Time, useFilters } 
 import { NamespaceName, NamespaceOptions } from '../ui/namespace';
 import { NamespaceFilter } from './configs';
 import { text } from '../lib/form';
+import { lostNamed } from '../lib/lost';
 import { useNotes } from '../lib/notes';
 import { servicePath } from '../lib/paths';
 import type { Found } from './overview/lost';
+import { LostList } from './service/lost';
 
 const SIZE = 50;
 
@@ -47,6 +49,10 @@ export function Services() {
   });
   const told = useNotes(query.data?.pageItems ?? []);
   const isFiltered = troubled || params.name !== '' || params.instance !== '' || params.namespaceId !== '';
+  // The whole list stays short: lost services are named to those who look for problems or for a name.
+  const withLost = params.instance === '' && (troubled || (params.name !== '' && !params.withInstances));
+  const { lost: latest = [], lostCount = latest.length } = (withLost && query.data) || {};
+  const lost = lostNamed(latest, params.name);
   return (
     <>
       <Head title={t('Services')}>
@@ -73,12 +79,13 @@ export function Services() {
           {t('Only with problems')}
         </label>
       </div>
+      <LostList lost={lost} unnamed={lostCount - latest.length} />
       <Loaded
         query={query}
         empty={found =>
           found.totalCount === 0 && (
             <Empty
-              title={troubled ? t('No service has problems') : isFiltered ? t('No service matches') : t('No services yet')}
+              title={lost.length > 0 ? t('No other service matches') : troubled ? t('No service has problems') : isFiltered ? t('No service matches') : t('No services yet')}
               about={isFiltered ? t('All services that you can see were searched.') : t('A service appears when its first instance registers.')}
             />
           )

@@ -88,6 +88,18 @@ test('the page says why an instance fails, which service has died, and which clu
   await page.getByText('12 clients subscribed to it at that time.').waitFor();
   await isAccessible(page);
   await shoot(page, 'lost');
+  // The registry has forgotten it, and it is found all the same.
+  await go(page, 'services?state=troubled');
+  await page.getByText('No other service matches').waitFor();
+  await page.getByText('payment lost its last instance:').waitFor();
+  await go(page, 'services?state=troubled&name=other');
+  await page.getByText('payment lost its last instance:').waitFor({ state: 'detached' });
+  await page.route('**/v3/console/rnacos/services/lost?*', route => route.fulfill({ json: { code: 0, data: [{ namespaceId: 'public', groupName: 'DEFAULT_GROUP', name: 'payment', atMs, subscribers: 12 }] } }));
+  await page.unroute('**/v3/console/ns/instance/list*');
+  await page.getByRole('button', { name: /^Search everything/ }).click();
+  await page.getByRole('dialog').getByRole('combobox').fill('PAYM');
+  await page.getByRole('option', { name: /^payment/ }).click();
+  await page.getByText('It was not deregistered').waitFor();
   assert.deepEqual(wrong, []);
 });
 

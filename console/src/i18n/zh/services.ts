@@ -111,4 +111,8 @@ export const services: Record<string, string> = {
   'Only what is taken out of service': '仅显示已摘除的',
   '{{count}} failing': '{{count}} 个异常',
   '{{count}} taken out': '{{count}} 个已摘除',
+  'Lost services that are not named here: {{count}}': '另有 {{count}} 个失去实例的服务未在此列出',
+  'It is unknown whether this service has lost its last instance.': '无法确定此服务是否失去了最后一个实例。',
+  'It was not deregistered: the application has died, or cannot reach the cluster.': '该实例没有注销：应用已停止，或无法连接集群。',
+  'No other service matches': '没有其他匹配的服务',
 };

@@ -5,11 +5,11 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type Lost, type Page, type ServiceHit, get, remove } from '../../api';
+import { servicePath } from '../../lib/paths';
 import { useRefresh, useRights } from '../../session';
 import { useAttempt } from '../../ui/attempt';
 import { NamespaceName } from '../../ui/namespace';
 import { Time } from '../../ui/parts';
-import { servicePath } from '../services';
 
 /** Services, those with problems first, and what concerns all that were found. */
 export type Found = Page<ServiceHit> & {
@@ -26,7 +26,7 @@ export type Found = Page<ServiceHit> & {
 /** So many are shown until somebody asks for more: what follows on the page stays in sight. */
 const FEW = 6;
 
-const idOf = ({ namespaceId, groupName, name }: Lost): string => `${namespaceId}/${groupName}/${name}`;
+export const idOf = ({ namespaceId, groupName, name }: Lost): string => `${namespaceId}/${groupName}/${name}`;
 
 const dismiss = ({ namespaceId, groupName, name }: Lost): Promise<unknown> =>
   remove('v3/console/rnacos/services/lost', { namespaceId, groupName, serviceName: name });
@@ -53,12 +53,7 @@ export function LostServices({ lost, count }: { lost: Lost[]; count: number }) {
   if (count === 1) {
     return (
       <div className="note bad" role="alert">
-        <p>
-          <strong>
-            <Service one={first} /> {t('lost its last instance:')}
-          </strong>{' '}
-          <Facts one={first} />
-        </p>
+        <LostLine one={first} />
         {canDismiss(first) && (
           <button type="button" className="button" onClick={() => act(() => dismiss(first))}>
             {t('Dismiss')}
@@ -107,6 +102,18 @@ export function LostServices({ lost, count }: { lost: Lost[]; count: number }) {
         )}
       </p>
     </>
+  );
+}
+
+export function LostLine({ one }: { one: Lost }) {
+  const { t } = useTranslation();
+  return (
+    <p>
+      <strong>
+        <Service one={one} /> {t('lost its last instance:')}
+      </strong>{' '}
+      <Facts one={one} />
+    </p>
   );
 }
 

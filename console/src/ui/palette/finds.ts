@@ -1,7 +1,8 @@
 // What the server finds for the text in the palette. Each search has a small bound.
 
 import { keepPreviousData, useQueries } from '@tanstack/react-query';
-import { type ConfigHit, type MachineInstance, type Page, type ServiceHit, get } from '../../api';
+import { type ConfigHit, type Lost, type MachineInstance, type Page, type ServiceHit, get } from '../../api';
+import { lostNamed } from '../../lib/lost';
 import { best, isLikeAddress } from '../../lib/wanted';
 import { useRights, useSession } from '../../session';
 
@@ -11,10 +12,13 @@ const CONTENTS = 4;
 /** A shorter text is in nearly every config. */
 const CONTENT_CHARACTERS_MIN = 3;
 
+type NamedService = Pick<ServiceHit, 'namespaceId' | 'groupName' | 'name'>;
+
 export interface Finds {
   configs: ConfigHit[];
   contents: ConfigHit[];
-  services: ServiceHit[];
+  /** Also those that have lost their last instance. */
+  services: NamedService[];
   machines: MachineInstance[];
   users: string[];
   /** Whether all names that were found belong to the text. */
@@ -38,17 +42,20 @@ export function useFinds(text: string, isRested: boolean): Finds {
     queries: [
       search('configs', configs, () => get<Page<ConfigHit>>('v3/console/rnacos/configs', { name: text, pageNo: 1, pageSize: ASKED })),
       search('contents', configs && isRested && text.length >= CONTENT_CHARACTERS_MIN, () => get<Page<ConfigHit>>('v3/console/rnacos/configs', { content: text, pageNo: 1, pageSize: CONTENTS })),
-      search('services', services, () => get<Page<ServiceHit>>('v3/console/rnacos/services', { name: text, pageNo: 1, pageSize: ASKED })),
+      search('services', services, () => get<Page<ServiceHit> & { lost?: Lost[] }>('v3/console/rnacos/services', { name: text, pageNo: 1, pageSize: ASKED })),
       search('machines', services && isLikeAddress(text), () => get<MachineInstance[]>('v3/console/rnacos/machines', { address: text })),
       search('users', isAdministrator, () => get<string[]>('v3/auth/user/search', { username: text })),
     ],
   });
   const [named, holding, offered, machines, users] = found;
   if (text === '') return { configs: [], contents: [], services: [], machines: [], users: [], isDone: true };
+  const listed = offered.data?.pageItems ?? [];
+  const isListed = (lost: Lost): boolean => listed.some(one => one.namespaceId === lost.namespaceId && one.groupName === lost.groupName && one.name === lost.name);
+  const gone = lostNamed(offered.data?.lost, text).filter(one => !isListed(one));
   return {
     configs: best(named.data?.pageItems ?? [], one => one.dataId, text),
     contents: text.length < CONTENT_CHARACTERS_MIN ? [] : (holding.data?.pageItems ?? []),
-    services: best(offered.data?.pageItems ?? [], one => one.name, text),
+    services: best<NamedService>([...listed, ...gone], one => one.name, text),
     machines: isLikeAddress(text) ? (machines.data ?? []) : [],
     users: users.data ?? [],
     isDone: found.every(one => one === holding || !one.isFetching),

@@ -1,0 +1,48 @@
+// Lost services outside the overview. The registry forgets them after a minute, so lists and pages have to name them.
+
+import { useQuery } from '@tanstack/react-query';
+import { useTranslation } from 'react-i18next';
+import { type Lost, get } from '../../api';
+import type { Loss } from '../../lib/happened';
+import type { ServiceName } from '../../lib/instances';
+import { Missing } from '../../ui/loaded';
+import { Time } from '../../ui/parts';
+import { LostLine, idOf } from '../overview/lost';
+import { Cause } from './cause';
+
+/** Above the list of services. `unnamed`: how many the server has counted, but not named. */
+export function LostList({ lost, unnamed }: { lost: Lost[]; unnamed: number }) {
+  const { t } = useTranslation();
+  if (lost.length === 0 && unnamed === 0) return null;
+  return (
+    <div className={lost.length > 0 ? 'note bad' : 'note'} role="status">
+      <div>
+        {lost.map(one => (
+          <LostLine key={idOf(one)} one={one} />
+        ))}
+        {unnamed > 0 && <p>{t('Lost services that are not named here: {{count}}', { count: unnamed })}</p>}
+      </div>
+    </div>
+  );
+}
+
+/** On the page of a service without instances: when it has lost the last one, and what was changed just before. */
+export function WhenLost({ service }: { service: ServiceName }) {
+  const { t } = useTranslation();
+  const query = useQuery({ queryKey: ['losses'], queryFn: () => get<Loss[]>('v3/console/rnacos/services/lost', { fromMs: 0 }), refetchInterval: 10_000, retry: false });
+  const last = query.data?.find(one => one.namespaceId === service.namespaceId && one.groupName === service.groupName && one.name === service.serviceName);
+  if (!last || last.endMs) return <Missing query={query}>{t('It is unknown whether this service has lost its last instance.')}</Missing>;
+  return (
+    <>
+      <div className="note bad" role="status">
+        <p>
+          <strong>
+            {t('Lost its last instance')}, <Time ms={last.atMs} />.
+          </strong>{' '}
+          {t('It was not deregistered: the application has died, or cannot reach the cluster.')}
+        </p>
+      </div>
+      <Cause service={service} sinceMs={last.atMs} />
+    </>
+  );
+}
