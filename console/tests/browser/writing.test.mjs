@@ -37,6 +37,22 @@ test('both halves of a difference are in sight: in the review, the history and a
   }
 });
 
+test('on a narrow screen, the page scrolls to what the button below the text has caused', async () => {
+  const lines = first => [first, ...Array.from({ length: 40 }, (_, line) => `key${line}: 1`)].join('\n');
+  await at.server.publish('tall.yaml', lines('a: 1'), { type: 'yaml' });
+  const { page, wrong } = await visit(at, configPage('tall.yaml'), { viewport: { width: 400, height: 500 } });
+  const isInSight = text => until(`${text} is in sight`, () => page.getByText(text).evaluate(one => one.getBoundingClientRect().top >= 0 && one.getBoundingClientRect().bottom <= window.innerHeight));
+  await typeAtEnd(page, 'tall.yaml', '0');
+  await page.getByRole('button', { name: 'Review and publish…' }).click();
+  await isInSight('Your draft, can be edited here');
+  await at.server.publish('tall.yaml', lines('a: 2'), { type: 'yaml' });
+  await publish(page);
+  await isInSight('has published meanwhile');
+  await publish(page);
+  await isInSight('Published to public.');
+  assert.deepEqual(wrong, []);
+});
+
 test('Ctrl+Enter shows the difference before it publishes, and asks when the text has a mistake', async () => {
   await at.server.publish('keys.yaml', 'a: 1', { type: 'yaml' });
   const { page, wrong } = await visit(at, configPage('keys.yaml'));

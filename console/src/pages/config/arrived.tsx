@@ -5,6 +5,7 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type ConfigName, get } from '../../api';
+import { intoSight } from '../../lib/sight';
 import { useNamespaceName } from '../../ui/namespace';
 import { Cells } from '../../ui/parts';
 import { configPath } from '../configs';
@@ -39,7 +40,7 @@ export function Arrived({ name, variant, onUndo }: { name: ConfigName; variant?:
     onUndo!().catch((error: unknown) => setState({ busy: false, error: error instanceof Error ? error.message : String(error) }));
   };
   return (
-    <div className="note good" role="status">
+    <div className="note good" role="status" ref={intoSight}>
       <p>
         <strong>{variant ? t('Published to {{place}}, only for {{who}}.', { place, who: who(variant) }) : t('Published to {{place}}.', { place })}</strong>{' '}
         {listening > 0 && (

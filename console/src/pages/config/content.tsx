@@ -1,6 +1,6 @@
 // The text of a config: reading and writing it, the review of its changes, and publishing.
 
-import { Suspense, useEffect, useState } from 'react';
+import { Suspense, useEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useLocation, useSearchParams } from 'react-router';
 import type { ConfigName, Variant } from '../../api';
@@ -11,6 +11,7 @@ import { plain } from '../../lib/ends';
 import { choose, hasMarks } from '../../lib/merge';
 import { FOUND } from '../../lib/paths';
 import { part } from '../../lib/part';
+import { intoSight } from '../../lib/sight';
 import { useSession } from '../../session';
 import { useAttempt } from '../../ui/attempt';
 import { useNamespaceName } from '../../ui/namespace';
@@ -151,6 +152,11 @@ function Draft({ name, published, variant, addition, onRestored }: DraftProps) {
     else void publish();
   };
 
+  const tools = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    if (shows) intoSight(tools.current);
+  }, [shows]);
+
   useEffect(() => {
     const onKey = (event: KeyboardEvent): void => {
       if (event.key !== 'Enter' || !(event.ctrlKey || event.metaKey) || document.querySelector('[role=dialog]')) return;
@@ -164,7 +170,7 @@ function Draft({ name, published, variant, addition, onRestored }: DraftProps) {
   return (
     <>
       {theirs && (
-        <div className="note warn" role="alert">
+        <div className="note warn" role="alert" key={theirs.md5} ref={intoSight}>
           <p>
             <strong>{t('{{user}} has published meanwhile.', { user: theirs.user })}</strong>{' '}
             {isMarked
@@ -193,13 +199,13 @@ function Draft({ name, published, variant, addition, onRestored }: DraftProps) {
       )}
       {publishing.isDone && <Arrived name={name} variant={variant} onUndo={publishing.undo} />}
       {publishing.isUndone && (
-        <div className="note good" role="status">
+        <div className="note good" role="status" ref={intoSight}>
           <p>{t('The previous text is published again. Yours is a draft.')}</p>
         </div>
       )}
       <div className="split">
         <div className="fill">
-          <div className="bar row between">
+          <div className="bar row between" ref={tools}>
             <span className="row">
               <select aria-label={t('Type')} value={fields.type} onChange={event => writing.setField('type', event.target.value)}>
                 {TYPES.map(one => (
@@ -392,12 +398,6 @@ function Side({ name, published, variant, writing, publishing, checked, isFormat
         <button type="submit" className={`button wide ${mistake && isReviewed ? 'final' : 'main'}`} disabled={busy || isFormatting || reason !== ''}>
           {needsOthers ? (isReviewed ? t('Propose…') : t('Review and propose…')) : !isReviewed ? t('Review and publish…') : mistake ? t('Publish anyway…') : t('Publish to {{place}}', { place })}
         </button>
-        {!needsOthers && (
-          <button type="button" className="button wide" disabled={busy || isFormatting || reason !== ''} onClick={onPropose}>
-            {t('Propose, or publish later…')}
-          </button>
-        )}
-        {published.canWrite && needsOthers && published.rights.emergency && <Emergency disabled={busy || isFormatting || reason !== ''} onDo={why => publishing.publish(true, why)} />}
         {reason ? (
           <p className="help">{reason}</p>
         ) : (
@@ -405,6 +405,12 @@ function Side({ name, published, variant, writing, publishing, checked, isFormat
             <kbd>Ctrl</kbd> <kbd>Enter</kbd> {t('does the same')}
           </p>
         )}
+        {!needsOthers && (
+          <button type="button" className="button wide" disabled={busy || isFormatting || reason !== ''} onClick={onPropose}>
+            {t('Propose, or publish later…')}
+          </button>
+        )}
+        {published.canWrite && needsOthers && published.rights.emergency && <Emergency disabled={busy || isFormatting || reason !== ''} onDo={why => publishing.publish(true, why)} />}
         {error && (
           <p className="bad" role="alert">
             {t('Not published:')} {error} {t('Your draft is kept.')}
