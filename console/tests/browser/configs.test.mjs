@@ -179,6 +179,10 @@ test('many configs are exported, imported with each policy, copied and deleted',
   await bring('OVERWRITE', 'Would be written: 2', '2 configs were written.');
   assert.deepEqual(await texts('imports'), ['many-a: old', 'many-b: old']);
 
+  await server.publish('many-a', 'many-a: guarded', { namespaceId: 'imports' });
+  await server.ask('PUT', '/v3/console/rnacos/approvals', { namespaceId: 'imports', rules: JSON.stringify([{ groupName: '', dataId: '*-a', approvals: 1 }]) });
+  await bring('OVERWRITE', 'Would not be written, because others must approve them: 1', '1 config was written.');
+
   // Another policy needs another look.
   await page.getByRole('button', { name: 'Import…' }).click();
   await dialog.getByLabel('Zip file').setInputFiles(file);

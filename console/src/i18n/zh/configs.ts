@@ -235,4 +235,5 @@ export const configs: Record<string, string> = {
   'Choose a version to compare it with the published text.': '选择一个版本，与当前发布的内容比较。',
   'The second column chooses another text to compare with.': '第二列用于选择其他版本进行比较。',
   'same text as {{time}}': '与 {{time}} 的内容相同',
+  'Would not be written, because others must approve them': '须由他人批准，不会写入',
 };
