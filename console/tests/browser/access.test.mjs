@@ -60,6 +60,7 @@ test('rights are given, looked at, and obeyed', async () => {
   // What was given is taken away again.
   await go(page, 'access/permissions');
   await page.getByRole('button', { name: 'Revoke…' }).click();
+  await page.getByRole('dialog').getByText('Applications are not affected until logins are required.').waitFor();
   await confirm(page, 'Revoke');
   await page.getByText('No permission matches').waitFor();
   assert.deepEqual(await listed('permission', 'role'), []);

@@ -177,4 +177,7 @@ export const access: Record<string, string> = {
   'only for {{name}}': '仅 {{name}}',
   'The only administrator cannot be locked or deleted.': '唯一的管理员不能锁定或删除。',
   '{{name}} is the only administrator, and keeps this role. Give it to another user first.': '{{name}} 是唯一的管理员，不能撤销此角色。请先把该角色分配给其他用户。',
+  'This applies to the console and the admin API at once. Applications are not affected until logins are required.': '这会立即对控制台和管理 API 生效。在要求登录之前，应用不受影响。',
+  'The user is logged out at once, also running applications.': '该用户会立即退出登录，包括正在运行的应用。',
+  'Roles and permissions are kept.': '角色和权限会保留。',
 };

@@ -30,8 +30,6 @@ export const company: Record<string, string> = {
   'Log out there too': '在那里也退出登录',
   'Log in with your company account': '使用公司账号登录',
   'Administrators: log in with a password': '管理员：使用密码登录',
-  'The user is logged out at once, also running applications. Roles and permissions are kept.':
-    '该用户会立即退出登录，包括正在运行的应用。角色和权限会保留。',
   'These accounts of the company could not log in, because another user has their name.': '以下公司账号无法登录，因为其名称已被其他用户使用。',
   Unlock: '解锁',
   'User locked': '锁定用户',

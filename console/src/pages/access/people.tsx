@@ -8,6 +8,7 @@ import { text } from '../../lib/form';
 import { useRefresh } from '../../session';
 import { useAttempt } from '../../ui/attempt';
 import { Field, FormDialog, Time } from '../../ui/parts';
+import { useLossText } from './loss';
 
 export interface Person {
   username: string;
@@ -91,6 +92,7 @@ export const useIsLastAdministrator = (username: string, role: string): boolean 
 /** Unlocking needs no question: nothing is lost by it. */
 export function LockButton({ person }: { person: Person }) {
   const { t } = useTranslation();
+  const loss = useLossText();
   const refresh = useRefresh();
   const attempt = useAttempt();
   const [asks, setAsks] = useState(false);
@@ -102,7 +104,7 @@ export function LockButton({ person }: { person: Person }) {
       </button>
       {asks && (
         <FormDialog title={t('Lock {{name}}?', { name: person.username })} action={t('Lock')} danger onClose={() => setAsks(false)} onDo={() => set(true)}>
-          <p className="second">{t('The user is logged out at once, also running applications. Roles and permissions are kept.')}</p>
+          <p className="second">{loss(t('The user is logged out at once, also running applications.'))} {t('Roles and permissions are kept.')}</p>
         </FormDialog>
       )}
     </>

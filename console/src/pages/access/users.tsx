@@ -9,6 +9,7 @@ import { Empty, Loaded } from '../../ui/loaded';
 import { NamespaceOptions, Resource } from '../../ui/namespace';
 import { Field, FormDialog, Pager, STAY, SearchField, useFilters } from '../../ui/parts';
 import { text } from '../../lib/form';
+import { useLossText } from './loss';
 import { PasswordFields, passwordFrom } from './password';
 import { LastLogin, LockButton, Name, OnlyAdministrator, type Person, RolesOf, Strangers, useIsLastAdministrator } from './people';
 
@@ -65,6 +66,7 @@ export function Users() {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const session = useSession();
+  const loss = useLossText();
   const [asked, setAsked] = useState<{ what: 'add' | 'password' | 'delete' | 'role'; user: string } | null>(null);
   const close = (): void => setAsked(null);
   return (
@@ -133,7 +135,7 @@ export function Users() {
           onClose={close}
           onDo={() => remove('v3/auth/user', { username: asked.user }).then(refresh)}
         >
-          <p className="second">{t('Applications that log in as this user are rejected from now on.')}</p>
+          <p className="second">{loss(t('Applications that log in as this user are rejected from now on.'))}</p>
         </FormDialog>
       )}
       {asked?.what === 'role' && <AssignRole user={asked.user} onClose={close} />}
@@ -247,6 +249,7 @@ export function Roles() {
 function RevokeRole({ role, username, onClose }: { role: string; username: string; onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
+  const loss = useLossText();
   const isLast = useIsLastAdministrator(username, role);
   return (
     <FormDialog
@@ -260,7 +263,7 @@ function RevokeRole({ role, username, onClose }: { role: string; username: strin
       <p className="second">
         {isLast
           ? t('{{name}} is the only administrator, and keeps this role. Give it to another user first.', { name: username })
-          : t('From then on, requests that only this role allows are rejected, also those of running applications.')}
+          : loss(t('From then on, requests that only this role allows are rejected, also those of running applications.'))}
       </p>
     </FormDialog>
   );
@@ -309,6 +312,7 @@ export function Permissions() {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const namespaces = useNamespaces();
+  const loss = useLossText();
   const [adding, setAdding] = useState(false);
   const [revoked, setRevoked] = useState<{ role: string; resource: string; action: string } | null>(null);
   const actions: Record<string, string> = { r: t('read'), w: t('write'), rw: t('read and write') };
@@ -346,7 +350,7 @@ export function Permissions() {
           <p>
             <strong>{revoked.role}</strong>: {actions[revoked.action] ?? revoked.action}, <code>{revoked.resource}</code>
           </p>
-          <p className="second">{t('All users with this role lose it at once, also running applications.')}</p>
+          <p className="second">{loss(t('All users with this role lose it at once, also running applications.'))}</p>
         </FormDialog>
       )}
       {adding && (
