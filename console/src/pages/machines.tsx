@@ -10,8 +10,10 @@ import { Columns } from '../ui/columns';
 import { Empty, Loaded } from '../ui/loaded';
 import { Colons, Head, SearchField, useFilters } from '../ui/parts';
 import { NamespaceName } from '../ui/namespace';
+import { usePutBack } from '../ui/putback';
 import { State } from '../ui/state';
 import { TakeOut } from '../ui/takeout';
+import { useTell } from '../ui/told';
 import { servicePath } from './services';
 
 const isOf = (one: MachineInstance, other: MachineInstance): boolean =>
@@ -25,6 +27,8 @@ export function Machines() {
   const [busy, setBusy] = useState(false);
   const refresh = useRefresh();
   const attempt = useAttempt();
+  const putBack = usePutBack();
+  const tell = useTell();
   const address = filter('address');
   /** Only what was taken out of service, of all machines or of some. */
   const onlyOut = filter('state') === 'out';
@@ -37,14 +41,17 @@ export function Machines() {
   const all = (query.data ?? []).filter(one => rights.one('w', 'naming', one.namespaceId, one.groupName, one.serviceName));
   const working = all.filter(one => one.enabled);
   const out = all.filter(one => !one.enabled);
-  const set = async (some: MachineInstance[], enabled: boolean, seconds = 0): Promise<void> => {
-    setBusy(true);
+  const takeOut = async (some: MachineInstance[], seconds: number): Promise<void> => {
     try {
-      await enable(some, enabled, seconds);
+      await enable(some, false, seconds);
+      tell({ text: t('{{count}} instances were taken out.', { count: some.length }) });
     } finally {
-      setBusy(false);
       await refresh();
     }
+  };
+  const putAllBack = (): Promise<void> => {
+    setBusy(true);
+    return putBack(out).finally(() => setBusy(false));
   };
   return (
     <>
@@ -98,7 +105,7 @@ export function Machines() {
                 <span>{t('{{count}} instances', { count: found.length })}</span>
                 <span className="grow" />
                 {out.length > 0 && (
-                  <button type="button" className="button" disabled={busy} onClick={() => void attempt(() => set(out, true))}>
+                  <button type="button" className="button" disabled={busy} onClick={() => void attempt(putAllBack)}>
                     {t('Put {{count}} back', { count: out.length })}
                   </button>
                 )}
@@ -112,7 +119,7 @@ export function Machines() {
           )}
         </Loaded>
       )}
-      {asks && <TakeOut working={working} onClose={() => setAsks(false)} onDo={(some, seconds) => set(some, false, seconds)} />}
+      {asks && <TakeOut working={working} onClose={() => setAsks(false)} onDo={takeOut} />}
     </>
   );
 }

@@ -13,6 +13,7 @@ import { JustBefore } from './overview/before';
 import { Connect } from './overview/connect';
 import { Hour } from './overview/hour';
 import { type Found, LostServices } from './overview/lost';
+import { TakenOut } from './overview/out';
 import { servicePath } from './services';
 
 /** Code of Nacos for a node that cannot do its work. */
@@ -114,14 +115,7 @@ export function Overview() {
       <LostServices lost={lost} count={lostCount} />
       {!only && <Troubled services={troubled} />}
       <JustBefore failing={only} lost={lostCount === 1 && troubled.length === 0 ? lost[0] : undefined} />
-      {out > 0 && (
-        <div className="note">
-          <p>{t('{{count}} instances are taken out of service.', { count: out })}</p>
-          <Link className="button" to="/machines?state=out">
-            {t('Open the list')}
-          </Link>
-        </div>
-      )}
+      {out > 0 && <TakenOut count={out} />}
       {isEmpty && rights.any('w', 'config') ? (
         <Connect />
       ) : (

@@ -65,10 +65,14 @@ test('rights are given, looked at, and obeyed', async () => {
   await page.getByText('No permission matches').waitFor();
   assert.deepEqual(await listed('permission', 'role'), []);
   await page.getByRole('link', { name: 'Roles' }).click();
-  await page.getByRole('row').filter({ hasText: 'readers' }).getByRole('button', { name: 'Revoke…' }).click();
-  await confirm(page, 'Revoke');
-  await page.getByText('readers').waitFor({ state: 'detached' });
+  const given = page.getByRole('row').filter({ hasText: 'readers' });
+  await given.getByRole('button', { name: 'Revoke' }).click();
+  await given.waitFor({ state: 'detached' });
   assert.ok(!(await listed('role', 'role')).includes('readers'));
+  await page.getByRole('button', { name: 'Undo' }).click();
+  await given.waitFor();
+  await given.getByRole('button', { name: 'Revoke' }).click();
+  await given.waitFor({ state: 'detached' });
   assert.deepEqual([...wrong, ...ann.wrong], []);
 });
 

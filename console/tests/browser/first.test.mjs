@@ -18,8 +18,11 @@ test('a service with failing instances is no good news, and what was taken out i
   await page.getByText('1 instance is taken out of service.').waitFor();
   await isAccessible(page);
   await shoot(page, 'first-overview');
+  await page.getByRole('button', { name: 'Put 10.3.0.4 back' }).click();
+  await page.getByText('1 instance is taken out of service.').waitFor({ state: 'detached' });
+  await page.getByRole('button', { name: 'Undo' }).click();
   await page.getByRole('link', { name: 'Open the list' }).click();
-  await page.getByText('10.3.0.4:80').waitFor();
+  await page.getByRole('cell', { name: '10.3.0.4:80' }).waitFor();
   assert.equal(await page.locator('tbody tr').count(), 1);
   await isAccessible(page);
   await shoot(page, 'first-out');

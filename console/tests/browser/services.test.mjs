@@ -99,6 +99,7 @@ test('a machine is taken out of all its services and put back', async () => {
   await page.getByRole('button', { name: 'Put 1 back' }).click();
   await page.getByRole('button', { name: 'Take 2 out…' }).waitFor();
   assert.equal(await list('cart'), 2);
+  await page.getByText('Put back into service:').waitFor();
   await page.getByRole('link', { name: 'cart' }).click();
   await page.getByText('2 of 2 instances take traffic.').waitFor();
   await isAccessible(page);

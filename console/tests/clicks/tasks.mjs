@@ -61,10 +61,8 @@ async function takeOut({ click, type }) {
   for (const service of SERVICES) await until(`${service} has one machine`, async () => (await machinesOf(service)) === '10.0.0.2');
 }
 
-async function putBack({ click, type }) {
-  await click('link', 'Machines');
-  await type('10.0.0.1');
-  await click('button', 'Put 5 back');
+async function putBack({ click }) {
+  await click('button', 'Put 10.0.0.1 back');
   for (const service of SERVICES) await until(`${service} has both machines`, async () => (await machinesOf(service)) === '10.0.0.1,10.0.0.2');
 }
 
@@ -173,13 +171,12 @@ async function explainFailing({ page, click }) {
   await server.call('DELETE', '/nacos/v1/ns/instance', { serviceName: 'ledger', ip: '10.0.0.9', port: 80, ephemeral: true });
 }
 
-async function revoke({ page, dialog, click }) {
+async function revoke({ page, click }) {
   await server.ask('POST', '/v3/auth/role', { role: 'guests', username: 'eve' });
   await click('link', 'Access');
   await click('link', 'Roles');
-  await click('button', 'Revoke…', page.getByRole('row').filter({ hasText: 'guests' }));
-  await click('button', 'Revoke');
-  await dialog.waitFor({ state: 'detached' });
+  await click('button', 'Revoke', page.getByRole('row').filter({ hasText: 'guests' }));
+  await page.getByRole('button', { name: 'Undo' }).waitFor();
   const roles = await server.ask('GET', '/v3/auth/role/list', { pageNo: 1, pageSize: 10, role: 'guests' });
   assert.equal(roles.totalCount, 0);
 }
@@ -275,8 +272,7 @@ async function publishTogether(hand) {
 }
 
 async function requireLogins({ page, dialog, click }) {
-  await click('link', 'Access');
-  await click('link', 'Without login');
+  await click('link', 'Require logins…');
   await click('button', 'Require logins…');
   // Those of this test do.
   await dialog.waitFor();
@@ -287,12 +283,12 @@ async function requireLogins({ page, dialog, click }) {
 
 const PHONE = { viewport: { width: 390, height: 780 } };
 
-/** `limit`: clicks when the tasks were counted first. Those that publish a change include a look at it. */
+/** `limit`: clicks when the tasks were counted first, or fewer. Those that publish a change include a look at it. */
 export const tasks = [
   { name: 'Publish a change to a config, and roll it back', limit: 8, work: publishAndRollBack },
   { name: 'Find which config of all namespaces holds a value', limit: 2, work: findValue },
   { name: 'Take a machine out of the traffic of its five services', limit: 3, work: takeOut },
-  { name: 'Put the machine back', limit: 2, work: putBack },
+  { name: 'Put the machine back', limit: 1, work: putBack },
   { name: 'Let a team of three users read one group of configs', limit: 8, work: allowTeam },
   { name: 'Find out why a client has an old version of a config', limit: 3, work: explainOld },
   { name: 'Publish a change after a look at the difference', limit: 5, work: review },
@@ -312,5 +308,5 @@ export const tasks = [
   { name: 'Back up', limit: 2, work: backUp },
   { name: 'Publish while somebody else does', limit: 7, work: publishTogether },
   { name: 'Roll a config back on a phone', limit: 5, work: rollBack, options: PHONE },
-  { name: 'Require logins', limit: 5, work: requireLogins },
+  { name: 'Require logins', limit: 4, work: requireLogins },
 ];

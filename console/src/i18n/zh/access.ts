@@ -180,4 +180,5 @@ export const access: Record<string, string> = {
   'This applies to the console and the admin API at once. Applications are not affected until logins are required.': '这会立即对控制台和管理 API 生效。在要求登录之前，应用不受影响。',
   'The user is logged out at once, also running applications.': '该用户会立即退出登录，包括正在运行的应用。',
   'Roles and permissions are kept.': '角色和权限会保留。',
+  'The role {{role}} was revoked from {{user}}.': '已撤销 {{user}} 的角色 {{role}}。',
 };

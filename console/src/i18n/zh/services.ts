@@ -115,4 +115,6 @@ export const services: Record<string, string> = {
   'It is unknown whether this service has lost its last instance.': '无法确定此服务是否失去了最后一个实例。',
   'It was not deregistered: the application has died, or cannot reach the cluster.': '该实例没有注销：应用已停止，或无法连接集群。',
   'No other service matches': '没有其他匹配的服务',
+  'Put back into service: {{machines}}': '已恢复：{{machines}}',
+  'Put {{address}} back': '恢复 {{address}}',
 };

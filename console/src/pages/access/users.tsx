@@ -4,10 +4,12 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type Page, get, post, put, remove } from '../../api';
 import { useNamespaces, useRefresh, useSession } from '../../session';
+import { useAttempt } from '../../ui/attempt';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
 import { NamespaceOptions, Resource } from '../../ui/namespace';
 import { Field, FormDialog, Pager, STAY, SearchField, useFilters } from '../../ui/parts';
+import { useTell } from '../../ui/told';
 import { text } from '../../lib/form';
 import { useLossText } from './loss';
 import { PasswordFields, passwordFrom } from './password';
@@ -232,17 +234,40 @@ export function Roles() {
           { name: t('User'), show: row => row.username },
           {
             name: '',
-            show: row => (
-              <button type="button" className="button" onClick={() => setRevoked(row)}>
-                {t('Revoke…')}
-              </button>
-            ),
+            // Administrators who give up their own role could not undo that.
+            show: row =>
+              row.role === 'ROLE_ADMIN' ? (
+                <button type="button" className="button" onClick={() => setRevoked(row)}>
+                  {t('Revoke…')}
+                </button>
+              ) : (
+                <RevokeAtOnce {...row} />
+              ),
           },
         ]}
       />
       {revoked && <RevokeRole {...revoked} onClose={() => setRevoked(null)} />}
       {adding && <AssignRole onClose={() => setAdding(false)} />}
     </>
+  );
+}
+
+/** Without a question, but with an undo. A role keeps its permissions when its last user loses it. */
+function RevokeAtOnce({ role, username }: { role: string; username: string }) {
+  const { t } = useTranslation();
+  const refresh = useRefresh();
+  const attempt = useAttempt();
+  const tell = useTell();
+  const revoke = async (): Promise<void> => {
+    await remove('v3/auth/role', { role, username });
+    tell({ text: t('The role {{role}} was revoked from {{user}}.', { role, user: username }), undo: () => post('v3/auth/role', { role, username }) });
+    await refresh();
+  };
+  // The second half of a double click may hit the row that has moved up.
+  return (
+    <button type="button" className="button" onClick={event => event.detail < 2 && void attempt(revoke)}>
+      {t('Revoke')}
+    </button>
   );
 }
 

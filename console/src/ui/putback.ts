@@ -1,0 +1,28 @@
+// Puts instances back into service without a question, and offers to undo that.
+
+import { useTranslation } from 'react-i18next';
+import { type Placed, enable, named } from '../lib/instances';
+import { useRefresh } from '../session';
+import { useTell } from './told';
+
+/** Each instance is out until the same time as before. Those whose time is over stay in. */
+async function takeOutAgain(all: Placed[]): Promise<void> {
+  for (const untilMs of new Set(all.map(one => one.untilMs))) {
+    const seconds = untilMs ? Math.ceil((untilMs - Date.now()) / 1000) : 0;
+    if (!untilMs || seconds > 0) await enable(all.filter(one => one.untilMs === untilMs), false, seconds);
+  }
+}
+
+export function usePutBack(): (all: Placed[]) => Promise<void> {
+  const { t } = useTranslation();
+  const refresh = useRefresh();
+  const tell = useTell();
+  return async all => {
+    try {
+      await enable(all, true);
+      tell({ text: t('Put back into service: {{machines}}', { machines: named(all.map(one => one.ip)) }), undo: () => takeOutAgain(all) });
+    } finally {
+      await refresh();
+    }
+  };
+}
