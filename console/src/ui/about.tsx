@@ -1,4 +1,4 @@
-// The target of a row in the audit log: its name, and the line below it.
+// Parts of a row of the audit log: when, the name of its target with the line below it, and who.
 
 import { Fragment, type ReactNode } from 'react';
 import { useTranslation } from 'react-i18next';
@@ -7,6 +7,21 @@ import type { AuditRow } from '../api';
 import { type Target, notesOf, targetOf } from '../lib/acts';
 import { moment } from '../lib/format';
 import { NamespaceName } from './namespace';
+import { Time } from './parts';
+
+export const WhenCell = ({ ms }: { ms: number }) => (
+  <td className="moment">
+    <Time ms={ms} />
+  </td>
+);
+
+/** Phones have no room for it, and name the user below the target. */
+export const WhoCell = ({ row }: { row: AuditRow }) => (
+  <td className="no-phone second">
+    {row.user || '–'}
+    <span className="under mono">{row.address}</span>
+  </td>
+);
 
 /** The name of a target, with a link to its page. */
 export function TargetName({ target: { name, path, isNamespace, isText } }: { target: Target }) {

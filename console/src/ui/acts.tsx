@@ -4,11 +4,10 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { AuditRow } from '../api';
 import { actOf, targetOf } from '../lib/acts';
-import { Listed, TargetName, useAbout } from './about';
+import { Listed, TargetName, WhenCell, WhoCell, useAbout } from './about';
 import { TakeBack } from './back';
 import { ChangeDialog } from './change';
 import { Columns } from './columns';
-import { Time } from './parts';
 
 export function Acts({ rows, caption }: { rows: AuditRow[]; caption: string }) {
   const { t } = useTranslation();
@@ -37,9 +36,7 @@ function Act({ row, onShow, onBack }: { row: AuditRow; onShow: () => void; onBac
   const { target, about } = useAbout(row);
   return (
     <tr>
-      <td className="moment">
-        <Time ms={row.atMs} />
-      </td>
+      <WhenCell ms={row.atMs} />
       <th scope="row">
         <TargetName target={target} />
         <span className="under only-phone">
@@ -54,10 +51,7 @@ function Act({ row, onShow, onBack }: { row: AuditRow; onShow: () => void; onBac
       <td className="second no-phone nowrap" title={row.action}>
         {t(actOf(row))}
       </td>
-      <td className="no-phone second">
-        {row.user || '–'}
-        <span className="under mono">{row.address}</span>
-      </td>
+      <WhoCell row={row} />
       <td className="n nowrap">
         {target.config && (
           <>

@@ -8,12 +8,11 @@ import { type AuditRow, type ConfigName, get } from '../api';
 import { actOf, targetOf } from '../lib/acts';
 import type { Happening, Loss } from '../lib/happened';
 import { configPath, servicePath } from '../lib/paths';
-import { Listed, TargetName, useAbout } from './about';
+import { Listed, TargetName, WhenCell, WhoCell, useAbout } from './about';
 import { TakeBack } from './back';
 import { ChangeDialog } from './change';
 import { Columns } from './columns';
 import { NamespaceName } from './namespace';
-import { Time } from './parts';
 
 type Asked = { what: 'difference' | 'back'; row: AuditRow } | null;
 
@@ -62,20 +61,16 @@ function Act({ row, isNewest, onAsk }: { row: AuditRow; isNewest: boolean; onAsk
   const { target, about } = useAbout(row);
   return (
     <tr>
-      <td className="moment">
-        <Time ms={row.atMs} />
-      </td>
+      <WhenCell ms={row.atMs} />
       <th scope="row">
         <TargetName target={target} />
         <span className="under">
           <Listed parts={[t(actOf(row)), ...about]} />
         </span>
+        <span className="under only-phone">{row.user || row.address}</span>
         {row.reason && <span className="under">{row.reason}</span>}
       </th>
-      <td className="no-phone second">
-        {row.user || '–'}
-        <span className="under mono">{row.address}</span>
-      </td>
+      <WhoCell row={row} />
       <td className="no-phone second nowrap">{isNewest && target.config && <Reached name={target.config} />}</td>
       <td className="n nowrap">
         {target.config && (
@@ -111,9 +106,7 @@ function OfLoss({ loss, isBack, atMs }: { loss: Loss; isBack: boolean; atMs: num
   const { t } = useTranslation();
   return (
     <tr>
-      <td className="moment">
-        <Time ms={atMs} />
-      </td>
+      <WhenCell ms={atMs} />
       <th scope="row">
         <Link to={servicePath(loss.namespaceId, loss.groupName, loss.name)}>{loss.name}</Link>
         <span className={isBack ? 'under' : 'under bad'}>

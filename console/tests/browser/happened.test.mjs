@@ -39,6 +39,7 @@ test('last night, on a phone, about one config', async () => {
   await page.getByRole('radio', { name: 'Last night' }).waitFor();
   await page.getByText('Last hour', { exact: true }).first().click();
   await page.getByText('For the sale').waitFor();
+  await page.getByRole('row').filter({ hasText: 'Config published' }).getByText('nacos', { exact: true }).filter({ visible: true }).first().waitFor();
   await fits(page, 'happened on a phone');
   await isAccessible(page);
   await shoot(page, 'happened-phone');
