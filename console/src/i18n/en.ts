@@ -17,7 +17,6 @@ export const en: Record<string, string> = Object.fromEntries(
     '{{count}} items': '1 item',
     '{{count}} removals follow if the next list lacks the same.': '1 removal follows if the next list lacks the same.',
     '{{count}} clients subscribed to it at that time.': '1 client subscribed to it at that time.',
-    '{{count}} applications': '1 application',
     '{{count}} processes': '1 process',
     '{{count}} entries': '1 entry',
     '{{count}} instances': '1 instance',

@@ -5,6 +5,7 @@ export function short(value: number): string {
   if (!Number.isFinite(value)) return '–';
   if (value >= 1e6) return `${(value / 1e6).toFixed(1)}M`;
   if (value >= 1e4) return `${(value / 1e3).toFixed(1)}k`;
+  if (value > 0 && value < 0.05) return '<0.1';
   return value < 10 && value % 1 !== 0 ? value.toFixed(1) : Math.round(value).toLocaleString('en-US');
 }
 

@@ -47,6 +47,9 @@ export function Backups() {
             ? t('Anyone with this file can read all configs and log in as any user. Protect it like an administrator password.')
             : t('Anyone with this file can read all configs.')}
         </p>
+        <p className="second">
+          {t('To restore the cluster or single configs, use this command:')} <code>rnacos restore</code>
+        </p>
         <Loaded query={query}>
           {({ node, plan, last }) =>
             plan ? (

@@ -92,7 +92,7 @@ function Delete({ name, published: { config, variants, rights }, onClose }: { na
   return (
     <FormDialog
       title={t('Delete {{name}}?', { name: name.dataId })}
-      action={t('Delete {{name}}', { name: name.dataId })}
+      action={rights.approvals > 0 ? t('Propose to delete it') : t('Delete {{name}}', { name: name.dataId })}
       danger
       onClose={onClose}
       onDo={async () => {
@@ -119,7 +119,7 @@ function Details({ config }: { config: Config | null }) {
   const facts: [string, React.ReactNode][] = [
     [t('Type'), config.type],
     [t('Application'), config.appName || '–'],
-    [t('Tags'), config.configTags ?? '–'],
+    [t('Tags'), config.configTags?.replace(/,\s*/g, ', ') ?? '–'],
     [t('Description'), config.desc ?? '–'],
     ['MD5', <code key="md5">{config.md5}</code>],
     [t('Published by'), config.createUser ?? '–'],

@@ -15,7 +15,7 @@ export function Settings() {
   const [asks, setAsks] = useState(false);
   return (
     <>
-      <Head title={t('Settings')} about={t('Stored in this browser.')} />
+      <Head title={t('Settings')} about={t('Language and spacing are stored in this browser.')} />
       <div className="pad stack" style={{ maxWidth: 420 }}>
         <Field name={t('Language')}>
           <select value={i18n.language} onChange={event => speak(event.target.value as Language)}>

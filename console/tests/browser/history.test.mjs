@@ -65,7 +65,7 @@ test('a text that is published again names the earlier version', async () => {
   assert.equal(await at.server.read('back.yaml'), 'size: 2');
   // What the roll-back has changed.
   await older.getByText('size: 3').waitFor();
-  await page.getByText('An earlier text has replaced the older one.').waitFor();
+  await page.getByText('The older version was rolled back.').waitFor();
   await page.getByRole('row').filter({ hasText: 'published now' }).getByText(/^same text as \d/).waitFor();
   await page.getByRole('button', { name: 'Undo' }).click();
   await page.getByText('It was taken back.').waitFor();

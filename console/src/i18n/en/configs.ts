@@ -1,6 +1,5 @@
 /** Configs, their history and comparison: what one of a thing is called. */
 export const configs: Record<string, string> = {
-  'All {{count}} changes are published together, or none.': 'The change is published.',
   'Copy {{count}} configs': 'Copy 1 config',
   'Delete {{count}} configs': 'Delete 1 config',
   'Delete {{count}} configs?': 'Delete 1 config?',

@@ -1,7 +1,8 @@
 /** Checks of changes. */
 export const changes: Record<string, string> = {
-  '{{given}} of {{needed}} approvals': '{{needed}} 个批准中的 {{given}} 个',
+  '{{given}} of {{needed}} approvals': '已批准 {{given}}/{{needed}}',
   'All {{count}} changes are published together, or none.': '{{count}} 项变更会一起发布，或全部不发布。',
+  'The change is published.': '将发布此变更。',
   '0: nobody. To lower it later, others must approve, too.': '0：无需批准。以后降低时也须由他人批准。',
   'Approvals in {{name}}': '{{name}} 的批准规则',
   'Approvals…': '批准规则…',

@@ -78,7 +78,6 @@ export const cluster: Record<string, string> = {
   'Remove…': '移除…',
   'Separate configs and services by stage or team.': '按环境或团队隔离配置和服务。',
   'Start it with an unused ID and the address of any node. It joins the cluster and copies all data.': '用未使用的 ID 和任一节点的地址启动它，它会加入集群并复制全部数据。',
-  'Stored in this browser.': '保存在此浏览器中。',
   'The current load is unknown.': '当前负载未知。',
   'The current password is wrong.': '当前密码错误。',
   'The disks of these nodes are almost full: {{nodes}}.': '以下节点的磁盘空间不足：{{nodes}}。',
@@ -123,4 +122,6 @@ export const cluster: Record<string, string> = {
   '{{many}} changes': '{{many}} 次变更',
   '{{name}} has failing instances': '{{name}} 有异常实例',
   '{{name}} was deleted.': '已删除 {{name}}。',
+  'Language and spacing are stored in this browser.': '语言和行距保存在此浏览器中。',
+  'To restore the cluster or single configs, use this command:': '要恢复集群或单个配置，请使用此命令：',
 };

@@ -61,7 +61,7 @@ export const pages: Record<string, string> = {
   'Opened last': '最近打开',
   Pages: '页面',
   Period: '时间范围',
-  'Publish {{name}} of {{from}} in {{to}}?': '将 {{from}} 的 {{name}} 发布到 {{to}}？',
+  'Publish {{name}} from {{from}} to {{to}}?': '将 {{from}} 的 {{name}} 发布到 {{to}}？',
   reads: '读取',
   'Reads these configs': '读取的配置',
   Results: '结果',
@@ -105,4 +105,5 @@ export const pages: Record<string, string> = {
   '{{name}} in {{place}} was rolled back.': '{{place}} 的 {{name}} 已回滚。',
   '{{name}} was published to {{to}}.': '{{name}} 已发布到 {{to}}。',
   '{{shown}} of {{all}} clients were looked at.': '查看了 {{all}} 个客户端中的 {{shown}} 个。',
+  'All values are replaced, also addresses. To keep one, cancel and tick “May differ” for its key.': '所有值都会被替换，包括地址。如需保留某个值，请取消并为该配置项勾选“允许不同”。',
 };

@@ -91,7 +91,6 @@ export const services: Record<string, string> = {
   Weight: '权重',
   'Which machine?': '哪台机器？',
   'Without a name': '未命名',
-  '{{count}} applications': '{{count}} 个应用',
   '{{count}} instances': '{{count}} 个实例',
   '{{count}} other instances take over the traffic. The instances stay registered and can be put back.': '其他 {{count}} 个实例会承接流量。被摘除的实例仍保持注册，可以随时恢复。',
   '{{count}} processes': '{{count}} 个进程',

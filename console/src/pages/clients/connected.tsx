@@ -97,7 +97,7 @@ function Processes({ shown, total }: { shown: Process[]; total: number }) {
           })}
         </tbody>
       </table>
-      <Pager total={total} size={SIZE} what={t('{{count}} applications', { count: total })} />
+      <Pager total={total} size={SIZE} what={t('{{count}} entries', { count: total })} />
     </>
   );
 }

@@ -62,7 +62,7 @@ export function Content({ name, published }: { name: ConfigName; published: Publ
   );
   const addition = config && canWrite && (
     <button type="button" className="button plain" onClick={() => setAdding(true)}>
-      {t('Add a variant')}
+      {t('Add a variant (gray release)')}
     </button>
   );
   return (
@@ -396,7 +396,7 @@ function Side({ name, published, variant, writing, publishing, checked, isFormat
       )}
       <section className="stack">
         <button type="submit" className={`button wide ${mistake && isReviewed ? 'final' : 'main'}`} disabled={busy || isFormatting || reason !== ''}>
-          {needsOthers ? (isReviewed ? t('Propose…') : t('Review and propose…')) : !isReviewed ? t('Review and publish…') : mistake ? t('Publish anyway…') : t('Publish to {{place}}', { place })}
+          {needsOthers ? (isReviewed ? t('Propose…') : t('Review and propose…')) : !isReviewed ? t('Review and publish…') : mistake ? t('Publish anyway…') : variant ? t('Publish this variant') : t('Publish to {{place}}', { place })}
         </button>
         {reason ? (
           <p className="help">{reason}</p>

@@ -171,7 +171,7 @@ function Compared({ name, published, older, newer, isOfMistake, isOneChange, onB
       <div className="bar row between">
         <span className="second">
           {isEqual && older !== newer && t('Both texts are the same.')}
-          {isOfMistake && t('An earlier text has replaced the older one.')}
+          {isOfMistake && t('The older version was rolled back.')}
         </span>
         {published.canWrite && (
           <span className="row">
@@ -236,7 +236,7 @@ function RollBack({ name, published, row, onClose, onDone }: RollBackProps) {
         onDone(current);
       }}
     >
-      <p>{[row.srcUser ?? row.srcIp, row.changeMessage].filter(Boolean).join(': ')}</p>
+      <p>{[t('A version by {{user}}', { user: row.srcUser ?? row.srcIp ?? t('somebody') }), row.changeMessage].filter(Boolean).join(': ')}</p>
       <p className="second">{variant ? t('Only these clients get the text: {{who}}', { who: who(variant) }) : everybody}</p>
       <Field name={t('Why')}>
         <input name="why" maxLength={512} defaultValue={t('Back to the text of {{time}}', { time: stamp(row.modifyTime) })} />

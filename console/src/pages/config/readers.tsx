@@ -133,7 +133,7 @@ function Has({ one, published }: { one: Reader; published: Published }) {
   const { t } = useTranslation();
   const who = useVariantName();
   const variant = published.variants.find(each => each.grayName === one.variant);
-  const newest = variant ? who(variant) : published.variants.length > 0 ? t('the text for everyone else') : t('the newest text');
+  const newest = variant ? t('the text for {{who}}', { who: who(variant) }) : published.variants.length > 0 ? t('the text for everyone else') : t('the newest text');
   return <td className={one.isCurrent ? 'second' : 'warn'}>{one.isCurrent ? newest : t('an older text')}</td>;
 }
 

@@ -113,7 +113,7 @@ export function AddVariant({ name, published, onClose, onDone }: { name: ConfigN
   };
   return (
     <FormDialog
-      title={t('Add a variant')}
+      title={t('Add a variant (gray release)')}
       action={ofAddresses ? t('Add addresses') : t('Add')}
       onClose={onClose}
       onDo={async form => {

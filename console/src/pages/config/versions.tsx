@@ -30,6 +30,7 @@ export function Versions({ found, published, now, same, pair: [chosen, compared]
   const { t, i18n } = useTranslation();
   const who = useVariantName();
   const operations: Record<string, string> = { I: t('created'), U: t('changed'), D: t('deleted') };
+  const operationOf = ({ opType, publishType }: HistoryRow): string => (publishType === 'gray' && opType.trim() === 'D' ? t('ended a variant') : (operations[opType.trim()] ?? opType));
   /** Whose text it is now: the row of a change has the clients from before it. */
   const clientsOf = ({ grayName = '', grayRule = '' }: HistoryRow): string => {
     const variant = published.variants.find(one => one.grayName === grayName) ?? { grayName, grayRule };
@@ -73,7 +74,7 @@ export function Versions({ found, published, now, same, pair: [chosen, compared]
               true,
               <>
                 <th scope="row" style={{ fontWeight: 400 }}>
-                  {one.srcUser ?? one.srcIp ?? '–'} {operations[one.opType.trim()] ?? one.opType}
+                  {one.srcUser ?? one.srcIp ?? '–'} {operationOf(one)}
                   {one === now && <span className="tag">{t('published now')}</span>}
                   {one === now && same && <span className="tag gray">{t('same text as {{time}}', { time: exact(same.modifyTime, i18n.language) })}</span>}
                   {one.publishType === 'gray' && <span className="under">{t('Only for {{who}}', { who: clientsOf(one) })}</span>}

@@ -277,7 +277,7 @@ function Ask({ proposal, action, title, onClose }: { proposal: Proposal; action:
     >
       {action === 'approve' && <p className="second">{t('You approve exactly these texts. Whoever changes them needs new approvals.')}</p>}
       {action === 'withdraw' && <p className="second">{t('Nothing is published. The proposal stays in the list.')}</p>}
-      {action === 'publish' && <p className="second">{t('All {{count}} changes are published together, or none.', { count: Math.max(1, configs.length) })}</p>}
+      {action === 'publish' && <p className="second">{configs.length > 1 ? t('All {{count}} changes are published together, or none.', { count: configs.length }) : t('The change is published.')}</p>}
       {action === 'reject' && (
         <Field name={t('Reason')}>
           <textarea name="text" rows={3} maxLength={1_000} required autoFocus />

@@ -130,7 +130,7 @@ function Bring({ row, from, to, kept, differing, onClose }: BringProps) {
   const facts = { name: row.dataId, from: place(from), to: place(to) };
   if (!both.data) {
     return (
-      <Dialog title={t('Publish {{name}} of {{from}} in {{to}}?', facts)} open onClose={onClose} wide>
+      <Dialog title={t('Publish {{name}} from {{from}} to {{to}}?', facts)} open onClose={onClose} wide>
         <Loaded query={both}>{() => null}</Loaded>
       </Dialog>
     );
@@ -140,7 +140,7 @@ function Bring({ row, from, to, kept, differing, onClose }: BringProps) {
   const text = merged ?? source.content;
   return (
     <FormDialog
-      title={t('Publish {{name}} of {{from}} in {{to}}?', facts)}
+      title={t('Publish {{name}} from {{from}} to {{to}}?', facts)}
       action={t('Publish to {{place}}', { place: facts.to })}
       wide
       onClose={onClose}
@@ -157,6 +157,9 @@ function Bring({ row, from, to, kept, differing, onClose }: BringProps) {
         <p className="second">
           {t('These keys keep their values:')} <code>{kept.join(', ')}</code>
         </p>
+      )}
+      {target && kept.length === 0 && differing.length > 0 && (
+        <p className="second">{t('All values are replaced, also addresses. To keep one, cancel and tick “May differ” for its key.')}</p>
       )}
       {merged === null && <p className="warn">{t('The whole text is published, also keys that may differ: the two texts are built differently.')}</p>}
       <Suspense fallback={<div className="editor" />}>
