@@ -523,6 +523,27 @@ fn every_route_for_configs_is_tried() {
     assert_eq!(all.collect::<BTreeSet<_>>(), known);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dry_run_names_what_a_rule_would_refuse() {
+    let directory = MockDirectory::with(&[]).await;
+    let door = server_with(&directory, &[]).await;
+    let admin = bearer(&token(&door, "nacos").await);
+    let bind = way("", "POST", "/v1/auth/roles", "role=ROLE_EMERGENCY&username=nacos");
+    assert_eq!(send(&door, &admin, &bind).await.status, 200);
+    let before = prepare(&door, &admin).await;
+    let imports = ways("0", "0").into_iter();
+    for mut import in imports.filter(|way| ["zip import, console", "restore"].contains(&way.name)) {
+        import.query.push_str("&dryRun=true");
+        let answer = send(&door, &admin, &import).await;
+        assert!(answer.body.contains(REFUSAL), "{}: {answer:?}", import.name);
+        import.query.push_str("&emergencyReason=fire");
+        let answer = send(&door, &admin, &import).await;
+        assert_eq!(answer.status, 200, "{}: {answer:?}", import.name);
+        assert!(!answer.body.contains(REFUSAL), "{}: {answer:?}", import.name);
+    }
+    assert_eq!(state(&door, &admin).await, before);
+}
+
 /// The way of a change from the first text to clients, with a second person.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_proposal_is_approved_published_and_told_in_the_audit() {

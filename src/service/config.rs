@@ -102,7 +102,7 @@ pub struct Configs {
     pub history: Histories,
     /// Who listens, for operators.
     pub listeners: Listeners,
-    log: ReplicatedLog,
+    pub(super) log: ReplicatedLog,
     pub(super) state: Arc<Reader>,
     namespaces: Namespaces,
     /// The configs that clients listen to.

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::access::author;
-use domain::model::NamespaceId;
+use domain::model::{ConfigKey, NamespaceId};
+use domain::proposal::EMERGENCY;
 use domain::state::{ACCESS_LEVEL, Author, Command, LEVEL_3, Outcome, Reader, Standing};
 use engine::clock;
 use engine::consensus::Handle;
@@ -104,6 +105,24 @@ impl ReplicatedLog {
             ))),
             _ => Ok(()),
         }
+    }
+
+    /// For dry runs: refuses a change of this config if the present client's write would be refused.
+    pub(super) fn check_changeable(&self, key: &ConfigKey) -> Result<()> {
+        self.check_owned_here(&NamespaceId::new(key.namespace()))?;
+        let is_emergency = |author: Author| {
+            author.standing == Standing::Person
+                && !author.emergency.is_empty()
+                && self
+                    .state
+                    .access()
+                    .roles_of(&author.user)
+                    .any(|role| role == EMERGENCY)
+        };
+        if self.state.approval_rules().needed(key) > 0 && !author::current().is_some_and(is_emergency) {
+            return Err(Error::NeedsApproval);
+        }
+        Ok(())
     }
 
     /// Waits until local reads see everything that was acknowledged before this call.

@@ -288,6 +288,9 @@ impl Configs {
             Err(error) => return Came::Refused(error.to_string()),
         };
         if target.dry_run {
+            if let Err(error) = self.log.check_changeable(&publication.publish.key) {
+                return Came::Refused(error.to_string());
+            }
             return match self.check_syntax(&mut publication.publish, false).await {
                 Ok(warning) => Came::Planned(what, warning),
                 Err(error) => Came::Refused(error.to_string()),

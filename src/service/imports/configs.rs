@@ -61,6 +61,9 @@ impl Configs {
             Step::Stay(done) => return Ok(done),
             Step::Write(outcome) => outcome,
         };
+        if options.dry_run {
+            self.log.check_changeable(&key)?;
+        }
         let mut notes = Vec::new();
         if outcome != Outcome::Created {
             // The config has a history here.
@@ -120,6 +123,9 @@ impl Configs {
             Step::Stay(done) => return Ok(done),
             Step::Write(outcome) => outcome,
         };
+        if options.dry_run {
+            self.log.check_changeable(&key)?;
+        }
         let new = NewConfig {
             cas_md5: (outcome == Outcome::Created).then_some(NEW),
             message: Some(&options.message),
