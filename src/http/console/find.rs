@@ -121,7 +121,12 @@ fn services(call: Call<'_>) -> Result<Answer> {
             .services_found(&namespaces, &wanted, window(page), &visible);
         let (troubled, instances, out) = (found.troubled, found.instances, found.out);
         let found = Page::new(page, found.count, found.listed);
-        let (lost, lost_count) = services.naming.subscribers.lost.seen_by(&visible, &namespaces);
+        let (lost, lost_count) =
+            services
+                .naming
+                .subscribers
+                .lost
+                .seen_by(&visible, &namespaces, wanted.of_names());
         let found = PageJson::lazy(&found, service);
         list.reply(SummaryJson {
             found: WithLost::new(found, &lost, lost_count),

@@ -60,6 +60,13 @@ pub struct ServiceFilter {
 }
 
 impl ServiceFilter {
+    /// A test whether name and group of a service match.
+    pub fn of_names(&self) -> impl Fn(&ServiceKey) -> bool {
+        let part = |text| NamePart::new(text, self.ignores_case);
+        let (name, group) = (part(&self.name), part(&self.group));
+        move |service| name.is_in(service.name()) && group.is_in(service.group())
+    }
+
     fn takes_all(&self) -> bool {
         let texts = [&self.name, &self.group, &self.instance];
         texts.iter().all(|text| text.is_empty()) && !self.with_instances
@@ -180,11 +187,10 @@ impl ServiceRegistry {
             });
         }
         let (mut count, mut found) = (0, Vec::new());
-        let part = |text| NamePart::new(text, wanted.ignores_case);
-        let (name, group, instance) = (part(&wanted.name), part(&wanted.group), part(&wanted.instance));
+        let is_named = wanted.of_names();
+        let instance = NamePart::new(&wanted.instance, wanted.ignores_case);
         self.scan(namespace, |registry, service| {
-            let named = name.is_in(service.name()) && group.is_in(service.group());
-            if !named
+            if !is_named(service)
                 || !visible.shows(&Resource::service(service))
                 || !holds(registry, service, wanted, &instance)
             {

@@ -173,11 +173,17 @@ impl LostServices {
         }
     }
 
-    /// The latest lost services of these namespaces that a caller may see, and the number of all of them.
-    pub fn seen_by(&self, visible: &Visible, namespaces: &[NamespaceId]) -> (Vec<LostService>, usize) {
+    /// The latest lost services of these namespaces that a caller looks for and may see, and the number of all of them.
+    pub fn seen_by(
+        &self,
+        visible: &Visible,
+        namespaces: &[NamespaceId],
+        is_named: impl Fn(&ServiceKey) -> bool,
+    ) -> (Vec<LostService>, usize) {
         let list = self.lock();
         let mut shown = list.shown(clock::wall_ms()).filter(|lost| {
             namespaces.contains(&lost.service.namespace_id())
+                && is_named(&lost.service)
                 && visible.shows(&Resource::service(&lost.service))
         });
         let latest: Vec<_> = shown.by_ref().take(SHOWN_MAX).cloned().collect();
@@ -352,8 +358,15 @@ mod tests {
         for number in 0..SHOWN_MAX + 3 {
             lost.lock().add(service(&number.to_string()), longer_ago);
         }
-        let (latest, count) = lost.seen_by(&Visible::everything(), &[NamespaceId::default()]);
+        let (latest, count) = lost.seen_by(&Visible::everything(), &[NamespaceId::default()], |_| true);
         assert_eq!((latest.len(), count), (SHOWN_MAX, SHOWN_MAX + 3));
         assert_eq!(latest[0].service, service("22"));
+        let is_oldest = |name: &ServiceKey| *name == service("0");
+        let (found, count) = lost.seen_by(&Visible::everything(), &[NamespaceId::default()], is_oldest);
+        assert_eq!(
+            (found.len(), count),
+            (1, 1),
+            "a search finds more than the latest"
+        );
     }
 }
