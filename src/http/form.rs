@@ -85,8 +85,12 @@ impl<'a> Params<'a> {
             ..Params::default()
         };
         for source in [query, body] {
-            for pair in source.split(|byte| *byte == b'&').filter(|pair| !pair.is_empty()) {
-                params.add(decode_pair(pair))?;
+            let mut begin = 0;
+            for end in memchr::memchr_iter(b'&', source).chain([source.len()]) {
+                if let Some(pair) = source.get(begin..end).filter(|pair| !pair.is_empty()) {
+                    params.add(decode_pair(pair))?;
+                }
+                begin = end + 1;
             }
         }
         Ok(params)
@@ -246,7 +250,7 @@ fn decode_pair(pair: &[u8]) -> Result<(Cow<'_, str>, Cow<'_, str>), Broken> {
 
 /// Decodes `+` to a space and `%xx` to a byte. The result must be UTF-8.
 pub(super) fn decode(text: &[u8]) -> Result<Cow<'_, str>, Broken> {
-    let Some(first) = text.iter().position(|byte| matches!(byte, b'%' | b'+')) else {
+    let Some(first) = memchr::memchr2(b'%', b'+', text) else {
         return std::str::from_utf8(text)
             .map(Cow::Borrowed)
             .map_err(|_| Broken::Encoding);
