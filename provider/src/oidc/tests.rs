@@ -64,6 +64,13 @@ async fn pass(seconds: u64) {
     tokio::time::resume();
 }
 
+/// The token with a signature that nobody has made.
+fn forge(token: &str) -> String {
+    let (signed, signature) = token.rsplit_once('.').expect("a signature");
+    let other = if signature.starts_with('A') { 'B' } else { 'A' };
+    format!("{signed}.{other}{}", &signature[1..])
+}
+
 fn roles(arrival: &Arrival) -> Vec<&str> {
     arrival.login.company.roles.iter().map(AsRef::as_ref).collect()
 }
@@ -184,7 +191,7 @@ async fn a_new_key_counts_at_once_and_is_asked_for_once_a_minute() {
         assert_eq!(provider.keys_asked(), 2);
 
         // What nobody has signed makes the server ask once at most.
-        let forged = format!("{}AA", &first[..first.len() - 2]);
+        let forged = forge(&first);
         let refused = Some(Err(ProgramError::Refused));
         for _ in 0..20 {
             assert_eq!(logins.program(&forged).await, refused);
@@ -207,7 +214,7 @@ async fn forged_tokens_do_not_make_others_wait_for_a_silent_provider() {
     let token = |client: &str| provider.token(json!({"aud": "api", "client_id": client}));
     assert!(matches!(logins.program(&token("a")).await, Some(Ok(_))));
     provider.is_in(Mood::Hangs);
-    let forged = format!("{}AA", &token("b")[..token("b").len() - 2]);
+    let forged = forge(&token("b"));
     tokio::time::pause();
     assert_eq!(logins.program(&forged).await, Some(Err(ProgramError::Silent)));
     tokio::time::advance(std::time::Duration::from_secs(6)).await;
