@@ -132,9 +132,11 @@ impl ClusterToken {
         &self.known
     }
 
-    /// Places of the secrets in the order in which they are to be proved at this address.
+    /// Places of the secrets in the order in which they are to be proved at this address. A token that is being replaced
+    /// never comes first: the node may have restarted with the new one since the last connection.
     pub(super) fn order(&self, address: &str) -> Vec<usize> {
-        let first = self.known.of(address).secret;
+        let accepted = self.known.of(address).secret;
+        let first = if self.is_old(accepted) { 0 } else { accepted };
         let mut order: Vec<usize> = (0..self.secrets.len().max(1)).collect();
         order.sort_by_key(|place| *place != first);
         order
@@ -327,13 +329,15 @@ mod tests {
     }
 
     #[test]
-    fn the_accepted_token_is_tried_first() {
+    fn the_accepted_token_is_tried_first_unless_it_is_being_replaced() {
         let token = ClusterToken::new("new-secret,old-secret");
         assert_eq!(token.order("a:1"), [0, 1, 2]);
         token.known().accepts("a:1", 1);
+        assert_eq!(token.order("a:1"), [0, 1, 2]);
+        token.known().accepts("a:1", 2);
         assert_eq!(
             (token.order("a:1"), token.order("b:1")),
-            (vec![1, 0, 2], vec![0, 1, 2])
+            (vec![2, 0, 1], vec![0, 1, 2])
         );
         assert_eq!(ClusterToken::unset().order("a:1"), [0]);
     }
