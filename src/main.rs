@@ -11,15 +11,16 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// The global allocator. With the allocator of the C library, a write needs a fifth more CPU time and 100,000 configs
 /// need 40 MiB more memory, because its arenas keep free gaps between long-lived configs. mimalloc is as fast but keeps
-/// more memory. Measured in docs/architecture.md.
-#[cfg(feature = "jemalloc")]
+/// more memory. Measured in docs/architecture.md. Debug builds do without it: compiling it would take a tenth of a first
+/// build, and without optimization it is slow.
+#[cfg(all(feature = "jemalloc", not(debug_assertions)))]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 /// Options of jemalloc, which it reads before `main`. There are few arenas, since memory freed in one arena cannot be
 /// reused by another, and each thread has a cache in any case. A background thread of jemalloc returns free pages to
 /// the system after ten seconds. The memory for rows to be stored is needed again sooner.
-#[cfg(feature = "jemalloc")]
+#[cfg(all(feature = "jemalloc", not(debug_assertions)))]
 #[expect(
     unsafe_code,
     reason = "jemalloc looks for its settings under this name; nothing else has it"
