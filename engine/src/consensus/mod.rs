@@ -1,8 +1,8 @@
 //! Runs the raft core. One task owns the core (`node`); one thread each owns the state machine (`applier`) and the
 //! log (in `storage`); another thread reads old entries from the disk (`loader`).
 //!
-//! While entries are on their way to a majority, further writes are gathered into the next range. A write that
-//! arrives when no others are under way is proposed at once.
+//! A leader gathers writes into rounds (`rounds`). A write that arrives when no others are under way is proposed at
+//! once.
 //!
 //! For this module a command is bytes with an operation id. Only `state` knows what a command means.
 
@@ -13,6 +13,7 @@ mod node;
 mod pending;
 mod ports;
 mod queues;
+mod rounds;
 mod status;
 #[cfg(test)]
 mod tests;

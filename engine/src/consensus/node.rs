@@ -15,7 +15,6 @@ use std::collections::{BTreeSet, HashMap};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::time::Duration;
 
 use raft::{
     Body, Effects, EntryId, Identity, Index, Input, LoadId, Loaded, Message, NodeId, Proposal, ProposalId,
@@ -31,6 +30,7 @@ use super::loader::Loader;
 use super::pending::{Pending, Ready, first_id};
 use super::ports::Transport;
 use super::queues::{Batch, Gauges, Inbox, InboxLoad, MESSAGES_MAX};
+use super::rounds::Rounds;
 use super::status::{self, Counts, NodeStatus};
 use super::ticks::{TICK, Ticks};
 use crate::clock;
@@ -45,13 +45,6 @@ const TURN_MAX: usize = 1_024;
 /// Maximum number of waiting reports from the disk threads. When the queue is full these threads wait; the loop never
 /// does.
 const EVENTS_MAX: usize = 65_536;
-
-/// Maximum time for which a leader gathers further writes while earlier entries are on their way to a majority.
-const ROUND_WAIT: Duration = Duration::from_millis(2);
-
-/// Number of gathered writes that are proposed at once, without waiting for the earlier entries. So many writes
-/// already share the cost of a round well, and further waiting would leave the disks idle.
-const ROUND_WRITES: usize = 32;
 
 /// Smallest id of control requests. All ids of attempts lie below it.
 const CONTROL_IDS: u64 = 1 << 63;
@@ -157,8 +150,8 @@ pub struct Node {
     proposals: Vec<Proposal>,
     /// Messages with forwarded writes of other nodes that wait to be passed to the core.
     forwards: Vec<Message>,
-    /// When the oldest write in `proposals` and `forwards` began to wait.
-    gathers_since: Option<Instant>,
+    /// Decides how long `proposals` and `forwards` wait.
+    rounds: Rounds,
     readers: Vec<ReadId>,
     status: watch::Sender<Arc<NodeStatus>>,
     space: Space,
@@ -302,7 +295,7 @@ impl Node {
             role,
             proposals: Vec::new(),
             forwards: Vec::new(),
-            gathers_since: None,
+            rounds: Rounds::default(),
             readers: Vec::new(),
             status,
             space: Space::Ample,
@@ -332,7 +325,7 @@ impl Node {
             if next_tick.deadline() != self.ticks.next() {
                 next_tick.as_mut().reset(self.ticks.next());
             }
-            let round_ends = self.gathers_since.map(|since| since + ROUND_WAIT);
+            let round_ends = self.rounds.next();
             tokio::select! {
                 biased;
                 () = &mut stop => break,
@@ -390,7 +383,7 @@ impl Node {
 
     /// Holds back ticks if there is nothing to do. The status is updated before, because this may last for a while.
     fn rest(&mut self) {
-        let has_callers = !self.reads.is_empty() || !self.control.is_empty() || self.gathers_since.is_some();
+        let has_callers = !self.reads.is_empty() || !self.control.is_empty() || self.rounds.next().is_some();
         let mut spare = if has_callers { 0 } else { self.raft.spare_ticks() };
         let is_soon = !self.is_published && self.published_at.elapsed() < TICK;
         if spare > 0 && (is_soon || self.pending.load().0 > 0) {
@@ -473,24 +466,23 @@ impl Node {
         }
     }
 
-    /// True if the gathered writes are to be passed to the core. For each round every member writes to its log, syncs
-    /// and sends messages, however many entries the round has.
+    /// True if the gathered writes are to be passed to the core.
     fn is_round_due(&mut self) -> bool {
-        if self.proposals.is_empty() && self.forwards.is_empty() {
-            self.gathers_since = None;
-            return false;
+        // Only a leader has peers. Followers forward at once. On a lone node, writes that arrive during a sync share
+        // the next one anyway.
+        if self.status.borrow().raft.peers.is_empty() {
+            self.rounds = Rounds::default();
+            return true;
         }
-        let since = *self.gathers_since.get_or_insert_with(clock::now);
         let forwarded = self.forwards.iter().map(|message| match &message.body {
             Body::Forward(proposals) => proposals.len(),
             _ => 0,
         });
         let writes = self.proposals.len() + forwarded.sum::<usize>();
-        let gathers = self.raft.is_committing() && writes < ROUND_WRITES && since.elapsed() < ROUND_WAIT;
-        if !gathers {
-            self.gathers_since = None;
-        }
-        !gathers
+        // A message without proposals, which no correct peer sends, must not stay in the list.
+        let writes = writes.max(self.forwards.len());
+        self.rounds
+            .is_due(writes, self.raft.is_committing(), clock::now())
     }
 
     fn on_event(&mut self, event: NodeEvent) {
