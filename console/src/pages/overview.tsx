@@ -98,7 +98,8 @@ export function Overview() {
       <NamespaceName id={only.namespaceId} />, {only.groupName}
     </>
   );
-  const about = lacksLeader ? t('More than half of the nodes must respond. Start the missing ones.') : reason || place || counts.join(', ');
+  const totals = session.permissions && counts.length > 0 ? t('Only what you may read: {{counts}}', { counts: counts.join(', ') }) : counts.join(', ');
+  const about = lacksLeader ? t('More than half of the nodes must respond. Start the missing ones.') : reason || place || totals;
   if (!seesServices && !seesConfigs) return <NoRights />;
   return (
     <>

@@ -63,6 +63,7 @@ test('a draft is shown only to the user who has written it', async () => {
 
   await page.getByRole('button', { name: 'Log out' }).click();
   await login(page, 'ann');
+  await page.getByText('Only what you may read:').waitFor();
   await go(page, configPage('owned.txt'));
   await page.getByText('Nothing has changed.').waitFor();
   assert.equal(await editor.innerText(), 'published');
@@ -104,12 +105,18 @@ test('each tab has its own draft, and a new tab goes on with the newest', async 
 
   await publish(second);
   assert.equal(await reload(first), 'text one');
+  await first.getByText('This is your draft of an older text.').waitFor();
+  await first.getByText('Review', { exact: true }).click();
+  await first.locator('.cm-merge-a').getByText('text two').waitFor();
   assert.equal(await reload(second), 'text two');
   await second.getByText('Nothing has changed.').waitFor();
   const third = await open();
   assert.equal(await shown(third), 'text one');
   await third.getByRole('button', { name: 'Discard draft' }).click();
+  await third.getByLabel(`Content of ${name}`).getByText('text two').waitFor();
   assert.equal(await shown(await open()), 'text two');
   assert.equal(await reload(first), 'text one');
+  await first.getByRole('button', { name: 'Put both together' }).click();
+  await first.getByRole('button', { name: 'Take my lines' }).waitFor();
   assert.deepEqual(wrong, []);
 });

@@ -1,5 +1,6 @@
 /** The palette, and pages that join what several others show. */
 export const pages: Record<string, string> = {
+  'Only what you may read: {{counts}}': '仅限你有权读取的内容：{{counts}}',
   'A new text is tried on {{who}}': '正在 {{who}} 上试用新内容',
   Actions: '操作项',
   'After publishing': '发布后',

@@ -135,7 +135,7 @@ function Draft({ name, published, variant, addition, onRestored }: DraftProps) {
   /** Others decide whether it is published. */
   const needsOthers = !published.canWrite || published.rights.approvals > 0;
   const publishing = usePublishing({ name, source, variant, writing, onReview: setReview });
-  const { theirs, isMarked, mistake, publish } = publishing;
+  const { theirs, newer, isMarked, mistake, publish } = publishing;
   const checked = useChecked(fields.type, text);
   const formatting = useFormat(fields.type, writing);
   const attempt = useAttempt();
@@ -197,6 +197,16 @@ function Draft({ name, published, variant, addition, onRestored }: DraftProps) {
             ))}
         </div>
       )}
+      {newer && (
+        <div className="note warn" role="status">
+          <p>
+            <strong>{t('This is your draft of an older text.')}</strong> {t('Another text was published after you began it.')}
+          </p>
+          <button type="button" className="button" onClick={() => void attempt(publishing.isCurrent)}>
+            {t('Put both together')}
+          </button>
+        </div>
+      )}
       {publishing.isDone && <Arrived name={name} variant={variant} onUndo={publishing.undo} />}
       {publishing.isUndone && (
         <div className="note good" role="status" ref={intoSight}>
@@ -256,7 +266,7 @@ function Draft({ name, published, variant, addition, onRestored }: DraftProps) {
           <Suspense fallback={<div className="editor" />}>
             {shows ? (
               <Difference
-                before={theirs ? plain(theirs.text) : original}
+                before={theirs ? plain(theirs.text) : newer ? plain(newer.content) : original}
                 after={text}
                 edition={edition}
                 type={fields.type}

@@ -170,7 +170,7 @@ function Compared({ name, published, older, newer, isOfMistake, isOneChange, onB
     <>
       <div className="bar row between">
         <span className="second">
-          {isEqual && older !== newer && t('Both texts are the same.')}
+          {isEqual && older !== newer && t('Both texts are the same.')}{' '}
           {isOfMistake && t('The older version was rolled back.')}
         </span>
         {published.canWrite && (

@@ -1,6 +1,6 @@
 // Publishing what somebody has written, and what happens when somebody else was quicker.
 
-import { useState } from 'react';
+import { useEffect, useEffectEvent, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type Config, type ConfigName, type Params, type Variant } from '../../api';
 import { attributesOf } from '../../lib/attributes';
@@ -46,6 +46,19 @@ export function usePublishing({ name, source, variant, writing, onReview }: Work
   const { original, fields } = writing;
   /** The published text that the draft has taken in, and may replace. */
   const base: Base = theirs ?? writing.base;
+
+  /** What was published after the draft began, unless this page has published it or has taken it in. */
+  const newer = source && source.md5 !== base.md5 && !theirs && !state.busy && !state.done ? source : null;
+  const isUntouched = writing.text === original;
+  const takeNewer = useEffectEvent(({ content, md5 }: Config | Variant) => {
+    if (writing.now() !== original) return;
+    writing.rebase({ text: content, md5 });
+    writing.write(plain(content));
+  });
+  // Without a change of the text, the editor shows what is published.
+  useEffect(() => {
+    if (newer && isUntouched) takeNewer(newer);
+  }, [newer, isUntouched]);
 
   /** Puts the changes of both together, to be looked at. */
   const bringTogether = (text: string, now: Config | Variant | null): void => {
@@ -116,6 +129,7 @@ export function usePublishing({ name, source, variant, writing, onReview }: Work
     ...state,
     base,
     theirs,
+    newer: isUntouched ? null : newer,
     isCurrent,
     isMarked: theirs !== null && hasMarks(writing.text),
     publish,
