@@ -2,7 +2,7 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { get } from '../../api';
-import { type Process, idOf, labelsOf } from '../../lib/processes';
+import { type Process, idOf, joined, labelsOf } from '../../lib/processes';
 import { type Registered, useRegistered } from '../../lib/registered';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
@@ -49,7 +49,7 @@ export function Connected() {
         {found => (
           <>
             <SilentNodes ids={found.silent} />
-            <Processes shown={found.processes} total={found.totalCount} />
+            <Processes listed={found.processes} total={found.totalCount} />
           </>
         )}
       </Loaded>
@@ -57,8 +57,9 @@ export function Connected() {
   );
 }
 
-function Processes({ shown, total }: { shown: Process[]; total: number }) {
+function Processes({ listed, total }: { listed: Process[]; total: number }) {
   const { t } = useTranslation();
+  const shown = joined(listed);
   const registered = useRegistered('publish', shown, NAMED_BY);
   return (
     <>
@@ -97,7 +98,7 @@ function Processes({ shown, total }: { shown: Process[]; total: number }) {
           })}
         </tbody>
       </table>
-      <Pager total={total} size={SIZE} what={t('{{count}} entries', { count: total })} />
+      <Pager total={total} size={SIZE} what={total > SIZE ? t('{{count}} entries', { count: total }) : t('{{count}} processes', { count: shown.reduce((sum, one) => sum + one.count, 0) })} />
     </>
   );
 }
