@@ -5,6 +5,7 @@ import { type FormEvent, Fragment, type ReactNode, useContext, useEffect, useRef
 import { useTranslation } from 'react-i18next';
 import { Link, useLocation, useSearchParams } from 'react-router';
 import { exact, moment, whole } from '../lib/format';
+import { intoSight } from '../lib/sight';
 import { SessionContext } from '../session';
 
 export function Head({ path, title, about, children }: { path?: ReactNode; title: ReactNode; about?: ReactNode; children?: ReactNode }) {
@@ -177,7 +178,7 @@ export function FormDialog({
       <form className="stack" onSubmit={submit} ref={form}>
         {children}
         {state.error && (
-          <p className="bad lines" role="alert">
+          <p className="bad lines" role="alert" ref={intoSight}>
             {state.error}
           </p>
         )}

@@ -8,9 +8,11 @@ const at = setUp();
 
 test('an address that is never contacted is refused when it is saved, and rows of the audit log name the webhook', async () => {
   await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'shop', namespaceName: 'The shop' });
-  const { page, wrong } = await visit(at, 'webhooks');
+  const { page, wrong } = await visit(at, 'webhooks', { viewport: { width: 1024, height: 700 } });
   await page.getByRole('button', { name: 'New webhook' }).click();
   const dialog = page.getByRole('dialog');
+  const [box, button] = [await dialog.boundingBox(), await dialog.getByRole('button', { name: 'Create' }).boundingBox()];
+  assert.ok(button.y + button.height <= box.y + box.height, 'the button is in sight without scrolling');
   await dialog.getByRole('textbox', { name: 'Name' }).fill('Chat');
   // The server itself would be the receiver.
   await dialog.getByLabel(/^Address/).fill(`${at.server.address}/hook`);
