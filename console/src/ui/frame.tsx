@@ -1,6 +1,6 @@
-import { type ReactNode, Suspense, useEffect, useId, useRef, useState } from 'react';
+import { type ReactNode, Suspense, useEffect, useId, useLayoutEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { Link, useLocation } from 'react-router';
+import { Link, NavigationType, useLocation, useNavigationType } from 'react-router';
 import { remove } from '../api';
 import { speak } from '../i18n';
 import { part } from '../lib/part';
@@ -11,6 +11,8 @@ import { Outsider } from '../pages/outsider';
 import { clusterOf, useRights, useSession, useSessionQuery } from '../session';
 import { AttemptContext, Failure, useAttempt, useAttempts } from './attempt';
 import { Icon, type IconName } from './icons';
+import { EarlyKeys, NO_KEYS } from './palette/early';
+import type { PageLink } from './palette/items';
 import { Dialog } from './parts';
 import { TellContext, Told, useTold } from './told';
 import { Warning } from './warnings';
@@ -33,6 +35,7 @@ export function Frame({ children }: { children: ReactNode }) {
   const setOpen = (open: 'search' | 'more' | ''): void => setOpened({ open, at: pathname });
   // On the next page it is closed, also when somebody comes back.
   if (at !== pathname) setOpen('');
+  useTopOfNewPage(pathname);
   const main = useRef<HTMLElement>(null);
   const attempts = useAttempts();
   const done = useTold();
@@ -141,11 +144,7 @@ export function Frame({ children }: { children: ReactNode }) {
           </main>
         </div>
         {/* Mounted only while it is open: each search begins with an empty field. */}
-        {open === 'search' && (
-          <Suspense fallback={null}>
-            <Palette pages={mine([...places, ...rest])} onClose={() => setOpen('')} />
-          </Suspense>
-        )}
+        {open === 'search' && <Search pages={mine([...places, ...rest])} onClose={() => setOpen('')} />}
         <Dialog title={t('More')} open={open === 'more'} onClose={() => setOpen('')}>
           <ul className="stack">
             {mine([...places.slice(3), ...rest]).map(({ to, name }) => (
@@ -166,6 +165,25 @@ export function Frame({ children }: { children: ReactNode }) {
         </Dialog>
       </TellContext>
     </AttemptContext>
+  );
+}
+
+/** A page that a link opens begins at its top. After "Back", the browser knows where it was. */
+function useTopOfNewPage(pathname: string): void {
+  const isBack = useNavigationType() === NavigationType.Pop;
+  const before = useRef(pathname);
+  useLayoutEffect(() => {
+    if (before.current !== pathname && !isBack) scrollTo(0, 0);
+    before.current = pathname;
+  }, [pathname, isBack]);
+}
+
+function Search({ pages, onClose }: { pages: PageLink[]; onClose: () => void }) {
+  const [early, setEarly] = useState(NO_KEYS);
+  return (
+    <Suspense fallback={<EarlyKeys onKeys={setEarly} onClose={onClose} />}>
+      <Palette pages={pages} early={early} onClose={onClose} />
+    </Suspense>
   );
 }
 

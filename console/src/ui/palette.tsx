@@ -9,6 +9,7 @@ import { FOUND } from '../lib/paths';
 import { wantedOf } from '../lib/wanted';
 import { useRefresh } from '../session';
 import { TakeBack } from './back';
+import type { Early } from './palette/early';
 import { useFinds } from './palette/finds';
 import { type Act, type Item, type PageLink, useGroups } from './palette/items';
 import { Dialog } from './parts';
@@ -30,11 +31,11 @@ function useLater(text: string, pauseMs: number): string {
   return last;
 }
 
-export function Palette({ pages, onClose }: { pages: PageLink[]; onClose: () => void }) {
+export function Palette({ pages, early, onClose }: { pages: PageLink[]; early: Early; onClose: () => void }) {
   const [act, setAct] = useState<Act | null>(null);
   if (act?.what === 'back') return <TakeBack name={act.name} onClose={onClose} />;
   if (act?.what === 'out') return <TakeOutNow act={act} onClose={onClose} />;
-  return <Find pages={pages} onClose={onClose} onAct={setAct} />;
+  return <Find pages={pages} early={early} onClose={onClose} onAct={setAct} />;
 }
 
 function TakeOutNow({ act, onClose }: { act: Extract<Act, { what: 'out' }>; onClose: () => void }) {
@@ -55,16 +56,16 @@ function TakeOutNow({ act, onClose }: { act: Extract<Act, { what: 'out' }>; onCl
   );
 }
 
-function Find({ pages, onClose, onAct }: { pages: PageLink[]; onClose: () => void; onAct: (act: Act) => void }) {
+function Find({ pages, early, onClose, onAct }: { pages: PageLink[]; early: Early; onClose: () => void; onAct: (act: Act) => void }) {
   const { t } = useTranslation();
   const go = useNavigate();
   const { pathname } = useLocation();
   const id = useId();
-  const [typed, setTyped] = useState('');
+  const [typed, setTyped] = useState(early.text);
   /** The row that Enter takes. Another text begins at the first one. */
   const [chosen, setChosen] = useState({ at: 0, typed: '' });
   /** For this text, Enter was pressed before the answers were there. */
-  const [hurried, setHurried] = useState<string | null>(null);
+  const [hurried, setHurried] = useState(early.isEntered ? early.text : null);
   const wanted = wantedOf(typed);
   const asked = useLater(wanted.text, PAUSE_MS);
   const finds = useFinds(asked, useLater(wanted.text, LONG_PAUSE_MS) === asked);
@@ -101,6 +102,8 @@ function Find({ pages, onClose, onAct }: { pages: PageLink[]; onClose: () => voi
       <input
         type="search"
         role="combobox"
+        // Else the dialog selects what was typed early, and the next key replaces it.
+        autoFocus
         aria-expanded={items.length > 0}
         aria-controls={id}
         aria-autocomplete="list"
@@ -110,7 +113,6 @@ function Find({ pages, onClose, onAct }: { pages: PageLink[]; onClose: () => voi
         value={typed}
         onChange={event => setTyped(event.target.value)}
         onKeyDown={onKey}
-        autoFocus
       />
       <div className="hits" role="listbox" id={id} aria-label={t('Results')} aria-busy={!isDone}>
         {groups.map(group => (

@@ -50,8 +50,10 @@ test('each search begins with an empty field', async () => {
   const { page } = await visit(at, 'settings');
   for (const name of ['gateway', 'coupon']) {
     await page.keyboard.press('/');
+    // Also keys count that are pressed before the field is there.
+    await page.keyboard.type(name.slice(0, 3));
     await page.getByRole('dialog').getByRole('combobox').waitFor();
-    await page.keyboard.type(name);
+    await page.keyboard.type(name.slice(3));
     await page.keyboard.press('Enter');
     await page.getByRole('heading', { name: 'Configs', level: 1 }).waitFor();
     assert.match(page.url(), new RegExp(`name=${name}$`));
