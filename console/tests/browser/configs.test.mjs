@@ -172,7 +172,7 @@ test('many configs are exported, imported with each policy, copied and deleted',
     await dialog.getByText(done).waitFor();
     await confirm(page, 'Close');
   };
-  await bring('ABORT', 'Could not be written: 1', '0 configs were written.');
+  await bring('ABORT', 'Would be refused: 1', '0 configs were written.');
   assert.deepEqual(await texts('imports'), ['many-a: new', undefined]);
   await bring('SKIP', 'Left as they are: 1', '1 config was written.');
   assert.deepEqual(await texts('imports'), ['many-a: new', 'many-b: old']);
@@ -181,7 +181,7 @@ test('many configs are exported, imported with each policy, copied and deleted',
 
   await server.publish('many-a', 'many-a: guarded', { namespaceId: 'imports' });
   await server.ask('PUT', '/v3/console/rnacos/approvals', { namespaceId: 'imports', rules: JSON.stringify([{ groupName: '', dataId: '*-a', approvals: 1 }]) });
-  await bring('OVERWRITE', 'Would not be written, because others must approve them: 1', '1 config was written.');
+  await bring('OVERWRITE', 'Would be refused: 1', '1 config was written.');
 
   // Another policy needs another look.
   await page.getByRole('button', { name: 'Import…' }).click();

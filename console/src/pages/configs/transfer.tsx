@@ -10,7 +10,6 @@ import { NamespaceOptions, useNamespaceName } from '../../ui/namespace';
 import { Field, FormDialog, STAY, useFilters } from '../../ui/parts';
 import { useTell } from '../../ui/told';
 import { FromNacos } from '../import/link';
-import { guardedOf } from './guarded';
 
 /** Namespaces into which this user may write: something, or with `whole` everything. `isOpen`: nothing is chosen at first. */
 export function NamespaceField({ label, isOpen, whole }: { label: string; isOpen?: boolean; whole?: boolean }) {
@@ -36,8 +35,6 @@ interface Transferred {
   failData?: { dataId: string; group: string; message?: string }[];
   unrecognizedData?: { itemName: string }[];
   plannedData?: { dataId: string; group: string; action?: string }[];
-  /** Of a preview: what a rule of approval would refuse. The page finds these out. */
-  guardedData?: { dataId: string; group: string }[];
 }
 
 function Policy() {
@@ -58,9 +55,8 @@ function Outcome({ done, planned }: { done: Transferred; planned: boolean }) {
   const named = (all: { dataId: string; group: string }[] | undefined) => (all ?? []).map(one => `${one.group} / ${one.dataId}`);
   const lists = [
     { title: t('Would be written'), items: named(done.plannedData) },
-    { title: t('Would not be written, because others must approve them'), items: named(done.guardedData) },
     { title: t('Left as they are'), items: named(done.skipData) },
-    { title: t('Could not be written'), items: (done.failData ?? []).map(one => `${one.group} / ${one.dataId} ${inOwnWords(one.message ?? '')}`) },
+    { title: planned ? t('Would be refused') : t('Could not be written'), items: (done.failData ?? []).map(one => `${one.group} / ${one.dataId} ${inOwnWords(one.message ?? '')}`) },
     { title: t('Not understood in the file'), items: (done.unrecognizedData ?? []).map(one => one.itemName) },
   ];
   return (
@@ -100,9 +96,7 @@ export function Import({ onClose }: { onClose: () => void }) {
         const params = { namespaceId: text(form, 'namespaceId'), policy: text(form, 'policy'), dryRun: plan === null };
         const told = await upload<Transferred>('v3/console/cs/config/import', params, file);
         if (plan === null) {
-          const planned = told.plannedData ?? [];
-          const guarded = new Set(await guardedOf(params.namespaceId, planned));
-          setPlan({ ...told, plannedData: planned.filter(one => !guarded.has(one)), guardedData: [...guarded] });
+          setPlan(told);
           return STAY;
         }
         setDone(told);
