@@ -1,7 +1,7 @@
 // Three nodes, of which some die while the page is open.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { confirm, go, isAccessible, makeNode, publish, setUp, shoot, until, visit } from './server.mjs';
+import { CLUSTER, confirm, go, isAccessible, makeNode, publish, setUp, shoot, until, visit } from './server.mjs';
 
 const at = setUp({ nodes: 3 });
 
@@ -124,7 +124,8 @@ test('a node joins as the page says, and is removed', async () => {
   const command = await page.locator('pre').filter({ hasText: 'RNACOS_RAFT_JOIN_ADDR' }).innerText();
   const settings = Object.fromEntries([...command.matchAll(/(RNACOS_RAFT\w+)=(\S+)/g)].map(found => [found[1], found[2]]));
   assert.deepEqual(Object.keys(settings), ['RNACOS_RAFT_NODE_ID', 'RNACOS_RAFT_JOIN_ADDR']);
-  const fourth = await makeNode(at.folder, settings);
+  assert.match(command, /RNACOS_CLUSTER_TOKEN=…/);
+  const fourth = await makeNode(at.folder, { ...settings, ...CLUSTER });
   at.nodes.push(fourth);
   await fourth.start();
   await allAnswer(page);

@@ -112,6 +112,9 @@ const MARK = { 'X-Rnacos-Console': '1' };
 
 const ADMINISTRATOR = { RNACOS_INIT_ADMIN_PASSWORD: PASSWORD };
 
+/** Once a lone node has an administrator, it lets only nodes with its token join. */
+export const CLUSTER = { RNACOS_CLUSTER_TOKEN: 'token-of-the-clusters-in-browser-tests' };
+
 /** Makes a server on a fresh folder below `folder`; it is not started. */
 export async function makeNode(folder, settings = {}) {
   return new Node(mkdtempSync(join(folder, 'node-')), { http: await freePort(), grpc: await freePort() }, settings);
@@ -128,7 +131,7 @@ export function setUp({ nodes = 1, administrator = true, settings = {} } = {}) {
     at.browser = await startBrowser();
     for (let id = 1; id <= nodes; id += 1) {
       const joining = id === 1 ? (administrator ? ADMINISTRATOR : {}) : { RNACOS_RAFT_JOIN_ADDR: at.nodes[0].grpc };
-      const node = await makeNode(at.folder, { RNACOS_RAFT_NODE_ID: String(id), ...joining, ...settings });
+      const node = await makeNode(at.folder, { RNACOS_RAFT_NODE_ID: String(id), ...joining, ...(nodes > 1 && CLUSTER), ...settings });
       at.nodes.push(node);
       await node.start();
     }
