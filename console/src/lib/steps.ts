@@ -13,3 +13,10 @@ export function grown(reached: string[], all: string[], size: number): string[] 
   const others = all.filter(one => !reached.includes(one));
   return [...reached, ...others.slice(0, Math.max(0, size - reached.length))];
 }
+
+/** The address with the fewest clients. `addresses` has one entry for each client. */
+export function leastShared(addresses: string[]): string | undefined {
+  const counts = new Map<string, number>();
+  for (const one of addresses) counts.set(one, (counts.get(one) ?? 0) + 1);
+  return [...counts.keys()].sort().sort((one, other) => counts.get(one)! - counts.get(other)!)[0];
+}

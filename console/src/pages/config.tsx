@@ -5,7 +5,7 @@ import { Link, useNavigate, useParams } from 'react-router';
 import { type Config, type ConfigName, type Variant, get } from '../api';
 import { useRefresh } from '../session';
 import { Empty, Loaded } from '../ui/loaded';
-import { NamespaceName } from '../ui/namespace';
+import { NamespaceName, useNamespaceName } from '../ui/namespace';
 import { FormDialog, Head, Tabs, Time } from '../ui/parts';
 import { Content } from './config/content';
 import { History } from './config/history';
@@ -89,9 +89,10 @@ function Delete({ name, published: { config, variants, rights }, onClose }: { na
   const go = useNavigate();
   const refresh = useRefresh();
   const who = useVariantName();
+  const place = useNamespaceName()(name.namespaceId);
   return (
     <FormDialog
-      title={t('Delete {{name}}?', { name: name.dataId })}
+      title={t('Delete {{name}} in {{place}}?', { name: name.dataId, place })}
       action={rights.approvals > 0 ? t('Propose to delete it') : t('Delete {{name}}', { name: name.dataId })}
       danger
       onClose={onClose}

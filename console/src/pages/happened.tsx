@@ -17,7 +17,7 @@ import type { OfNode } from './cluster';
 const FEW = 50;
 
 const isAbout = (one: Happening, text: string): boolean =>
-  (one.act ? `${one.act.target} ${one.act.user} ${one.act.address}` : `${one.loss.name} ${one.loss.groupName} ${one.loss.namespaceId}`).toLowerCase().includes(text.toLowerCase());
+  (one.act ? `${one.act.target} ${one.act.user} ${one.act.address} ${one.act.reason ?? ''}` : `${one.loss.name} ${one.loss.groupName} ${one.loss.namespaceId}`).toLowerCase().includes(text.toLowerCase());
 
 const REFRESH_MS: Record<Range, number> = { hour: 15_000, night: 60_000, day: 60_000 };
 
@@ -80,7 +80,13 @@ export function Happened() {
                   <Link to={`/access/audit?from=${span.fromMs}&to=${span.toMs}`}>{t('Audit log')}</Link>
                 </div>
               </div>
-              {shown.length === 0 ? <Empty title={t('Nothing has happened')} about={t('No change, and no service has lost its last instance.')} /> : <Events all={shown.slice(0, count)} />}
+              {shown.length > 0 ? (
+                <Events all={shown.slice(0, count)} />
+              ) : part ? (
+                <Empty title={t('No event matches “{{text}}”', { text: part })} about={events.hasMore ? t('Only the newest changes were searched. The audit log has the older ones.') : t('Change the filter, or choose another period.')} />
+              ) : (
+                <Empty title={t('Nothing has happened')} about={t('No change, and no service has lost its last instance.')} />
+              )}
               {shown.length > count && (
                 <p className="names-more">
                   <button type="button" className="button plain" onClick={() => setCount(count + 10 * FEW)}>

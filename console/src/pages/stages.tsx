@@ -90,6 +90,7 @@ export function Stages() {
         <Loaded query={query} empty={found => found.configs.totalCount === 0 && <Empty title={t('No such config')} about={t('Look under another heading, or choose other namespaces.')} />}>
           {found => (
             <>
+              <p className="pad help">{t('In each row, the same letter means the same text. Letters and their colours do not say which text is right.')}</p>
               <Table rows={found.configs.pageItems} stages={stages} allowed={allowed} shown={shown} onShow={name => setFilters({ show: name, page: filter('page') })} onAllow={allow} />
               <Pager total={found.configs.totalCount} size={SIZE} what={t('{{count}} configs', { count: found.configs.totalCount })} />
             </>

@@ -6,7 +6,9 @@ import { useTranslation } from 'react-i18next';
 import type { ConfigName } from '../api';
 import { goBack, wayBack } from '../lib/back';
 import { text as textOf } from '../lib/form';
+import { exact } from '../lib/format';
 import { part } from '../lib/part';
+import { useVariantName } from '../pages/config/variants';
 import { useRefresh } from '../session';
 import { Empty, Loaded } from './loaded';
 import { useNamespaceName } from './namespace';
@@ -17,7 +19,8 @@ const Difference = part(() => import('./editor'), 'Difference');
 
 /** `atMs`: the change at this moment, as the audit names it; else the last one. */
 export function TakeBack({ name, atMs, onClose }: { name: ConfigName; atMs?: number; onClose: () => void }) {
-  const { t } = useTranslation();
+  const { t, i18n } = useTranslation();
+  const who = useVariantName();
   const refresh = useRefresh();
   const tell = useTell();
   const place = useNamespaceName()(name.namespaceId);
@@ -34,6 +37,10 @@ export function TakeBack({ name, atMs, onClose }: { name: ConfigName; atMs?: num
       </Dialog>
     );
   }
+  const { target } = way;
+  const goal = target
+    ? t('It goes back to the version of {{time}} by {{user}}', { time: exact(target.modifyTime, i18n.language), user: target.srcUser ?? target.srcIp ?? t('somebody') })
+    : t('It goes back to the oldest text that the history has');
   return (
     <FormDialog
       title={t('Roll back {{name}} in {{place}}?', facts)}
@@ -47,6 +54,8 @@ export function TakeBack({ name, atMs, onClose }: { name: ConfigName; atMs?: num
         await refresh();
       }}
     >
+      {way.text !== null && <p>{[goal, target?.changeMessage].filter(Boolean).join(': ')}</p>}
+      {way.variants.length > 0 && <p className="warn">{t('These clients keep the text of their variant: {{who}}', { who: way.variants.map(who).join('; ') })}</p>}
       {way.later > 0 && <p className="warn">{t('It was changed {{count}} times since then. These changes are taken back, too.', { count: way.later })}</p>}
       {way.text === null && <p>{t('The change has created this config, so it is deleted.')}</p>}
       <Suspense fallback={<div className="editor" />}>

@@ -4,10 +4,11 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type AuditRow, type ConfigName, get } from '../api';
+import { type AuditRow, type ConfigName, type HistoryRow, type Page, get } from '../api';
 import { actOf, targetOf } from '../lib/acts';
 import type { Happening, Loss } from '../lib/happened';
 import { configPath, servicePath } from '../lib/paths';
+import { PAGE_SIZE } from '../lib/versions';
 import { Listed, TargetName, WhenCell, WhoCell, useAbout } from './about';
 import { TakeBack } from './back';
 import { ChangeDialog } from './change';
@@ -19,7 +20,7 @@ type Asked = { what: 'difference' | 'back'; row: AuditRow } | null;
 /** Of so many configs, the page says how many clients have the text. */
 const COUNTED_MAX = 8;
 
-/** The newest publish of each config: only its text can still be on its way. */
+/** The newest publish of each config among these. A filter or the end of the period may hide a later one. */
 function newestOf(all: Happening[]): Set<number> {
   const seen = new Map<string, number>();
   for (const { act } of all) {
@@ -71,7 +72,7 @@ function Act({ row, isNewest, onAsk }: { row: AuditRow; isNewest: boolean; onAsk
         {row.reason && <span className="under">{row.reason}</span>}
       </th>
       <WhoCell row={row} />
-      <td className="no-phone second nowrap">{isNewest && target.config && <Reached name={target.config} />}</td>
+      <td className="no-phone second nowrap">{isNewest && target.config && <Reached name={target.config} atMs={row.atMs} />}</td>
       <td className="n nowrap">
         {target.config && (
           <>
@@ -88,14 +89,22 @@ function Act({ row, isNewest, onAsk }: { row: AuditRow; isNewest: boolean; onAsk
   );
 }
 
-/** How many of those that listen have the newest text. */
-function Reached({ name }: { name: ConfigName }) {
+/** Who has the text that was published at this moment; `null`: it is not the published one any more. */
+async function arrivalOf(name: ConfigName, atMs: number): Promise<{ listening: number; current: number } | null> {
+  const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: PAGE_SIZE });
+  const last = pageItems.find(one => one.publishType !== 'gray');
+  if (last?.modifyTime !== atMs || last.opType.trim() === 'D') return null;
+  return get('v3/console/rnacos/configs/listeners', { ...name, first: 0 });
+}
+
+/** How many of those that listen are up to date, as long as no later change has replaced this one. */
+function Reached({ name, atMs }: { name: ConfigName; atMs: number }) {
   const { t } = useTranslation();
   const { data } = useQuery({
-    queryKey: ['reached', name],
-    queryFn: () => get<{ listening: number; current: number }>('v3/console/rnacos/configs/listeners', { ...name, first: 0 }),
-    refetchInterval: ({ state }) => (state.data && state.data.current < state.data.listening ? 5_000 : false),
-    staleTime: 30_000,
+    queryKey: ['reached', name, atMs],
+    queryFn: () => arrivalOf(name, atMs),
+    refetchInterval: ({ state }) => (state.data === null ? false : state.data && state.data.current < state.data.listening ? 5_000 : 15_000),
+    gcTime: 0,
     retry: false,
   });
   if (!data || data.listening === 0) return null;

@@ -44,6 +44,8 @@ test('a new text goes to one client, then to everybody', async () => {
   await page.getByRole('textbox', { name: 'Content of shop.yaml' }).click();
   await page.keyboard.press('Control+End');
   await page.keyboard.type('0');
+  await page.getByLabel('Why').fill('SHOP-7');
+  await page.getByText('127.0.0.11 gets the text: 1 of 3 clients.').waitFor();
   await page.getByRole('button', { name: 'Try it on one client first' }).click();
   await page.getByRole('heading', { name: 'A new text is tried on 127.0.0.11' }).waitFor();
   await page.getByText('1 of 3 clients have it.').waitFor();
@@ -59,6 +61,35 @@ test('a new text goes to one client, then to everybody', async () => {
   await page.getByRole('heading', { name: 'A new text is tried on 127.0.0.11' }).waitFor();
   await page.getByRole('button', { name: 'Stop' }).click();
   await until('all have the old text', async () => (await Promise.all(all.map(one => one.read()))).every(text => text === 'size: 10'));
+  await go(page, `config/public/${GROUP}/shop.yaml/history`);
+  const started = page.getByRole('row').filter({ hasText: 'started a variant' }).filter({ hasText: 'SHOP-7' });
+  await started.first().waitFor();
+  assert.equal(await started.count(), 2, 'the trial, and its return by Undo');
+  await page.getByRole('row').filter({ hasText: 'SHOP-7; Tried on 127.0.0.11' }).waitFor();
+
+  // Only the change whose text is published has an effect, also when a filter hides that change.
+  await go(page, 'happened');
+  await page.getByRole('row').filter({ hasText: 'Undone' }).getByText(/are up to date/).waitFor();
+  const asked = page.waitForResponse(/history\/list/);
+  await page.getByLabel('Only about').fill('SHOP-7');
+  await asked;
+  await page.getByRole('row').filter({ hasText: 'Variant published' }).first().waitFor();
+  await page.getByRole('row').filter({ hasText: 'Tried on' }).getByRole('button', { name: 'Difference' }).click();
+  await page.getByRole('dialog').getByText('size: 100').waitFor();
+  assert.equal(await page.getByText(/are up to date/).count(), 0);
+  for (const one of all) one.end();
+  assert.deepEqual(wrong, []);
+});
+
+test('clients that share their only address are offered no trial', async () => {
+  await at.server.publish('shared.yaml', 'size: 10');
+  const name = { namespaceId: 'public', groupName: GROUP, dataId: 'shared.yaml' };
+  const all = ['127.0.0.15', '127.0.0.15'].map(address => application(address, name.dataId));
+  await until('both listen', async () => (await at.server.ask('GET', '/v3/console/rnacos/configs/listeners', name)).listening === all.length);
+  const { page, wrong } = await visit(at, `config/public/${GROUP}/shared.yaml`);
+  await page.getByLabel('Why').fill('SHOP-8');
+  await page.getByText('All 2 clients are at 127.0.0.15, so a trial there would reach everybody.').waitFor();
+  assert.equal(await page.getByRole('button', { name: /^Try it on/ }).count(), 0);
   for (const one of all) one.end();
   assert.deepEqual(wrong, []);
 });

@@ -46,6 +46,7 @@ test('a config is written, published, found by its content, changed, rolled back
   assert.match(await read(), /size: 20$/);
 
   await page.getByRole('button', { name: 'Delete…' }).click();
+  await page.getByRole('dialog', { name: 'Delete shop.yaml in public?' }).waitFor();
   await confirm(page, 'Delete shop.yaml');
   assert.equal(await read(), undefined);
   await page.getByRole('button', { name: /^Restore the text of / }).click();

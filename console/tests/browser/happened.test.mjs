@@ -21,6 +21,7 @@ test('a change is found by its pin, and taken back', async () => {
   await isAccessible(page);
   await looksRight(page, 'happened');
   await shoot(page, 'happened');
+  assert.equal(await page.locator('.pins a.x').innerText(), '1');
   await page.locator('.pins a.x').click();
   await page.getByText('For the sale').waitFor({ state: 'detached' });
   await page.getByRole('button', { name: 'Show everything' }).click();
@@ -29,8 +30,11 @@ test('a change is found by its pin, and taken back', async () => {
   await page.getByRole('dialog').getByText('size: 20').waitFor();
   await page.getByRole('dialog').getByRole('button', { name: 'Close' }).click();
   await row.getByRole('button', { name: 'Roll back…' }).click();
+  await page.getByText(/^It goes back to the version of .* by nacos/).waitFor();
   await confirm(page, 'Roll back shop.yaml');
   await until('the old text is back', async () => (await at.server.read('shop.yaml')) === 'size: 10');
+  await page.getByLabel('Only about').fill('no such thing');
+  await page.getByText('No event matches “no such thing”').waitFor();
   assert.deepEqual(wrong, []);
 });
 

@@ -53,7 +53,7 @@ test('in configs', async () => {
   await isShown(path, [LONG_NAME, MARKUP]);
   await isShown(`${path}/details`, [MARKUP, about.desc]);
   await isShown(`${path}/history`, [ALL]);
-  await isShown(path, [`Delete ${LONG_NAME}?`], opening('Delete…'));
+  await isShown(path, [`Delete ${LONG_NAME} in `], opening('Delete…'));
   await at.server.publish('gone.txt', ALL, { groupName: LONG_NAME });
   await at.server.ask('DELETE', '/v3/admin/cs/config', { namespaceId: 'public', groupName: LONG_NAME, dataId: 'gone.txt' });
   await isShown('configs/deleted', ['gone.txt', LONG_NAME]);

@@ -9,6 +9,7 @@ import { PAGE_SIZE, version } from '../../lib/versions';
 import { part } from '../../lib/part';
 import { useRefresh } from '../../session';
 import { Empty, Loaded } from '../../ui/loaded';
+import { useNamespaceName } from '../../ui/namespace';
 import { Field, FormDialog, useFilters } from '../../ui/parts';
 import { useTell } from '../../ui/told';
 import type { Published } from '../config';
@@ -215,12 +216,13 @@ function RollBack({ name, published, row, onClose, onDone }: RollBackProps) {
   const who = useVariantName();
   const variant = variantOf(row);
   const current = variant ? published.variants.find(one => one.grayName === row.grayName) : published.config;
-  const facts = { name: name.dataId, time: exact(row.modifyTime, i18n.language) };
+  const place = useNamespaceName()(name.namespaceId);
+  const facts = { name: name.dataId, place, time: exact(row.modifyTime, i18n.language) };
   const others = published.variants.map(who).join('; ');
   const everybody = others ? t('Everybody who reads this config gets the text at once, except: {{who}}', { who: others }) : t('Everybody who reads this config gets the text at once.');
   return (
     <FormDialog
-      title={current ? t('Roll back {{name}} to {{time}}?', facts) : variant ? t('Start the variant for {{who}} again?', { who: who(variant) }) : t('Restore {{name}}?', facts)}
+      title={current ? t('Roll back {{name}} in {{place}} to {{time}}?', facts) : variant ? t('Start the variant for {{who}} again?', { who: who(variant) }) : t('Restore {{name}}?', facts)}
       action={current ? t('Roll back to {{time}}', facts) : t('Restore')}
       onClose={onClose}
       onDo={async form => {

@@ -11,7 +11,8 @@ import { useTell } from '../../ui/told';
 import type { Published } from '../config';
 import { ruleOf } from './publish';
 import type { Reader } from './readers';
-import { addressesOf, begin, end, giveToAll, setRule } from './release';
+import { joined, reasonOf } from './reason';
+import { addressesOf, end, giveToAll, setRule } from './release';
 import { useVariantName } from './variants';
 
 const Difference = part(() => import('../../ui/editor'), 'Difference');
@@ -40,12 +41,13 @@ export function Release({ name, published, clients, listening }: { name: ConfigN
     );
   };
   const toAll = async (): Promise<void> => {
-    const undo = await giveToAll(name, config, variant, t('Tried on {{who}}', { who: who(variant) }));
+    const why = joined([await reasonOf(name, variant), t('Tried on {{who}}', { who: who(variant) })]);
+    const undo = await giveToAll(name, config, variant, why);
     tell({ text: t('Everybody gets the text of {{who}} now.', { who: who(variant) }), undo });
   };
   const stop = async (): Promise<void> => {
-    await end(name, variant);
-    tell({ text: t('The variant for {{who}} has ended.', { who: who(variant) }), undo: () => begin(name, variant) });
+    const undo = await end(name, variant);
+    tell({ text: t('The variant for {{who}} has ended.', { who: who(variant) }), undo });
   };
   return (
     <section className="release" aria-label={t('Gray release')}>

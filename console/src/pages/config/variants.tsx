@@ -13,7 +13,8 @@ import { Field, FormDialog, STAY } from '../../ui/parts';
 import { useTell } from '../../ui/told';
 import type { Published } from '../config';
 import { NOTHING, type WhichVariant, isConflict, publishVersion, ruleOf, variantsOf } from './publish';
-import { PRIORITIES, addressesOf, begin, giveToAll, setRule } from './release';
+import { joined, reasonOf } from './reason';
+import { PRIORITIES, addressesOf, end, giveToAll, setRule } from './release';
 
 const Difference = part(() => import('../../ui/editor'), 'Difference');
 
@@ -35,7 +36,7 @@ interface Reached {
   addresses: string[];
 }
 
-const reach = (name: ConfigName, kind: string, expression: string): Promise<Reached> =>
+export const reach = (name: ConfigName, kind: string, expression: string): Promise<Reached> =>
   get('v3/console/rnacos/configs/reach', { ...name, grayType: kind, grayRuleExp: expression });
 
 /** What is wrong with the rule of a variant as it was typed, to be told beside its field. */
@@ -223,14 +224,18 @@ function GiveToAll({ name, config, variant, onClose, onRestored }: GiveProps) {
   const refresh = useRefresh();
   const tell = useTell();
   const who = useVariantName()(variant);
+  const reason = useQuery({ queryKey: ['reason', name, variant.grayName], queryFn: () => reasonOf(name, variant), gcTime: 0 });
+  const [typed, setTyped] = useState<string>();
+  const proposed = (given: string): string => joined([given, t('Tried on {{who}}', { who })]);
   return (
     <FormDialog
       title={t('Give it to everybody?')}
       action={t('Give it to everybody')}
       wide
       onClose={onClose}
-      onDo={async form => {
-        const takeBack = await giveToAll(name, config, variant, text(form, 'why'));
+      onDo={async () => {
+        const why = typed?.trim() ?? proposed(reason.data ?? (await reasonOf(name, variant)));
+        const takeBack = await giveToAll(name, config, variant, why);
         const undo = () => takeBack().then(refresh).then(onRestored);
         tell({ text: t('Everybody gets the text of {{who}} now.', { who }), undo });
         await refresh();
@@ -241,7 +246,7 @@ function GiveToAll({ name, config, variant, onClose, onRestored }: GiveProps) {
         <Difference before={config?.content ?? ''} after={variant.content} type={variant.type ?? 'text'} labels={[t('Everyone else'), who]} />
       </Suspense>
       <Field name={t('Why')}>
-        <input name="why" maxLength={512} defaultValue={t('Tried on {{who}}', { who })} />
+        <input name="why" maxLength={512} value={typed ?? proposed(reason.data ?? '')} onChange={event => setTyped(event.target.value)} />
       </Field>
     </FormDialog>
   );
@@ -259,8 +264,8 @@ function End({ name, variant, onClose }: { name: ConfigName; variant: Variant; o
       danger
       onClose={onClose}
       onDo={async () => {
-        await remove('v3/console/cs/config/gray', { ...name, grayName: variant.grayName });
-        tell({ text: t('The variant for {{who}} has ended.', { who }), undo: () => begin(name, variant) });
+        const undo = await end(name, variant);
+        tell({ text: t('The variant for {{who}} has ended.', { who }), undo });
         await refresh();
       }}
     >

@@ -30,7 +30,8 @@ export function Versions({ found, published, now, same, pair: [chosen, compared]
   const { t, i18n } = useTranslation();
   const who = useVariantName();
   const operations: Record<string, string> = { I: t('created'), U: t('changed'), D: t('deleted') };
-  const operationOf = ({ opType, publishType }: HistoryRow): string => (publishType === 'gray' && opType.trim() === 'D' ? t('ended a variant') : (operations[opType.trim()] ?? opType));
+  const ofVariants: Record<string, string> = { I: t('started a variant'), U: t('changed a variant'), D: t('ended a variant') };
+  const operationOf = ({ opType, publishType }: HistoryRow): string => (publishType === 'gray' ? ofVariants : operations)[opType.trim()] ?? opType;
   /** Whose text it is now: the row of a change has the clients from before it. */
   const clientsOf = ({ grayName = '', grayRule = '' }: HistoryRow): string => {
     const variant = published.variants.find(one => one.grayName === grayName) ?? { grayName, grayRule };
