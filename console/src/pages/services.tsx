@@ -49,8 +49,8 @@ export function Services() {
   });
   const told = useNotes(query.data?.pageItems ?? []);
   const isFiltered = troubled || params.name !== '' || params.instance !== '' || params.namespaceId !== '';
-  // The whole list stays short: lost services are named to those who look for problems or for a name.
-  const withLost = params.instance === '' && (troubled || (params.name !== '' && !params.withInstances));
+  // A lost service has no instance that a search could find.
+  const withLost = params.instance === '' && (troubled || !params.withInstances);
   const { lost: latest = [], lostCount = latest.length } = (withLost && query.data) || {};
   const lost = lostNamed(latest, params.name);
   return (

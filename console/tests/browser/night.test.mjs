@@ -94,6 +94,8 @@ test('the page says why an instance fails, which service has died, and which clu
   await page.getByText('payment lost its last instance:').waitFor();
   await go(page, 'services?state=troubled&name=other');
   await page.getByText('payment lost its last instance:').waitFor({ state: 'detached' });
+  await go(page, 'services');
+  await page.getByText('payment lost its last instance:').waitFor();
   await page.route('**/v3/console/rnacos/services/lost?*', route => route.fulfill({ json: { code: 0, data: [{ namespaceId: 'public', groupName: 'DEFAULT_GROUP', name: 'payment', atMs, subscribers: 12 }] } }));
   await page.unroute('**/v3/console/ns/instance/list*');
   await page.getByRole('button', { name: /^Search everything/ }).click();
