@@ -48,16 +48,19 @@ where
         shown: 0,
         is_unread: false,
     };
-    let mut has_begun = false;
+    let (mut has_begun, mut was_away) = (false, false);
     loop {
         match follow(&mut context.client, &mut watched, count, &mut has_begun).await {
             Ok(()) => return Ok(Output::default()),
             Err(Failure::Client(ClientError::Unreachable(why))) if has_begun => {
                 terminal::complain(format_args!("rnacos: {why}; trying again"));
-                tokio::time::sleep(PAUSE).await;
+                was_away = true;
             }
+            // A node that has just started may have accepted the connection before it could issue a token for it.
+            Err(Failure::Client(ClientError::NotAllowed(_))) if was_away => was_away = false,
             Err(failure) => return Err(failure),
         }
+        tokio::time::sleep(PAUSE).await;
     }
 }
 
