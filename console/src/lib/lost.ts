@@ -1,4 +1,4 @@
-// The server names lost services whatever name was searched for.
+// Filters lost services by name.
 
 import type { Lost } from '../api';
 import { matches } from './rights';

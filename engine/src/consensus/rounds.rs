@@ -38,9 +38,9 @@ enum Phase {
     /// No writers are expected.
     #[default]
     Idle,
-    /// So many writes are on their way to a majority. The newest ones were appended at this time.
+    /// `writes` are on their way to a majority. The newest ones were appended at `since`.
     Committing { writes: usize, since: Instant },
-    /// The next round begins with so many writes, or at this time.
+    /// The next round begins when `writes` are gathered, or at `until`.
     Expecting { writes: usize, until: Instant },
 }
 
@@ -52,7 +52,7 @@ impl Rounds {
         {
             self.phase = match writes {
                 ..LARGE_WRITES => Phase::Idle,
-                // Nobody waits for the slowest quarter.
+                // The leader does not wait for the slowest quarter of the writers.
                 _ => Phase::Expecting {
                     writes: gathered + writes * 3 / 4,
                     until: now + ((now - since) * 2).min(RETURN_WAIT),

@@ -129,7 +129,7 @@ impl Calls {
     }
 }
 
-/// What the server sends on the stream.
+/// The stream on which the server sends notifications.
 pub(super) struct Pushes(Streaming<Payload>);
 
 impl Pushes {

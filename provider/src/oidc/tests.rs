@@ -64,7 +64,7 @@ async fn pass(seconds: u64) {
     tokio::time::resume();
 }
 
-/// The token with a signature that nobody has made.
+/// The same token with an invalid signature.
 fn forge(token: &str) -> String {
     let (signed, signature) = token.rsplit_once('.').expect("a signature");
     let other = if signature.starts_with('A') { 'B' } else { 'A' };

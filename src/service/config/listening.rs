@@ -30,7 +30,7 @@ pub(in crate::service) struct Listened {
     md5: String,
 }
 
-/// What operators can find out about the clients that listen to configs, on this node and on all.
+/// Reports for operators about the clients that listen to configs, on this node and on all nodes.
 #[derive(Debug)]
 pub struct Listeners {
     pub(super) state: Arc<Reader>,
