@@ -65,6 +65,8 @@ pub(crate) struct Core {
     pub(crate) suspicion: Option<Boot>,
     /// The write that clears the suspicion.
     pub(crate) clearing: Option<Token>,
+    /// The term in which this node has last acknowledged an append, and the index up to which it did.
+    pub(crate) acknowledged: (Term, Index),
     /// Set if the leader's log lacks committed entries of this node.
     pub(crate) conflict: Option<Conflict>,
     /// Free space on this node's disk.

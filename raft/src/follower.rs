@@ -101,7 +101,7 @@ impl Core {
             return;
         };
         let end = Index(append.previous.index.0 + append.entries.len() as u64);
-        let base = self.log.base().id.index;
+        let (base, is_empty) = (self.log.base().id.index, append.entries.is_empty());
         if self.notes_conflict(from, &append) {
             return;
         }
@@ -146,11 +146,17 @@ impl Core {
                 self.adopt(index, configuration);
             }
         }
-        self.commit_to(self.committed.max(append.commit.min(end)));
+        let commit = append.commit.min(end);
+        let is_notice = is_empty && commit > self.committed && self.acknowledged == (self.term, end);
+        self.commit_to(self.committed.max(commit));
         if end >= base {
             self.settle_conflict(end);
         }
-        self.acknowledge(from, end.max(base));
+        // An append that only raises the commit index needs no second acknowledgement of the same entries. If the first
+        // one was lost, the leader asks again after its next heartbeat, and that append is answered.
+        if !is_notice {
+            self.acknowledge(from, end.max(base));
+        }
     }
 
     /// Number of leading entries that are already in the log. For an old or repeated append these are all entries; it
@@ -190,6 +196,7 @@ impl Core {
 
     /// Acknowledges that the log equals the leader's up to `matched`. Sent after the entries are durable (R2).
     fn acknowledge(&mut self, to: NodeId, matched: Index) {
+        self.acknowledged = (self.term, matched);
         let reply = Body::AppendReply(AppendReply::Accepted { matched });
         if matched <= self.log.durable() || self.has_bug(Bug::R2) {
             self.reply(to, reply);

@@ -87,6 +87,7 @@ impl Raft {
             suspicion: recovered.suspicion,
             conflict: None,
             clearing: None,
+            acknowledged: (Term(0), Index(0)),
             space: Space::Ample,
             snapshot: recovered.snapshot,
             making: None,

@@ -268,6 +268,19 @@ fn the_commit_index_is_told_at_once() {
     );
 }
 
+/// Design: a follower does not answer the news of a commit. It answers the same append when it comes again, because the
+/// leader then lacks the acknowledgement.
+#[test]
+fn the_commit_index_is_not_acknowledged() {
+    let mut node = Lone::new();
+    node.hear(2, 1, append(&[1, 1], 0, 0));
+    assert_eq!(node.said(), [(2, accepted(2))]);
+    node.hear(2, 1, append(&[1, 1], 2, 2));
+    assert_eq!((node.said(), node.status().committed), (vec![], Index(2)));
+    node.hear(2, 1, append(&[1, 1], 2, 2));
+    assert_eq!(node.said(), [(2, accepted(2))]);
+}
+
 /// Thesis §6.4, R4: a read waits for the no-op of the term, and (R9) for a round of heartbeats that was
 /// sent after it came.
 #[test]
