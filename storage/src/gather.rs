@@ -1,25 +1,39 @@
-//! Applied rows that are not in fjall yet, with older versions of them that open views still need.
+//! Applied rows that are not in fjall yet.
 //!
 //! A single owner writes to a gather, commit after commit, until it is sealed. After that it is only read, and it is
-//! dropped when its rows are stored. Each row contains the number of the commit that wrote it. A new row replaces the
-//! older one, so that frequently changed rows are stored only once. But if an open view may still need the older row,
-//! that one is kept behind the new one.
+//! dropped when its rows are stored. Rows are only appended, and their values stay in the buffer of their commit. So a
+//! view is just the number of rows that existed when it was opened. Of several rows with one key, only the newest is
+//! stored.
 
-use std::collections::hash_map::Entry;
+#![expect(
+    clippy::indexing_slicing,
+    reason = "numbers and places are made here, never read from a disk, and nothing is removed"
+)]
+
 use std::collections::{BTreeSet, HashMap};
+use std::hash::BuildHasher;
 use std::ops::Bound;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use bytes::Bytes;
+use hashbrown::HashTable;
+use hashbrown::hash_table::Entry;
 
+use crate::changes::{Changes, Places};
 use crate::secret_hash::SecretHash;
 
-/// Approximate memory for a row besides its key and value: the entry in the map and two allocations.
-const ROW_OVERHEAD_BYTES: usize = 160;
+/// Approximate memory for a row besides its key and value.
+const ROW_OVERHEAD_BYTES: usize = size_of::<Row>() + 2 * size_of::<usize>();
 
 /// Size counted for each commit, so that commits without rows are stored eventually as well. The log is kept until they
 /// are.
-pub(crate) const COMMIT_OVERHEAD_BYTES: usize = 64;
+const COMMIT_OVERHEAD_BYTES: usize = 64;
+
+/// Replaced rows are not stored, but stay in memory. With them, a gather may take this many times its size.
+const MEMORY_FACTOR: usize = 2;
+
+/// In place of a number of rows: all that exist.
+const ALL: usize = usize::MAX;
 
 /// A key and its new value; `None` for a removed row.
 pub(crate) type RowChange = (Bytes, Option<Bytes>);
@@ -32,91 +46,102 @@ pub(crate) struct Gather {
 
 #[derive(Debug, Default)]
 struct Rows {
-    /// Rows by complete key, including the table's byte. A hash map, because nearly all rows are only written and
-    /// looked up.
-    map: HashMap<Bytes, Row, SecretHash>,
+    /// In the order in which they were written. The position of a row is its *number*.
+    rows: Vec<Row>,
+    /// Each key once.
+    keys: Vec<u8>,
+    /// The values of each commit.
+    values: Vec<Bytes>,
+    /// Number of the newest row of each key. A hash table, because nearly all rows are only written and looked up.
+    newest: HashTable<usize>,
+    hasher: SecretHash,
     /// Ordered keys of the tables that were scanned. Maintained from the first scan of a table on.
     ordered: HashMap<u8, BTreeSet<Bytes>>,
-    /// Size of all rows, including older versions.
+    /// Size of the newest rows.
     bytes: usize,
-    /// Number of open views, and the commit of the newest one.
-    views: usize,
-    newest_view: u64,
+    /// Size of the rows that were replaced.
+    replaced_bytes: usize,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Row {
-    /// Number of the commit that wrote the row.
-    commit: u64,
-    /// `None` for a removed row.
-    value: Option<Bytes>,
-    /// The previous version, for views of earlier commits.
-    older: Option<Box<Row>>,
+    places: Places,
+    /// Which of the buffers has the value.
+    commit: usize,
+    /// Number of the row that this one has replaced; [`ALL`] for none.
+    older: usize,
+    /// Number of the row that has replaced this one; [`ALL`] for none.
+    newer: usize,
 }
 
 impl Row {
-    /// The version that is valid after `commit`.
-    fn at(&self, commit: u64) -> Option<&Row> {
-        let mut row = self;
-        while row.commit > commit {
-            row = row.older.as_deref()?;
-        }
-        Some(row)
+    fn key<'a>(&self, keys: &'a [u8]) -> &'a [u8] {
+        &keys[self.places.key.clone()]
     }
 
-    fn size_bytes(&self) -> usize {
-        self.value.as_ref().map_or(0, Bytes::len)
+    fn value(&self, values: &[Bytes]) -> Option<Bytes> {
+        let place = self.places.value.clone()?;
+        Some(values[self.commit].slice(place))
     }
 }
 
 impl Rows {
-    fn put(&mut self, commit: u64, key: Bytes, value: Option<Bytes>) {
-        let added = value.as_ref().map_or(0, Bytes::len);
-        self.bytes += added;
-        let is_seen = |row: &Row| self.views > 0 && row.commit <= self.newest_view;
-        match self.map.entry(key) {
+    /// Appends a row whose value is in the newest buffer.
+    fn push(&mut self, key: &[u8], mut places: Places) {
+        let Rows {
+            rows, keys, hasher, ..
+        } = self;
+        let number = rows.len();
+        let entry = self.newest.entry(
+            hasher.hash_one(key),
+            |known| rows[*known].key(keys) == key,
+            |known| hasher.hash_one(rows[*known].key(keys)),
+        );
+        self.bytes += places.value_bytes();
+        let older = match entry {
             Entry::Occupied(mut slot) => {
-                let row = slot.get_mut();
-                let older = if is_seen(row) {
-                    self.bytes += ROW_OVERHEAD_BYTES;
-                    let older = row.older.take();
-                    Some(Box::new(Row {
-                        commit: row.commit,
-                        value: row.value.take(),
-                        older,
-                    }))
-                } else {
-                    self.bytes -= row.size_bytes();
-                    row.older.take()
-                };
-                *row = Row { commit, value, older };
+                let older = std::mem::replace(slot.get_mut(), number);
+                let replaced = &mut rows[older];
+                replaced.newer = number;
+                places.key = replaced.places.key.clone();
+                self.bytes -= replaced.places.value_bytes();
+                self.replaced_bytes += replaced.places.value_bytes() + ROW_OVERHEAD_BYTES;
+                older
             }
             Entry::Vacant(slot) => {
-                let key = slot.key();
+                slot.insert(number);
+                places.key = keys.len()..keys.len() + key.len();
+                keys.extend_from_slice(key);
                 self.bytes += key.len() + ROW_OVERHEAD_BYTES;
-                let scanned = key.first().and_then(|table| self.ordered.get_mut(table));
-                if let Some(keys) = scanned {
-                    keys.insert(key.clone());
+                if let Some(ordered) = key.first().and_then(|table| self.ordered.get_mut(table)) {
+                    ordered.insert(Bytes::copy_from_slice(key));
                 }
-                slot.insert(Row {
-                    commit,
-                    value,
-                    older: None,
-                });
+                ALL
             }
+        };
+        rows.push(Row {
+            places,
+            commit: self.values.len() - 1,
+            older,
+            newer: ALL,
+        });
+    }
+
+    /// The change of a key among the first `count` rows.
+    fn get(&self, key: &[u8], count: usize) -> Option<Option<Bytes>> {
+        let has_key = |known: &usize| self.rows[*known].key(&self.keys) == key;
+        let mut number = *self.newest.find(self.hasher.hash_one(key), has_key)?;
+        while number >= count {
+            number = self.rows.get(number)?.older;
         }
+        Some(self.rows[number].value(&self.values))
     }
 
-    fn change(&self, key: &Bytes, commit: u64) -> Option<RowChange> {
-        let row = self.map.get(key)?.at(commit)?;
-        Some((key.clone(), row.value.clone()))
-    }
-
-    /// The rows of a scanned table whose keys begin with `prefix`, as of `commit`.
-    fn with_prefix(&self, keys: &BTreeSet<Bytes>, prefix: &[u8], commit: u64) -> Vec<RowChange> {
+    /// The changes of those keys of a scanned table that begin with `prefix`, among the first `count` rows.
+    fn with_prefix(&self, keys: &BTreeSet<Bytes>, prefix: &[u8], count: usize) -> Vec<RowChange> {
         keys.range::<[u8], _>((Bound::Included(prefix), Bound::Unbounded))
             .take_while(|key| key.starts_with(prefix))
-            .filter_map(|key| self.change(key, commit))
+            .filter_map(|key| Some((key.clone(), self.get(key, count)?)))
             .collect()
     }
 }
@@ -124,113 +149,130 @@ impl Rows {
 impl Gather {
     /// An empty gather with capacity for as many rows as this one has, because the next one usually gets about as many.
     pub(crate) fn next(&self) -> Gather {
-        let rows = self.rows.read().unwrap_or_else(PoisonError::into_inner);
-        let map = HashMap::with_capacity_and_hasher(rows.map.len(), SecretHash::default());
+        let full = self.read();
+        let with_spare = |len: usize| len + len / 8;
         Gather {
             rows: RwLock::new(Rows {
-                map,
+                rows: Vec::with_capacity(with_spare(full.rows.len())),
+                keys: Vec::with_capacity(with_spare(full.keys.len())),
+                newest: HashTable::with_capacity(with_spare(full.newest.len())),
                 ..Rows::default()
             }),
         }
     }
 
-    /// Writes the rows of a commit. If several have the same key, the last one wins. Commit numbers must ascend.
+    /// Writes the rows of a commit. If several have the same key, the last one wins.
     ///
-    /// Returns the total size so far.
-    pub(crate) fn put(&self, commit: u64, changes: Vec<RowChange>) -> usize {
-        let mut rows = self.rows.write().unwrap_or_else(PoisonError::into_inner);
-        for (key, value) in changes {
-            rows.put(commit, key, value);
+    /// Returns how full the gather is: its size, or a part of its memory if that is more.
+    pub(crate) fn put(&self, mut changes: Changes) -> usize {
+        changes.values.shrink_to_fit();
+        let mut rows = self.write();
+        rows.values.push(changes.values.into());
+        for places in changes.rows {
+            rows.push(&changes.keys[places.key.clone()], places);
         }
         rows.bytes += COMMIT_OVERHEAD_BYTES;
-        rows.bytes
+        rows.bytes.max((rows.bytes + rows.replaced_bytes) / MEMORY_FACTOR)
     }
 
-    /// Total size of the rows, including their overhead in memory.
+    /// Total size of the rows that would be stored, including their overhead in memory.
     pub(crate) fn bytes(&self) -> usize {
-        self.rows.read().unwrap_or_else(PoisonError::into_inner).bytes
+        self.read().bytes
     }
 
-    /// The change of a key as of `commit`: `None` for no change, `Some(None)` for a removed row.
-    pub(crate) fn get(&self, key: &[u8], commit: u64) -> Option<Option<Bytes>> {
-        let rows = self.rows.read().unwrap_or_else(PoisonError::into_inner);
-        let row = rows.map.get(key)?.at(commit)?;
-        Some(row.value.clone())
+    /// The change of a key: `None` for no change, `Some(None)` for a removed row.
+    pub(crate) fn get(&self, key: &[u8]) -> Option<Option<Bytes>> {
+        self.read().get(key, ALL)
     }
 
     /// The changes of keys that begin with `prefix`, ascending. An empty prefix returns all.
-    pub(crate) fn with_prefix(&self, prefix: &[u8], commit: u64) -> Vec<RowChange> {
+    pub(crate) fn with_prefix(&self, prefix: &[u8]) -> Vec<RowChange> {
+        self.with_prefix_among(prefix, ALL)
+    }
+
+    /// All changes, ascending.
+    pub(crate) fn all(&self) -> impl Iterator<Item = RowChange> + use<> {
+        self.all_among(ALL)
+    }
+
+    fn with_prefix_among(&self, prefix: &[u8], count: usize) -> Vec<RowChange> {
         let Some(&table) = prefix.first() else {
-            return self.all(commit);
+            return self.all_among(count).collect();
         };
-        let rows = self.rows.read().unwrap_or_else(PoisonError::into_inner);
+        let rows = self.read();
         if let Some(keys) = rows.ordered.get(&table) {
-            return rows.with_prefix(keys, prefix, commit);
+            return rows.with_prefix(keys, prefix, count);
         }
         drop(rows);
-        let mut rows = self.rows.write().unwrap_or_else(PoisonError::into_inner);
-        let of_table = rows.map.keys().filter(|key| key.first() == Some(&table));
-        let keys: BTreeSet<Bytes> = of_table.cloned().collect();
-        let found = rows.with_prefix(&keys, prefix, commit);
+        let mut rows = self.write();
+        let newest = rows.rows.iter().filter(|row| row.newer == ALL);
+        let of_table = newest
+            .map(|row| row.key(&rows.keys))
+            .filter(|key| key[0] == table);
+        let keys: BTreeSet<Bytes> = of_table.map(Bytes::copy_from_slice).collect();
+        let found = rows.with_prefix(&keys, prefix, count);
         rows.ordered.insert(table, keys);
         found
     }
 
-    /// All changes, ascending.
-    pub(crate) fn all(&self, commit: u64) -> Vec<RowChange> {
-        let rows = self.rows.read().unwrap_or_else(PoisonError::into_inner);
-        let mut changes = Vec::with_capacity(rows.map.len());
-        let newest = rows
-            .map
-            .iter()
-            .filter_map(|(key, row)| Some((key, row.at(commit)?)));
-        changes.extend(newest.map(|(key, row)| (key.clone(), row.value.clone())));
+    fn all_among(&self, count: usize) -> impl Iterator<Item = RowChange> + use<> {
+        let rows = self.read();
+        let (keys, values) = (Bytes::copy_from_slice(&rows.keys), rows.values.clone());
+        let mut tables = vec![Vec::new(); usize::from(u8::MAX) + 1];
+        for row in rows.rows.iter().take(count).filter(|row| row.newer >= count) {
+            tables[usize::from(row.key(&keys)[0])].push(row.clone());
+        }
         drop(rows);
-        changes.sort_unstable_by(|a, b| a.0.cmp(&b.0));
-        changes
+        // Each table is sorted alone, because that takes no time for those that are written in order.
+        for table in &mut tables {
+            table.sort_unstable_by(|a, b| a.key(&keys).cmp(b.key(&keys)));
+        }
+        let change = move |row: Row| (keys.slice(row.places.key.clone()), row.value(&values));
+        tables.into_iter().flatten().map(change)
     }
 
-    /// A view as of `commit`, which must be the newest one. Nothing may be written during this call.
-    pub(crate) fn view(self: &Arc<Self>, commit: u64) -> GatherView {
-        let mut rows = self.rows.write().unwrap_or_else(PoisonError::into_inner);
-        rows.views += 1;
-        rows.newest_view = commit;
-        drop(rows);
+    /// A view of the rows that exist now.
+    pub(crate) fn view(self: &Arc<Self>) -> GatherView {
+        let rows = self.read();
         GatherView {
             gather: Arc::clone(self),
-            commit,
+            count: rows.rows.len(),
+            bytes: rows.bytes,
         }
+    }
+
+    fn read(&self) -> RwLockReadGuard<'_, Rows> {
+        self.rows.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, Rows> {
+        self.rows.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// A gather as of one commit. The rows visible to it are kept as long as it exists.
+/// A gather as of one commit.
 #[derive(Debug)]
 pub(crate) struct GatherView {
     gather: Arc<Gather>,
-    commit: u64,
+    /// Number of the rows that it sees.
+    count: usize,
+    bytes: usize,
 }
 
 impl GatherView {
     /// As [`Gather::get`].
     pub(crate) fn get(&self, key: &[u8]) -> Option<Option<Bytes>> {
-        self.gather.get(key, self.commit)
+        self.gather.read().get(key, self.count)
     }
 
-    /// Like [`Gather::bytes`]; may include rows of later commits.
+    /// As [`Gather::bytes`].
     pub(crate) fn bytes(&self) -> usize {
-        self.gather.bytes()
+        self.bytes
     }
 
     /// As [`Gather::with_prefix`].
     pub(crate) fn with_prefix(&self, prefix: &[u8]) -> Vec<RowChange> {
-        self.gather.with_prefix(prefix, self.commit)
-    }
-}
-
-impl Drop for GatherView {
-    fn drop(&mut self) {
-        let mut rows = self.gather.rows.write().unwrap_or_else(PoisonError::into_inner);
-        rows.views -= 1;
+        self.gather.with_prefix_among(prefix, self.count)
     }
 }
 
@@ -272,16 +314,19 @@ mod tests {
             let mut model: BTreeMap<Bytes, Option<Bytes>> = BTreeMap::new();
             let mut views: Vec<(GatherView, BTreeMap<Bytes, Option<Bytes>>)> = Vec::new();
             for commit in 1..60u64 {
-                let mut changes = Vec::new();
+                let mut changes = Changes::default();
                 for _ in 0..next(6) {
                     let key = key(1 + next(2) as u8, next(12) as u8);
                     let value = (next(4) > 0).then(|| Bytes::from(vec![next(256) as u8; next(9) as usize]));
-                    model.insert(key.clone(), value.clone());
-                    changes.push((key, value));
+                    match &value {
+                        Some(value) => changes.put(key[0], &key[1..], |out| out.extend_from_slice(value)),
+                        None => changes.delete(key[0], &key[1..]),
+                    }
+                    model.insert(key, value);
                 }
-                gather.put(commit, changes);
+                gather.put(changes);
                 match next(6) {
-                    0 => views.push((gather.view(commit), model.clone())),
+                    0 => views.push((gather.view(), model.clone())),
                     1 if !views.is_empty() => drop(views.remove(next(views.len() as u64) as usize)),
                     _ => {}
                 }
@@ -294,18 +339,22 @@ mod tests {
                     assert_eq!(view.get(&probe), was.get(&probe).cloned(), "seed {seed}");
                 }
             }
-            assert_eq!(gather.all(u64::MAX), model.into_iter().collect::<Vec<_>>());
+            assert!(gather.all().eq(model), "seed {seed}");
         }
     }
 
     #[test]
-    fn what_changes_often_takes_its_room_once() {
+    fn what_changes_often_is_stored_once_and_fills_the_gather_by_its_memory() {
         let gather = Gather::default();
-        let mut bytes = 0;
-        for commit in 1..1_000 {
-            bytes = gather.put(commit, vec![(key(1, 1), Some(Bytes::from(vec![7; 1_000])))]);
+        let mut filled = 0;
+        for _ in 0..1_000 {
+            let mut changes = Changes::default();
+            changes.put(1, b"k", |out| out.extend([7; 1_000]));
+            filled = gather.put(changes);
         }
-        assert!(bytes < 2_000 + 1_000 * COMMIT_OVERHEAD_BYTES, "{bytes}");
+        assert!(gather.bytes() < 2_000 + 1_000 * COMMIT_OVERHEAD_BYTES);
+        assert_eq!(gather.all().count(), 1);
+        assert!(filled >= 1_000 * 1_000 / MEMORY_FACTOR, "{filled}");
     }
 
     #[test]

@@ -131,7 +131,7 @@ mod journaled {
     use raft::LogBase;
 
     use crate::error::StorageError;
-    use crate::gather::RowChange;
+    use crate::gather::{Gather, RowChange};
     use crate::hard_state::{put_base, seal};
     use crate::table::{APPLIED_KEY, INSTALLING_KEY, Tables, encode_applied};
 
@@ -167,13 +167,13 @@ mod journaled {
         /// # Errors
         /// A failed write.
         pub fn commit_journaled(self, point: LogBase) -> Result<(), StorageError> {
-            let (tables, mut rows) = self.into_parts();
+            let (tables, changes) = self.into_parts();
             tables.sync()?;
             // fjall gives all operations of a batch the same sequence number. With two operations on one key, either
             // could win.
-            rows.sort_by(|a, b| a.0.cmp(&b.0));
-            rows.reverse();
-            rows.dedup_by(|later, kept| later.0 == kept.0);
+            let newest = Gather::default();
+            newest.put(changes);
+            let mut rows: Vec<_> = newest.all().collect();
             rows.push((Bytes::from_static(&APPLIED_KEY), Some(encode_applied(point))));
             tables.write_rows(rows)?;
             tables.store().installed(point);

@@ -48,6 +48,7 @@ mod acknowledgements;
 pub mod backup;
 mod ballast;
 mod cause;
+mod changes;
 pub mod codec;
 mod dir;
 mod error;

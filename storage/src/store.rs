@@ -42,6 +42,7 @@ use bytes::Bytes;
 use fjall::{AbstractTree, Database, Keyspace, PersistMode};
 use raft::LogBase;
 
+use crate::changes::Changes;
 use crate::dir::Lock;
 use crate::error::StorageError;
 use crate::fault::{Faults, Point};
@@ -100,11 +101,10 @@ pub(crate) struct Store {
 
 /// Rows that are newer than those in fjall.
 struct Layers {
-    /// Number of the newest commit since the start.
-    commit: u64,
     /// The applied point, including the collected rows.
     applied: LogBase,
     gathering: Arc<Gather>,
+    /// How full `gathering` is ([`Gather::put`]).
     gathered_bytes: usize,
     /// The sealed gather being stored, with its applied point.
     storing: Option<(Arc<Gather>, LogBase)>,
@@ -137,7 +137,7 @@ pub(crate) struct Layered {
 impl Layered {
     /// The collected change of a key: `None` for no change, `Some(None)` for a removed row.
     pub(crate) fn get(&self, key: &[u8]) -> Option<Option<Bytes>> {
-        let older = || self.storing.as_ref()?.get(key, u64::MAX);
+        let older = || self.storing.as_ref()?.get(key);
         self.gathering.get(key).or_else(older)
     }
 
@@ -152,7 +152,7 @@ impl Layered {
         let older = self.storing.as_ref();
         crate::gather::merged(
             self.gathering.with_prefix(prefix),
-            older.map_or_else(Vec::new, |gather| gather.with_prefix(prefix, u64::MAX)),
+            older.map_or_else(Vec::new, |gather| gather.with_prefix(prefix)),
         )
     }
 }
@@ -222,7 +222,6 @@ impl Store {
             folder,
             faults,
             layers: Mutex::new(Layers {
-                commit: 0,
                 applied,
                 gathering: Arc::default(),
                 gathered_bytes: 0,
@@ -266,7 +265,7 @@ impl Store {
     pub(crate) fn layered<T>(&self, look: impl FnOnce() -> T) -> (Layered, T) {
         let layers = self.layers();
         let gathered = Layered {
-            gathering: layers.gathering.view(layers.commit),
+            gathering: layers.gathering.view(),
             storing: layers.storing.as_ref().map(|(gather, _)| Arc::clone(gather)),
             applied: layers.applied,
         };
@@ -282,9 +281,7 @@ impl Store {
         let gathering = Arc::clone(&layers.gathering);
         let storing = layers.storing.as_ref().map(|(gather, _)| Arc::clone(gather));
         drop(layers);
-        gathering
-            .get(key, u64::MAX)
-            .or_else(|| storing?.get(key, u64::MAX))
+        gathering.get(key).or_else(|| storing?.get(key))
     }
 
     /// Collects the rows of a commit with the new applied point.
@@ -294,7 +291,7 @@ impl Store {
     ///
     /// # Panics
     /// If `point` is not higher than the current one: each range must be applied once and in order.
-    pub(crate) fn commit(&self, changes: Vec<RowChange>, point: LogBase) -> Result<(), StorageError> {
+    pub(crate) fn commit(&self, changes: Changes, point: LogBase) -> Result<(), StorageError> {
         let mut layers = self.layers();
         while layers.failure.is_none() && layers.must_wait(self.gathered_max()) {
             layers = self.wait(layers);
@@ -311,8 +308,7 @@ impl Store {
             applied.id.index
         );
         assert!(point.id.term >= applied.id.term, "terms go back");
-        layers.commit += 1;
-        layers.gathered_bytes = layers.gathering.put(layers.commit, changes);
+        layers.gathered_bytes = layers.gathering.put(changes);
         layers.applied = point;
         if layers.gathered_bytes >= GATHER_BYTES && layers.storing.is_none() {
             layers.seal();
@@ -322,10 +318,8 @@ impl Store {
     }
 
     /// Waits as long as these changes take at [`SLOW_BYTES_PER_S`], or until the previous gather is stored.
-    fn slow_down<'a>(&self, layers: MutexGuard<'a, Layers>, changes: &[RowChange]) -> MutexGuard<'a, Layers> {
-        let size = |(key, value): &RowChange| key.len() + value.as_ref().map_or(0, Bytes::len);
-        let bytes: usize = changes.iter().map(size).sum();
-        let pause = Duration::from_secs_f64(bytes as f64 / SLOW_BYTES_PER_S);
+    fn slow_down<'a>(&self, layers: MutexGuard<'a, Layers>, changes: &Changes) -> MutexGuard<'a, Layers> {
+        let pause = Duration::from_secs_f64(changes.size_bytes() as f64 / SLOW_BYTES_PER_S);
         let waited = self.changed.wait_timeout_while(layers, pause, |layers| {
             layers.failure.is_none() && layers.is_behind()
         });
@@ -418,7 +412,7 @@ impl Store {
     pub(crate) fn pending_bytes(&self) -> u64 {
         let layers = self.layers();
         let storing = layers.storing.as_ref().map_or(0, |(gather, _)| gather.bytes());
-        (layers.gathered_bytes + storing) as u64
+        (layers.gathering.bytes() + storing) as u64
     }
 
     /// Returns an error if storing has failed, so that this is noticed even without new commits.
@@ -512,8 +506,7 @@ impl Store {
         self.check_database()?;
         self.flush()?;
         self.flushed.store(true, Ordering::Release);
-        let changes = gather.all(u64::MAX).into_iter().map(Ok);
-        self.write_run(point, changes)?;
+        self.write_run(point, gather.all().map(Ok))?;
         self.fault(Point::StateStored)
     }
 

@@ -15,6 +15,7 @@ use fjall::config::BlockSizePolicy;
 use fjall::{KeyspaceCreateOptions, Readable};
 use raft::LogBase;
 
+use crate::changes::Changes;
 use crate::codec::Fields;
 use crate::dir::Lock;
 use crate::error::StorageError;
@@ -31,8 +32,8 @@ const MEMTABLE_BYTES: u64 = 8 << 20;
 /// Time limit for removing the journals of an earlier version. After it, a later start will remove them.
 const JOURNALS_MAX: Duration = Duration::from_secs(10);
 
-/// Number of stored runs at which they are merged. The rows of all configs change in any order, so each merge rewrites
-/// everything. With more runs there are fewer merges, but reading history and details has to search each run.
+/// Number of stored runs from which on they may be merged. With more runs there are fewer merges, but reading history
+/// and details has to search each run.
 pub(crate) const RUNS_MAX: u8 = 12;
 
 /// Size of a block in a table. Rows are mostly written and scanned at the start, and are seldom read individually.
@@ -143,8 +144,7 @@ impl Tables {
     pub fn batch(&self) -> TablesBatch {
         TablesBatch {
             tables: self.clone(),
-            rows: Vec::new(),
-            bytes: 0,
+            changes: Changes::default(),
         }
     }
 
@@ -196,28 +196,30 @@ impl Tables {
 /// Changes made by one applied range. If several concern the same row, the last one wins.
 pub struct TablesBatch {
     tables: Tables,
-    rows: Vec<RowChange>,
-    /// Total size of keys and values.
-    bytes: usize,
+    changes: Changes,
 }
 
 impl TablesBatch {
+    /// Makes room for so many further rows, whose values have this total size. More may be added.
+    pub fn reserve(&mut self, rows: usize, value_bytes: usize) {
+        self.changes.reserve(rows, value_bytes);
+    }
+
     /// Sets a row.
-    pub fn put(&mut self, table: Table, key: &[u8], value: impl Into<Bytes>) {
-        let value = value.into();
-        self.bytes += key.len() + value.len();
-        self.rows.push((user_key(table, key), Some(value)));
+    pub fn put(&mut self, table: Table, key: &[u8], value: impl AsRef<[u8]>) {
+        self.put_with(table, key, |out| out.extend_from_slice(value.as_ref()));
+    }
+
+    /// Sets a row to the bytes that `write` appends. It must not change the bytes before them.
+    pub fn put_with(&mut self, table: Table, key: &[u8], write: impl FnOnce(&mut Vec<u8>)) {
+        check_user_key(table, key);
+        self.changes.put(table.0, key, write);
     }
 
     /// Removes a row. Has no effect if the row does not exist.
     pub fn delete(&mut self, table: Table, key: &[u8]) {
-        self.bytes += key.len();
-        self.rows.push((user_key(table, key), None));
-    }
-
-    /// Total size of keys and values.
-    pub fn size_bytes(&self) -> usize {
-        self.bytes
+        check_user_key(table, key);
+        self.changes.delete(table.0, key);
     }
 
     /// Makes the rows and the new applied point visible atomically. They become durable later, also atomically. Waits
@@ -229,12 +231,12 @@ impl TablesBatch {
     /// # Panics
     /// If `applied` is not higher than the current point: each range must be applied once and in order.
     pub fn commit(self, applied: LogBase) -> Result<(), StorageError> {
-        self.tables.store().commit(self.rows, applied)
+        self.tables.store().commit(self.changes, applied)
     }
 
     #[cfg(any(debug_assertions, feature = "fault"))]
-    pub(crate) fn into_parts(self) -> (Tables, Vec<RowChange>) {
-        (self.tables, self.rows)
+    pub(crate) fn into_parts(self) -> (Tables, Changes) {
+        (self.tables, self.changes)
     }
 }
 
@@ -381,10 +383,9 @@ fn remove_journals(folder: &Path) -> fjall::Result<()> {
 /// Maximum length of a key in a snapshot, including the table's byte.
 pub(crate) const WHOLE_KEY_BYTES_MAX: usize = KEY_BYTES_MAX + 1;
 
-fn user_key(table: Table, key: &[u8]) -> Bytes {
+fn check_user_key(table: Table, key: &[u8]) {
     assert!(table != OWN, "table 0 belongs to the storage");
     assert!(key.len() <= KEY_BYTES_MAX, "a row key of {} bytes", key.len());
-    row_key(table, key)
 }
 
 fn row_key(table: Table, key: &[u8]) -> Bytes {

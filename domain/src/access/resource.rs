@@ -131,20 +131,25 @@ impl<'a> Resource<'a> {
     }
 }
 
-impl fmt::Display for Resource<'_> {
-    /// The text `namespace:group:type/name`, to which patterns are applied.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl Resource<'_> {
+    /// The text `namespace:group:type/name`, to which patterns are applied. Quicker than `to_string`.
+    pub fn text(&self) -> String {
+        self.pieces().concat()
+    }
+
+    fn pieces(&self) -> [&str; 7] {
         let namespace = match self.namespace {
             "" => NamespaceId::PUBLIC,
             namespace => namespace,
         };
-        f.write_str(namespace)?;
-        f.write_str(":")?;
-        f.write_str(self.group.unwrap_or("*"))?;
-        f.write_str(":")?;
-        f.write_str(self.kind.as_str())?;
-        f.write_str("/")?;
-        f.write_str(self.name.unwrap_or("*"))
+        let (group, name) = (self.group.unwrap_or("*"), self.name.unwrap_or("*"));
+        [namespace, ":", group, ":", self.kind.as_str(), "/", name]
+    }
+}
+
+impl fmt::Display for Resource<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.pieces().into_iter().try_for_each(|piece| f.write_str(piece))
     }
 }
 

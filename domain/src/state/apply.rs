@@ -163,6 +163,20 @@ impl Pending {
             done: AppliedRange::default(),
         }
     }
+
+    /// Makes room for these entries, as if each were a publish.
+    fn reserve(&mut self, entries: &[LogEntry]) {
+        let count = entries.len();
+        let bytes: usize = entries.iter().map(LogEntry::size_bytes).sum();
+        // A publish writes the config, the head and a row of its history, and a row of the audit log. It often removes
+        // a row of the history. The new and the old content are usually of about the same size.
+        self.batch.reserve(5 * count, 2 * bytes + 256 * count);
+        self.configs.reserve(count);
+        self.heads.reserve(count);
+        self.points.reserve(count);
+        self.done.applied.reserve(count);
+        self.done.events.reserve(count);
+    }
 }
 
 impl State {
@@ -186,6 +200,7 @@ impl State {
     fn apply_range(&mut self, entries: &[LogEntry]) -> Result<AppliedRange, ApplyFault> {
         let mut done = AppliedRange::default();
         let mut pending = Pending::new(&self.tables, self.digest);
+        pending.reserve(entries);
         let mut last = self.applied;
         for entry in entries {
             assert!(
@@ -527,9 +542,8 @@ impl State {
             After::Formal(detail) => {
                 after.formal = Some(detail.entry.md5);
                 pending.digest += Digest::of_config(&detail.entry);
-                pending
-                    .batch
-                    .put(rows::CONFIGS, key.as_bytes(), rows::config(&detail));
+                let row = rows::config(&detail);
+                rows::put(&mut pending.batch, rows::CONFIGS, key.as_bytes(), &row);
                 pending.configs.insert(key.clone(), Some(Arc::new(detail.entry)));
             }
             After::NoFormal => {
@@ -746,7 +760,12 @@ impl State {
             if now.is_empty() {
                 batch.delete(rows::HISTORY_HEADS, key.as_bytes());
             } else {
-                batch.put(rows::HISTORY_HEADS, key.as_bytes(), rows::history_head(*now));
+                rows::put(
+                    &mut batch,
+                    rows::HISTORY_HEADS,
+                    key.as_bytes(),
+                    &rows::history_head(*now),
+                );
             }
         }
         self.write_sessions(&mut batch);
@@ -811,7 +830,7 @@ impl State {
                 .get(node)
                 .and_then(|session| rows::block(session.block(block)));
             match outcomes {
-                Some(row) => batch.put(rows::OUTCOMES, &rows::block_key(node, block), row),
+                Some(row) => rows::put(batch, rows::OUTCOMES, &rows::block_key(node, block), &row),
                 None => batch.delete(rows::OUTCOMES, &rows::block_key(node, block)),
             }
         }
@@ -856,13 +875,15 @@ fn append_history(
     } else {
         day_of(written_ms).max(head.day)
     };
-    batch.put(
+    let history_key = rows::history_key(key, head.next);
+    rows::put(
+        batch,
         rows::HISTORY,
-        &rows::history_key(key, head.next),
-        rows::history(row, day, is_own),
+        &history_key,
+        &rows::history(row, day, is_own),
     );
     if day != head.day || head.is_empty() {
-        batch.put(rows::HISTORY_DAYS, &rows::day_key(day, key), &[][..]);
+        batch.put(rows::HISTORY_DAYS, &rows::day_key(day, key), []);
     }
     head.day = day;
     head.next += 1;

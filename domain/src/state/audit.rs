@@ -76,11 +76,8 @@ impl Audit {
 
     /// Adds the newest row and removes the oldest ones beyond [`ROWS_MAX`].
     pub(super) fn append(&mut self, batch: &mut TablesBatch, record: Record) {
-        batch.put(
-            rows::audit::AUDIT,
-            &rows::audit::key(self.head.next),
-            rows::audit::record(record),
-        );
+        let key = rows::audit::key(self.head.next);
+        rows::put(batch, rows::audit::AUDIT, &key, &rows::audit::record(record));
         self.head.next += 1;
         while self.head.next - self.head.oldest > ROWS_MAX {
             self.remove_oldest(batch);
@@ -109,16 +106,16 @@ pub(super) fn of_config(change: &History, texts: (Option<Md5>, Option<Md5>), lev
         Operation::Insert | Operation::Update => "config.publish",
         Operation::Delete => "config.remove",
     };
-    let config = Resource::config(&change.key);
+    let mut target = Resource::config(&change.key).text();
+    if let Variant::Gray { name, .. } = &change.variant {
+        target.extend([" variant ", name]);
+    }
     Record {
         at_ms: change.at_ms,
         user: change.user.to_string(),
         address: change.ip.to_string(),
         action: action.to_owned(),
-        target: match &change.variant {
-            Variant::Formal => config.to_string(),
-            Variant::Gray { name, .. } => format!("{config} variant {name}"),
-        },
+        target,
         reason: if has_all {
             change.message.to_string()
         } else {

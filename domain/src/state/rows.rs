@@ -53,7 +53,7 @@ use bytes::{BufMut, Bytes};
 use prost::Message;
 use proto::tables as wire;
 use raft::{Boot, Configuration, Incarnation, Index, NodeId};
-use storage::Table;
+use storage::{Table, TablesBatch};
 
 use super::command::{
     CommandError, md5_from_wire, rule_from_wire, rule_to_wire, type_from_wire, type_to_wire,
@@ -101,6 +101,11 @@ pub(super) struct HistoryHead {
     pub(super) next: u64,
     /// Day of the newest row. The table of history days has a row for each day on which this config has history rows.
     pub(super) day: u64,
+}
+
+/// Encodes a row straight into the batch. For the rows that every publish writes.
+pub(super) fn put(batch: &mut TablesBatch, table: Table, key: &[u8], row: &impl Message) {
+    batch.put_with(table, key, |out| row.encode_raw(out));
 }
 
 pub(super) fn membership(index: Index, configuration: &Configuration) -> Bytes {
@@ -160,8 +165,8 @@ pub(super) fn block_key(node: NodeId, block: u64) -> [u8; 16] {
     key
 }
 
-/// Encodes a block of outcomes. `None` for an empty block, whose row is removed.
-pub(super) fn block(outcomes: impl Iterator<Item = (u64, Outcome)>) -> Option<Bytes> {
+/// A block of outcomes. `None` for an empty block, whose row is removed.
+pub(super) fn block(outcomes: impl Iterator<Item = (u64, Outcome)>) -> Option<wire::ResultBlock> {
     let results: Vec<_> = outcomes
         .map(|(counter, outcome)| {
             let (kind, first, second) = outcome.as_row();
@@ -173,7 +178,7 @@ pub(super) fn block(outcomes: impl Iterator<Item = (u64, Outcome)>) -> Option<By
             }
         })
         .collect();
-    (!results.is_empty()).then(|| wire::ResultBlock { results }.encode_to_vec().into())
+    (!results.is_empty()).then_some(wire::ResultBlock { results })
 }
 
 pub(super) fn read_block(key: &[u8], row: Bytes) -> Result<(NodeId, Vec<(u64, Outcome)>), RowError> {
@@ -214,7 +219,7 @@ pub(super) fn read_namespace(row: Bytes) -> Result<Namespace, RowError> {
     })
 }
 
-pub(super) fn config(detail: &Detail) -> Bytes {
+pub(super) fn config(detail: &Detail) -> wire::ConfigRow {
     let entry = &detail.entry;
     let Attributes {
         kind,
@@ -226,7 +231,7 @@ pub(super) fn config(detail: &Detail) -> Bytes {
         schema,
         encrypted_data_key,
     } = &*entry.attributes;
-    let row = wire::ConfigRow {
+    wire::ConfigRow {
         id: entry.id.0,
         content: entry.content.clone(),
         md5: Bytes::copy_from_slice(entry.md5.as_bytes()),
@@ -242,8 +247,7 @@ pub(super) fn config(detail: &Detail) -> Bytes {
         encrypted_data_key: encrypted_data_key.to_string(),
         user: detail.user.clone(),
         ip: detail.ip.clone(),
-    };
-    row.encode_to_vec().into()
+    }
 }
 
 pub(super) fn read_config(key: &[u8], row: Bytes) -> Result<Detail, RowError> {
@@ -395,14 +399,12 @@ pub(super) fn read_gray(key: &[u8], row: Bytes) -> Result<Gray, RowError> {
     })
 }
 
-pub(super) fn history_head(head: HistoryHead) -> Bytes {
+pub(super) fn history_head(head: HistoryHead) -> wire::HistoryHead {
     wire::HistoryHead {
         oldest: head.oldest,
         next: head.next,
         day: head.day,
     }
-    .encode_to_vec()
-    .into()
 }
 
 pub(super) fn read_history_head(row: Bytes) -> Result<HistoryHead, RowError> {
@@ -446,7 +448,7 @@ pub(super) struct StoredHistory {
 /// halves the stored data.
 ///
 /// Rows from another registry have their contents, because changes between them may be missing there.
-pub(super) fn history(row: &History, day: u64, is_own: bool) -> Bytes {
+pub(super) fn history(row: &History, day: u64, is_own: bool) -> wire::HistoryRow {
     let content_follows = is_own && row.operation == Operation::Insert && row.variant == Variant::Formal;
     let operation = match row.operation {
         Operation::Insert => wire::Operation::Insert,
@@ -459,7 +461,7 @@ pub(super) fn history(row: &History, day: u64, is_own: bool) -> Bytes {
         encrypted_data_key,
         ..
     } = &*row.attributes;
-    let row = wire::HistoryRow {
+    wire::HistoryRow {
         nid: row.id.0,
         config_id: row.config_id.0,
         operation: operation.into(),
@@ -480,8 +482,7 @@ pub(super) fn history(row: &History, day: u64, is_own: bool) -> Bytes {
         day,
         content_follows,
         more: row.is_whole.then(|| more_to_wire(&row.attributes)),
-    };
-    row.encode_to_vec().into()
+    }
 }
 
 /// The day after which a row may be removed by age.

@@ -99,7 +99,7 @@ impl Pending {
         match &row {
             Some(row) => {
                 self.digest += Digest::of_row(table, &key, row);
-                self.batch.put(table, &key, row.clone());
+                self.batch.put(table, &key, row);
             }
             None => self.batch.delete(table, &key),
         }

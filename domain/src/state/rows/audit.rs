@@ -36,7 +36,7 @@ pub(in crate::state) fn read_head(row: Bytes) -> Result<Head, RowError> {
     })
 }
 
-pub(in crate::state) fn record(record: Record) -> Bytes {
+pub(in crate::state) fn record(record: Record) -> wire::AuditRow {
     let md5 = |md5: Option<Md5>| md5.map_or_else(Bytes::new, |md5| Bytes::copy_from_slice(md5.as_bytes()));
     wire::AuditRow {
         at_ms: record.at_ms,
@@ -49,8 +49,6 @@ pub(in crate::state) fn record(record: Record) -> Bytes {
         new_md5: md5(record.new_md5),
         source: record.source,
     }
-    .encode_to_vec()
-    .into()
 }
 
 pub(in crate::state) fn read_record(row: Bytes) -> Result<Record, RowError> {

@@ -42,11 +42,12 @@ fn counted(node: &Node) -> BTreeMap<(u8, Bytes), Bytes> {
                 schema: None,
                 ..known
             });
-            *row = rows::config(&Detail {
+            let detail = Detail {
                 entry,
                 user: String::new(),
                 ip: String::new(),
-            });
+            };
+            *row = prost::Message::encode_to_vec(&rows::config(&detail)).into();
         }
     }
     counted

@@ -1,0 +1,63 @@
+//! The rows of one commit. Their keys share one buffer and their values another, so a row needs no allocation.
+
+use std::ops::Range;
+
+/// Rows in the order in which they were written. A key may occur several times.
+#[derive(Debug, Default)]
+pub(crate) struct Changes {
+    pub(crate) keys: Vec<u8>,
+    pub(crate) values: Vec<u8>,
+    pub(crate) rows: Vec<Places>,
+}
+
+/// Where a row is in the buffers.
+#[derive(Clone, Debug)]
+pub(crate) struct Places {
+    /// The complete key, including the table's byte.
+    pub(crate) key: Range<usize>,
+    /// `None` for a removed row.
+    pub(crate) value: Option<Range<usize>>,
+}
+
+impl Places {
+    pub(crate) fn value_bytes(&self) -> usize {
+        self.value.as_ref().map_or(0, Range::len)
+    }
+}
+
+/// Room that is reserved for a key. Most are the name of a config.
+const USUAL_KEY_BYTES: usize = 64;
+
+impl Changes {
+    /// Makes room for so many further rows, whose values have this total size.
+    pub(crate) fn reserve(&mut self, rows: usize, value_bytes: usize) {
+        self.keys.reserve(rows * USUAL_KEY_BYTES);
+        self.values.reserve(value_bytes);
+        self.rows.reserve(rows);
+    }
+
+    /// Sets a row to the bytes that `write` appends.
+    pub(crate) fn put(&mut self, table: u8, key: &[u8], write: impl FnOnce(&mut Vec<u8>)) {
+        let start = self.values.len();
+        write(&mut self.values);
+        assert!(self.values.len() >= start, "a row has removed earlier ones");
+        self.push(table, key, Some(start..self.values.len()));
+    }
+
+    pub(crate) fn delete(&mut self, table: u8, key: &[u8]) {
+        self.push(table, key, None);
+    }
+
+    fn push(&mut self, table: u8, key: &[u8], value: Option<Range<usize>>) {
+        let start = self.keys.len();
+        self.keys.push(table);
+        self.keys.extend_from_slice(key);
+        let key = start..self.keys.len();
+        self.rows.push(Places { key, value });
+    }
+
+    /// Total size of keys and values.
+    pub(crate) fn size_bytes(&self) -> usize {
+        self.keys.len() + self.values.len()
+    }
+}
