@@ -4,25 +4,26 @@
 //! full during a merge, this would poison the database and end the process, and would happen again after every start.
 //! So fjall has no workers for this database. All merges are done by this thread, which first checks the free space.
 //!
-//! With enough space it merges after each run in the same way as fjall's worker. When space is low, it merges
+//! With enough space it merges when enough runs are stored (`merge/plan.rs`). When space is low, it merges
 //! everything into the last level as soon as there is a new run, because removed rows are only deleted there.
 
+mod plan;
+
 use std::sync::atomic::Ordering;
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use fjall::{AbstractTree, Readable};
+use lsm_tree::compaction::PullDown;
 
 use crate::error::StorageError;
 use crate::space::NoRoom;
 use crate::steady::sync_new_tables;
 use crate::store::Store;
+use plan::{Plan, Sizes};
 
 /// Maximum size of a merged table.
 const TABLE_BYTES: u64 = 64 << 20;
-
-/// Number of runs at which they are merged in any case, because reading the history has to search each run.
-const WAITING_RUNS_MAX: usize = 24;
 
 /// Low space: after merging less than this, the thread pauses for a multiple of the merge's duration. Otherwise, in a
 /// large state, a slow sequence of deletions would keep the disk busy permanently.
@@ -79,15 +80,6 @@ impl MergeSignal {
     }
 }
 
-/// Sizes of the current tables in bytes.
-struct Sizes {
-    /// Runs that are not merged yet.
-    runs: u64,
-    /// The first non-empty level below the runs, which is merged with them.
-    first_level: u64,
-    all: u64,
-}
-
 impl Store {
     /// The loop of the merging thread.
     pub(crate) fn merge_runs(&self) -> Result<(), StorageError> {
@@ -123,29 +115,30 @@ impl Store {
         Ok(())
     }
 
-    /// Merges when there are enough runs, in the same way as fjall's worker. A merge rewrites most of the level below
-    /// the runs. So with a larger level it waits for more runs; otherwise the cost of a write would increase with the
-    /// size of the state.
+    /// Merges as long as there are enough runs, or fjall's strategy finds a level too large.
     fn merge_some(&self) -> Result<Result<(), NoRoom>, StorageError> {
         loop {
-            let version = self.data.tree.current_version().id();
-            let runs = self.data.l0_table_count();
+            let tree = &self.data.tree;
+            let version = tree.current_version().id();
+            let (runs, sizes) = (self.data.l0_table_count(), self.sizes());
+            let mut plan = Plan::Leveled;
             if runs >= self.runs_max() {
-                let sizes = self.sizes();
-                if runs < WAITING_RUNS_MAX && sizes.runs * 2 < sizes.first_level {
+                // Tables may double before they are merged, and that merge needs as much again.
+                let has_room = self.room.check_merge(4 * sizes.all()).is_ok();
+                let Some(due) = sizes.plan(runs, has_room) else {
                     return Ok(Ok(()));
-                }
-                if let Err(no_room) = self.room.check_merge(sizes.runs + sizes.first_level) {
+                };
+                plan = due;
+                if let Err(no_room) = self.room.check_merge(sizes.cost(plan)) {
                     return Ok(Err(no_room));
                 }
             }
-            let strategy = self.data.config.compaction_strategy.clone();
-            let sizes = self.sizes();
-            let cost_bytes = sizes.runs + sizes.first_level;
-            self.merge(cost_bytes, |watermark| {
-                self.data.tree.compact(strategy, watermark)
+            self.merge(sizes.cost(plan), |watermark| match plan {
+                Plan::Apart(level) => tree.compact(Arc::new(PullDown(0, level)), watermark),
+                Plan::All => tree.major_compact(TABLE_BYTES, watermark),
+                Plan::Leveled => tree.compact(self.data.config.compaction_strategy.clone(), watermark),
             })?;
-            if self.data.tree.current_version().id() == version {
+            if tree.current_version().id() == version {
                 return Ok(Ok(()));
             }
         }
@@ -154,10 +147,10 @@ impl Store {
     /// Merges everything into the last level if there are new runs.
     fn merge_all(&self) -> Result<Result<(), NoRoom>, StorageError> {
         let sizes = self.sizes();
-        if sizes.all == 0 || (sizes.runs == 0 && sizes.first_level == sizes.all) {
+        if sizes.last_level() == sizes.all() {
             return Ok(Ok(()));
         }
-        let mut cost_bytes = sizes.all;
+        let mut cost_bytes = sizes.all();
         if self.room.check_merge(cost_bytes).is_err() {
             // Most of the data may be removed rows, in which case far less is written.
             cost_bytes = self.live_bytes()?;
@@ -222,24 +215,20 @@ impl Store {
     fn sizes(&self) -> Sizes {
         let version = self.data.tree.current_version();
         let mut levels = version.iter_levels().map(|level| level.size());
-        let runs = levels.next().unwrap_or(0);
-        let below: Vec<u64> = levels.filter(|size| *size > 0).collect();
         Sizes {
-            runs,
-            first_level: below.first().copied().unwrap_or(0),
-            all: runs + below.iter().sum::<u64>(),
+            runs: levels.next().unwrap_or(0),
+            levels: levels.collect(),
         }
     }
 
     /// Updates the maximum size that the next merge can write.
     pub(crate) fn count_due(&self) {
-        let sizes = self.sizes();
-        self.room.merge_is_due(sizes.runs + sizes.first_level);
+        self.room.merge_is_due(self.sizes().reserved());
     }
 
     /// Total size of all tables.
     pub(crate) fn tables_bytes(&self) -> u64 {
-        self.sizes().all
+        self.sizes().all()
     }
 
     /// Number of runs at which fjall's strategy merges them. This is stored in the folder.

@@ -291,3 +291,35 @@ fn rows_of_the_journal_stay_below_newer_ones() {
     put(dir.path(), 4, "fourth", false);
     assert_eq!(value(dir.path()), ("fourth".into(), Index(4)));
 }
+
+/// Many small runs above a larger level get levels of their own, and are finally merged with it. Meanwhile they replace
+/// and remove its rows, and those of each other.
+#[test]
+fn rows_stay_the_same_through_every_kind_of_merge() {
+    let dir = temp_dir();
+    let points = with_log(dir.path(), 200);
+    let mut random = StdRng::seed_from_u64(11);
+    let mut model = Model::new();
+    let mut node = Node::start(open(dir.path()).unwrap());
+    let mut batch = node.tables.batch();
+    for key in (0..4_000u32).map(u32::to_be_bytes) {
+        let value = Bytes::from(vec![1; 2_000]);
+        batch.put(Table(2), &key, &value);
+        model.insert((Table(2), key.to_vec()), value);
+    }
+    batch.commit(points[1]).unwrap();
+    for (index, point) in points.iter().enumerate().skip(2) {
+        node.tables.sync().unwrap();
+        commit(&node.tables, &mut model, &mut random, *point);
+        if index % 25 == 0 {
+            node.tables.sync().unwrap();
+            node.close();
+            node = Node::start(open(dir.path()).unwrap());
+            assert!(all(&node.tables.view()) == model, "after run {index}");
+        }
+    }
+    for ((table, key), value) in &model {
+        assert_eq!(node.tables.get(*table, key).unwrap().as_ref(), Some(value));
+    }
+    node.close();
+}

@@ -1,0 +1,137 @@
+//! Chooses the next merge.
+//!
+//! Each run has rows of the history of many configs, so a merge into a level rewrites all of that level. fjall's
+//! strategy does this for every few runs, although most rows in the level do not change. So while the disk has room,
+//! runs are merged into a level of their own. Everything is rewritten only when the newer rows are as large as the last
+//! level.
+
+/// Number of runs at which they are merged in any case, because reading the history has to search each run. The next
+/// four can be stored during the merge.
+const RUNS_DUE: usize = 20;
+
+/// Maximum size of a last level that is rewritten as a whole. Runs wait for the end of a merge, so it must not take long.
+const REWRITTEN_BYTES_MAX: u64 = 1 << 30;
+
+/// What to do with the runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Plan {
+    /// Merge them into this empty level.
+    Apart(u8),
+    /// Merge all tables into the last level.
+    All,
+    /// What fjall's strategy chooses: merge them into the first level that has tables.
+    Leveled,
+}
+
+/// Sizes of the current tables in bytes.
+#[derive(Debug)]
+pub(super) struct Sizes {
+    /// Runs that are not merged yet. They are level 0.
+    pub(super) runs: u64,
+    /// The levels from 1 on.
+    pub(super) levels: Vec<u64>,
+}
+
+impl Sizes {
+    pub(super) fn all(&self) -> u64 {
+        self.runs + self.levels.iter().sum::<u64>()
+    }
+
+    pub(super) fn last_level(&self) -> u64 {
+        self.levels.last().copied().unwrap_or(0)
+    }
+
+    /// The first level that has tables.
+    fn first_level(&self) -> u64 {
+        self.levels.iter().copied().find(|size| *size > 0).unwrap_or(0)
+    }
+
+    /// Maximum size that this merge writes.
+    pub(super) fn cost(&self, plan: Plan) -> u64 {
+        match plan {
+            Plan::Apart(_) => self.runs,
+            Plan::All => self.all(),
+            Plan::Leveled => self.runs + self.first_level(),
+        }
+    }
+
+    /// Space that must stay free for merges. A small state can then always be merged as a whole, which frees the space
+    /// of removed rows.
+    pub(super) fn reserved(&self) -> u64 {
+        if self.last_level() <= REWRITTEN_BYTES_MAX {
+            self.cost(Plan::All)
+        } else {
+            self.cost(Plan::Leveled)
+        }
+    }
+
+    /// The merge for `runs` runs, which are enough for fjall's strategy; `None` to wait for more. `has_room` says
+    /// whether the tables may grow.
+    pub(super) fn plan(&self, runs: usize, has_room: bool) -> Option<Plan> {
+        let last = self.last_level();
+        if last > REWRITTEN_BYTES_MAX {
+            let is_worth = self.runs * 2 >= self.first_level();
+            return (is_worth || runs >= RUNS_DUE).then_some(Plan::Leveled);
+        }
+        let newer = self.all() - last;
+        let empty_levels = self.levels.iter().take_while(|size| **size == 0).count();
+        match u8::try_from(empty_levels) {
+            _ if newer >= last || (!has_room && newer * 2 >= last) => Some(Plan::All),
+            _ if runs < RUNS_DUE => None,
+            Ok(level @ 1..) if has_room => Some(Plan::Apart(level)),
+            _ => Some(Plan::All),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+
+    fn sizes(runs: u64, levels: [u64; 6]) -> Sizes {
+        Sizes {
+            runs: runs * MIB,
+            levels: levels.map(|size| size * MIB).to_vec(),
+        }
+    }
+
+    #[test]
+    fn a_small_state_is_merged_as_a_whole() {
+        assert_eq!(sizes(90, [0; 6]).plan(12, true), Some(Plan::All));
+        assert_eq!(sizes(90, [0, 0, 0, 0, 0, 80]).plan(12, true), Some(Plan::All));
+    }
+
+    #[test]
+    fn runs_get_a_level_of_their_own_until_the_newer_rows_are_as_large_as_the_last_level() {
+        assert_eq!(sizes(90, [0, 0, 0, 0, 0, 500]).plan(12, true), None);
+        assert_eq!(
+            sizes(150, [0, 0, 0, 0, 0, 500]).plan(20, true),
+            Some(Plan::Apart(5))
+        );
+        assert_eq!(
+            sizes(150, [0, 0, 0, 90, 90, 500]).plan(20, true),
+            Some(Plan::Apart(3))
+        );
+        assert_eq!(
+            sizes(150, [0, 90, 90, 90, 90, 500]).plan(12, true),
+            Some(Plan::All)
+        );
+        assert_eq!(sizes(1, [1, 1, 1, 1, 1, 500]).plan(20, true), Some(Plan::All));
+    }
+
+    #[test]
+    fn without_room_the_tables_do_not_grow() {
+        assert_eq!(sizes(150, [0, 0, 0, 0, 0, 500]).plan(20, false), Some(Plan::All));
+        assert_eq!(sizes(90, [0, 0, 0, 0, 0, 170]).plan(12, false), Some(Plan::All));
+    }
+
+    #[test]
+    fn a_large_state_is_merged_in_parts() {
+        let large = sizes(150, [0, 0, 0, 0, 600, 3_000]);
+        assert_eq!(large.plan(12, true), None);
+        assert_eq!(large.plan(20, true), Some(Plan::Leveled));
+        assert_eq!(large.reserved(), 750 * MIB);
+    }
+}
