@@ -113,11 +113,7 @@ impl ReplicatedLog {
         let is_emergency = |author: Author| {
             author.standing == Standing::Person
                 && !author.emergency.is_empty()
-                && self
-                    .state
-                    .access()
-                    .roles_of(&author.user)
-                    .any(|role| role == EMERGENCY)
+                && self.state.access().has_role(&author.user, EMERGENCY)
         };
         if self.state.approval_rules().needed(key) > 0 && !author::current().is_some_and(is_emergency) {
             return Err(Error::NeedsApproval);

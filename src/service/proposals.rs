@@ -251,7 +251,7 @@ impl Proposals {
     /// Whether a client can change configs without an approval in an emergency.
     pub fn may_act_in_emergencies(&self, who: &Identity) -> bool {
         let directory = self.state.access();
-        matches!(who, Identity::User(name) if directory.roles_of(name).any(|role| role == EMERGENCY))
+        matches!(who, Identity::User(name) if directory.has_role(name, EMERGENCY))
     }
 
     /// Who has changed configs of a namespace within 30 days without being a user: these programs fail under a rule. Names of

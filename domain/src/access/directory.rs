@@ -497,7 +497,7 @@ impl Directory {
 
     /// Returns whether the user has the role [`ADMINISTRATOR`], given here or by groups of the company.
     pub fn is_administrator(&self, user: &str) -> bool {
-        self.roles_of(user).any(|role| role == ADMINISTRATOR)
+        self.has_role(user, ADMINISTRATOR)
     }
 
     /// Returns whether the user must stay an administrator, because there is no other who can log in here.
@@ -624,6 +624,11 @@ impl Directory {
             .mapped_roles(user)
             .filter(move |role| given.is_none_or(|given| !given.contains(*role)));
         self.given_roles(user).chain(mapped)
+    }
+
+    /// Whether a role is among all roles of a user.
+    pub fn has_role(&self, user: &str, role: &str) -> bool {
+        self.roles_of(user).any(|own| own == role)
     }
 
     /// The roles that were given to a user here.

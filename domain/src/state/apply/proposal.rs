@@ -49,8 +49,7 @@ impl State {
             Standing::Follower => return Approval::Needless,
             Standing::Program => false,
             Standing::Person => {
-                let has_role =
-                    |directory: &Directory| directory.roles_of(&author.user).any(|role| role == EMERGENCY);
+                let has_role = |directory: &Directory| directory.has_role(&author.user, EMERGENCY);
                 !author.emergency.is_empty() && self.ask(pending, has_role)
             }
         };
