@@ -1,6 +1,6 @@
 //! Searches for configs in one namespace or in all.
 
-use std::cmp::Reverse;
+use std::cmp::Ordering;
 use std::sync::Arc;
 
 use super::Configs;
@@ -12,6 +12,9 @@ use engine::error::Result;
 
 /// Maximum length of the line that is shown for a match, in characters.
 const LINE_MAX: usize = 160;
+
+/// Results are thinned out when there are twice as many as this, or as the page and those before it hold.
+const KEPT_MIN: usize = 64;
 
 /// Search criteria. Empty texts match all configs.
 #[derive(Clone, Debug)]
@@ -38,6 +41,15 @@ pub enum Order {
     Changed,
     /// By namespace, group and data id.
     Name,
+}
+
+impl Order {
+    fn compare(self, one: &Entry, other: &Entry) -> Ordering {
+        match self {
+            Order::Changed => (other.modified_ms, other.id).cmp(&(one.modified_ms, one.id)),
+            Order::Name => one.key.cmp(&other.key),
+        }
+    }
 }
 
 /// A search result.
@@ -77,23 +89,28 @@ impl Configs {
         page: PageRequest,
         visible: &Visible,
     ) -> Result<Page<Hit>> {
-        let mut found = Vec::new();
+        let order = |one: &Arc<Entry>, other: &Arc<Entry>| search.order.compare(one, other);
+        let wanted = page.offset().saturating_add(page.size);
+        let (mut found, mut total) = (Vec::new(), 0);
         for namespace in namespaces {
             let query = Query {
                 kinds: search.kinds.clone(),
                 ..Query::all(namespace.clone())
             };
             self.state.for_each(&query, visible, |entry| {
-                if search.finds(&entry) {
-                    found.push(entry);
+                if !search.finds(&entry) {
+                    return;
+                }
+                total += 1;
+                found.push(entry);
+                // What cannot be on the page is dropped while it is still in the processor's cache.
+                if found.len() / 2 > wanted.max(KEPT_MIN) {
+                    found.select_nth_unstable_by(wanted, order);
+                    found.truncate(wanted);
                 }
             });
         }
-        match search.order {
-            Order::Changed => found.sort_by_key(|entry| Reverse((entry.modified_ms, entry.id))),
-            Order::Name => found.sort_by(|one, other| one.key.cmp(&other.key)),
-        }
-        let total = found.len();
+        found.sort_unstable_by(order);
         let shown = found.into_iter().skip(page.offset()).take(page.size);
         let hits: Result<Vec<Hit>> = shown.map(|entry| self.hit(entry, &search.content)).collect();
         Ok(Page::new(page, total, hits?))
