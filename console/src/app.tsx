@@ -1,37 +1,13 @@
 import { type Query, useQueryClient } from '@tanstack/react-query';
-import { Suspense, useEffect, useRef } from 'react';
-import { Navigate, Route, Routes, useLocation, useNavigate } from 'react-router';
+import { useEffect, useRef } from 'react';
+import { useLocation, useNavigate } from 'react-router';
 import { Refusal } from './api';
-import { part } from './lib/part';
 import { Login, LoginAgain, Setup } from './pages/door';
+import { Pages } from './routes';
 import { SessionContext, useLastSession, useSessionQuery } from './session';
 import { Boundary } from './ui/boundary';
 import { Frame } from './ui/frame';
 import { Failed } from './ui/loaded';
-
-/* Each page is a chunk of its own. */
-const Overview = part(() => import('./pages/overview'), 'Overview');
-const Configs = part(() => import('./pages/configs'), 'Configs');
-const ConfigPage = part(() => import('./pages/config'), 'ConfigPage');
-const Deleted = part(() => import('./pages/deleted'), 'Deleted');
-const Stages = part(() => import('./pages/stages'), 'Stages');
-const Happened = part(() => import('./pages/happened'), 'Happened');
-const Compare = part(() => import('./pages/compare'), 'Compare');
-const Services = part(() => import('./pages/services'), 'Services');
-const ServicePage = part(() => import('./pages/service'), 'ServicePage');
-const Machines = part(() => import('./pages/machines'), 'Machines');
-const Clients = part(() => import('./pages/clients'), 'Clients');
-const ClientPage = part(() => import('./pages/client'), 'ClientPage');
-const Namespaces = part(() => import('./pages/namespaces'), 'Namespaces');
-const AccessPage = part(() => import('./pages/access'), 'AccessPage');
-const Cluster = part(() => import('./pages/cluster'), 'Cluster');
-const Backups = part(() => import('./pages/backups'), 'Backups');
-const Proposals = part(() => import('./pages/proposals'), 'Proposals');
-const ProposalPage = part(() => import('./pages/proposals/one'), 'ProposalPage');
-const Webhooks = part(() => import('./pages/webhooks'), 'Webhooks');
-const Migration = part(() => import('./pages/migration'), 'Migration');
-const Ai = part(() => import('./pages/ai'), 'Ai');
-const Settings = part(() => import('./pages/settings'), 'Settings');
 
 /** The same as in index.html, which stays until the server has said who is logged in. */
 const First = () => (
@@ -85,33 +61,7 @@ export function App() {
       {/* What one user has typed and chosen is not there for the next one, who may have logged in in another tab. */}
       <Frame key={shown.user}>
         <Boundary at={pathname}>
-          <Suspense fallback={null}>
-            <Routes>
-              <Route index element={<Overview />} />
-              <Route path="configs" element={<Configs />} />
-              <Route path="configs/deleted" element={<Deleted />} />
-              <Route path="configs/stages" element={<Stages />} />
-              <Route path="happened" element={<Happened />} />
-              <Route path="config/:namespaceId/:groupName/:dataId/:tab?" element={<ConfigPage />} />
-              <Route path="services" element={<Services />} />
-              <Route path="service/:namespaceId/:groupName/:name/:tab?" element={<ServicePage />} />
-              <Route path="ai/:tab?" element={<Ai />} />
-              <Route path="machines" element={<Machines />} />
-              <Route path="clients/:tab?" element={<Clients />} />
-              <Route path="client/:id" element={<ClientPage />} />
-              <Route path="namespaces" element={<Namespaces />} />
-              <Route path="namespaces/compare" element={<Compare />} />
-              <Route path="access/:tab?" element={<AccessPage />} />
-              <Route path="cluster" element={<Cluster />} />
-              <Route path="backups" element={<Backups />} />
-              <Route path="proposals" element={<Proposals />} />
-              <Route path="proposals/:id" element={<ProposalPage />} />
-              <Route path="webhooks" element={<Webhooks />} />
-              <Route path="migration/:tab?" element={<Migration />} />
-              <Route path="settings" element={<Settings />} />
-              <Route path="*" element={<Navigate to="/" replace />} />
-            </Routes>
-          </Suspense>
+          <Pages />
         </Boundary>
       </Frame>
       {ended && <LoginAgain user={shown.user} />}

@@ -4,6 +4,7 @@
 //
 // Fails if a page takes longer than a second, or costs more than 1 % of a core. With `BUILT=1`, the page that
 // `npx vite build` has made; otherwise the one in the server. `LOADTEST`: another path of that program.
+// `REQUESTS=1` also prints when each request of a page began and was answered.
 import { spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -88,18 +89,21 @@ async function time(page, path) {
   await page.goto('about:blank');
   const begun = Date.now();
   let last = begun;
-  const open = new Set();
-  const sent = request => open.add(request);
+  const open = new Map();
+  const sent = request => open.set(request, Date.now());
   // Some requests, such as those of a worker, have an answer but never an end.
   const answered = request => {
-    if (open.delete(request)) last = Date.now();
+    if (!open.has(request)) return;
+    last = Date.now();
+    if (process.env.REQUESTS) console.log(`  ${open.get(request) - begun} to ${last - begun} ms: ${request.url().slice(server.address.length)}`);
+    open.delete(request);
   };
   const response = answer => answered(answer.request());
   page.on('request', sent);
   page.on('response', response);
   page.on('requestfailed', answered);
   await page.goto(`${server.address}/nacos/#/${path}`);
-  await until(() => `${path} is complete; open: ${[...open].map(request => request.url()).join(' ')}`, async () => open.size === 0 && Date.now() - last > QUIET, 20);
+  await until(() => `${path} is complete; open: ${[...open.keys()].map(request => request.url()).join(' ')}`, async () => open.size === 0 && Date.now() - last > QUIET, 20);
   page.off('request', sent);
   page.off('response', response);
   page.off('requestfailed', answered);

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use self::busiest::Busiest;
-use self::processes::{Process, processes};
+use self::processes::Process;
 use super::node::ThisNode;
 use super::questions::{OtherNodes, Question};
 use super::{Shared, bugs};
@@ -176,7 +176,7 @@ impl Clients {
     /// did not answer.
     pub async fn processes(&self, part: &str) -> (Vec<Process>, Vec<u64>) {
         let (clients, silent) = self.with_others(self.list(), "", JOINED_MAX).await;
-        let mut found = processes(clients);
+        let mut found = processes::listed(clients);
         found.retain(|process| process.connections.iter().any(|(_, client)| client.holds(part)));
         (found, silent)
     }

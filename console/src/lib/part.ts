@@ -1,7 +1,7 @@
 // Parts of the console that are loaded when they are needed. A node that was killed does not send them, and one that was
 // upgraded has others.
 
-import { type ComponentType, lazy } from 'react';
+import { type ComponentType, createElement, lazy, useState } from 'react';
 
 /** Between two tries, ms. */
 const AGAIN_MS = 1_000;
@@ -25,8 +25,23 @@ async function load<Part>(ask: () => Promise<Part>): Promise<Part> {
   }
 }
 
-type Named<Module, Name extends keyof Module> = Module[Name] extends ComponentType<infer Props> ? ComponentType<Props> : never;
+type PropsOf<Component> = Component extends ComponentType<infer Props extends object> ? Props : never;
 
-/** A component by the name under which its file exports it. */
-export const part = <Module, Name extends keyof Module>(ask: () => Promise<Module>, name: Name) =>
-  lazy(async () => ({ default: (await load(ask))[name] as Named<Module, Name> }));
+export type Part<Props = object> = ComponentType<Props> & { preload: () => Promise<unknown> };
+
+/**
+ * A component by the name under which its file exports it. Once React has shown the fallback of a `Suspense`, it keeps
+ * it for 300 ms. A part that was preloaded needs none.
+ */
+export function part<Module, Name extends keyof Module>(ask: () => Promise<Module>, name: Name): Part<PropsOf<Module[Name]>> {
+  type Props = PropsOf<Module[Name]>;
+  let loaded: ComponentType<Props> | undefined;
+  const preload = async (): Promise<ComponentType<Props>> => (loaded ??= (await load(ask))[name] as ComponentType<Props>);
+  const awaited = lazy(async () => ({ default: await preload() }));
+  function Shown(props: Props) {
+    // Chosen once: another type would lose the state of the component.
+    const [chosen] = useState(() => loaded ?? (awaited as ComponentType<Props>));
+    return createElement(chosen, props);
+  }
+  return Object.assign(Shown, { preload });
+}

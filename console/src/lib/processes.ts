@@ -51,34 +51,3 @@ export function labelsOf({ connections }: Process): string[] {
 
 /** Names the page of a process. */
 export const idOf = ({ connections }: Process): string => connections[0]!.client.id;
-
-/** Connections of a process begin within this time, as the server reckons, ms. */
-const TOGETHER_MS = 10_000;
-
-const isOnlyFor = (module: string, one: Process): boolean => one.connections.every(connection => moduleOf(connection) === module);
-
-/**
- * Each process once. The Python SDK names its application for configs, but not for services. If several applications
- * start together at one address, the server lists their connections for configs by name, and those for services in one
- * more entry. These entries become one.
- */
-export function joined(all: Process[]): Process[] {
-  const nameless = all.filter(one => one.application === '' && isOnlyFor('naming', one));
-  const otherHalf = (one: Process): Process | undefined =>
-    one.application !== '' && isOnlyFor('config', one)
-      ? nameless.find(({ ip, sdk, connections }) => ip === one.ip && sdk === one.sdk && connections.some(({ client }) => Math.abs(client.registeredMs - one.begunMs) <= TOGETHER_MS))
-      : undefined;
-  const halves = all.map(otherHalf);
-  return all
-    .filter((_, at) => !halves[at])
-    .map(one => {
-      const named = all.filter((_, at) => halves[at] === one);
-      if (named.length === 0) return one;
-      return {
-        ...one,
-        application: [...new Set(named.map(half => half.application))].join(', '),
-        count: Math.max(one.count, named.reduce((sum, half) => sum + half.count, 0)),
-        connections: [one, ...named].flatMap(half => half.connections),
-      };
-    });
-}

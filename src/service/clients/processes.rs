@@ -4,7 +4,7 @@
 //! Connections probably belong together if they have the same address, application and SDK, and began within seconds.
 //! Where several fit, they stay together as one group, and the group says how many processes it stands for.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
@@ -23,7 +23,7 @@ const MODULE: &str = "module";
 pub struct Process {
     /// The address that the clients report.
     pub ip: String,
-    /// Name of the application; empty if it has none.
+    /// Name of the application; empty if it has none. Several names are separated by commas.
     pub application: String,
     /// Name and version of the SDK.
     pub sdk: String,
@@ -33,6 +33,20 @@ pub struct Process {
     pub begun_ms: i64,
     /// Its connections, oldest first, each with the id of its node.
     pub connections: Vec<(u64, ConnectedClient)>,
+}
+
+impl Process {
+    fn is_only_for(&self, module: &str) -> bool {
+        self.connections
+            .iter()
+            .all(|(_, client)| module_of(client) == module)
+    }
+
+    fn newest_ms(&self) -> i64 {
+        self.connections
+            .last()
+            .map_or(0, |(_, client)| client.registered_ms)
+    }
 }
 
 /// Puts connections together.
@@ -63,6 +77,55 @@ pub fn processes(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
         }
     }
     found
+}
+
+/// The same for a list, in which each process must occur once.
+pub(super) fn listed(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
+    let mut alike: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for one in processes(connections) {
+        alike
+            .entry((one.ip.clone(), one.sdk.clone()))
+            .or_default()
+            .push(one);
+    }
+    alike.into_values().flat_map(with_halves_joined).collect()
+}
+
+/// If several Python applications start together at one address, their connections for configs have names, and those
+/// for services are one group without a name. They all become one group, which names each application.
+fn with_halves_joined(all: Vec<Process>) -> Vec<Process> {
+    let (mut nameless, others): (Vec<_>, Vec<_>) = all
+        .into_iter()
+        .partition(|one| one.application.is_empty() && one.is_only_for("naming"));
+    let mut halves: Vec<Vec<Process>> = vec![Vec::new(); nameless.len()];
+    let mut found = Vec::new();
+    for one in others {
+        // The groups without a name follow each other in time.
+        let first = nameless.partition_point(|group| group.newest_ms() < one.begun_ms - TOGETHER_MS);
+        let is_half = !one.application.is_empty()
+            && one.is_only_for("config")
+            && nameless
+                .get(first)
+                .is_some_and(|group| group.begun_ms <= one.begun_ms + TOGETHER_MS);
+        match halves.get_mut(first) {
+            Some(named) if is_half => named.push(one),
+            _ => found.push(one),
+        }
+    }
+    for (group, named) in nameless.iter_mut().zip(halves) {
+        let names: BTreeSet<&str> = named.iter().map(|one| one.application.as_str()).collect();
+        group.application = Vec::from_iter(names).join(", ");
+        let connections = named.into_iter().flat_map(|one| one.connections);
+        group.connections.extend(connections);
+        group.connections.sort_by_key(|(_, client)| client.registered_ms);
+        group.count = most_of_a_module(&group.connections);
+        group.begun_ms = group
+            .connections
+            .first()
+            .map_or(0, |(_, client)| client.registered_ms);
+    }
+    nameless.extend(found);
+    nameless
 }
 
 /// A connection that names its application.
@@ -176,6 +239,11 @@ mod tests {
         (1, client)
     }
 
+    fn named(mut connection: (u64, ConnectedClient), name: &str) -> (u64, ConnectedClient) {
+        connection.1.app_name = name.to_owned();
+        connection
+    }
+
     fn ids(found: &[Process]) -> Vec<(usize, Vec<&str>)> {
         fn of(one: &Process) -> Vec<&str> {
             one.connections.iter().map(|(_, client)| &*client.id).collect()
@@ -203,10 +271,6 @@ mod tests {
 
     #[test]
     fn a_connection_without_a_name_belongs_to_the_application_beside_it() {
-        let named = |mut connection: (u64, ConnectedClient), name: &str| {
-            connection.1.app_name = name.to_owned();
-            connection
-        };
         let mut connections = vec![
             connection("a", "10.0.0.1", "naming", 0),
             named(connection("b", "10.0.0.1", "config", 60_000), "order"),
@@ -225,6 +289,22 @@ mod tests {
         assert_eq!(names, ["", "order", "payment"]);
         let expected = [(1, vec!["a"]), (1, vec!["b", "c"]), (1, vec!["d", "e"])];
         assert_eq!(ids(&found), expected);
+    }
+
+    #[test]
+    fn applications_that_start_together_and_name_only_one_connection_are_one_group() {
+        let found = listed(vec![
+            named(connection("a", "10.0.0.1", "config", 0), "payment"),
+            named(connection("b", "10.0.0.1", "config", 10), "order"),
+            connection("c", "10.0.0.1", "naming", 20),
+            connection("d", "10.0.0.1", "naming", 30),
+            named(connection("e", "10.0.0.1", "config", 60_000), "report"),
+        ]);
+        assert_eq!(ids(&found), [(2, vec!["a", "b", "c", "d"]), (1, vec!["e"])]);
+        assert_eq!(
+            (found[0].application.as_str(), found[0].begun_ms),
+            ("order, payment", 0)
+        );
     }
 
     #[test]

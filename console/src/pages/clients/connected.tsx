@@ -2,7 +2,7 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { get } from '../../api';
-import { type Process, idOf, joined, labelsOf } from '../../lib/processes';
+import { type Process, idOf, labelsOf } from '../../lib/processes';
 import { type Registered, useRegistered } from '../../lib/registered';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
@@ -49,7 +49,7 @@ export function Connected() {
         {found => (
           <>
             <SilentNodes ids={found.silent} />
-            <Processes listed={found.processes} total={found.totalCount} />
+            <Processes shown={found.processes} total={found.totalCount} />
           </>
         )}
       </Loaded>
@@ -57,9 +57,8 @@ export function Connected() {
   );
 }
 
-function Processes({ listed, total }: { listed: Process[]; total: number }) {
+function Processes({ shown, total }: { shown: Process[]; total: number }) {
   const { t } = useTranslation();
-  const shown = joined(listed);
   const registered = useRegistered('publish', shown, NAMED_BY);
   return (
     <>

@@ -1,0 +1,46 @@
+// The pages by their addresses. Each page is a chunk of its own.
+
+import { Suspense, useEffect, useState } from 'react';
+import { Navigate, matchPath, useLocation, useRoutes } from 'react-router';
+import { type Part, part } from './lib/part';
+
+const PAGES: Record<string, Part> = {
+  '': part(() => import('./pages/overview'), 'Overview'),
+  'configs': part(() => import('./pages/configs'), 'Configs'),
+  'configs/deleted': part(() => import('./pages/deleted'), 'Deleted'),
+  'configs/stages': part(() => import('./pages/stages'), 'Stages'),
+  'happened': part(() => import('./pages/happened'), 'Happened'),
+  'config/:namespaceId/:groupName/:dataId/:tab?': part(() => import('./pages/config'), 'ConfigPage'),
+  'services': part(() => import('./pages/services'), 'Services'),
+  'service/:namespaceId/:groupName/:name/:tab?': part(() => import('./pages/service'), 'ServicePage'),
+  'ai/:tab?': part(() => import('./pages/ai'), 'Ai'),
+  'machines': part(() => import('./pages/machines'), 'Machines'),
+  'clients/:tab?': part(() => import('./pages/clients'), 'Clients'),
+  'client/:id': part(() => import('./pages/client'), 'ClientPage'),
+  'namespaces': part(() => import('./pages/namespaces'), 'Namespaces'),
+  'namespaces/compare': part(() => import('./pages/compare'), 'Compare'),
+  'access/:tab?': part(() => import('./pages/access'), 'AccessPage'),
+  'cluster': part(() => import('./pages/cluster'), 'Cluster'),
+  'backups': part(() => import('./pages/backups'), 'Backups'),
+  'proposals': part(() => import('./pages/proposals'), 'Proposals'),
+  'proposals/:id': part(() => import('./pages/proposals/one'), 'ProposalPage'),
+  'webhooks': part(() => import('./pages/webhooks'), 'Webhooks'),
+  'migration/:tab?': part(() => import('./pages/migration'), 'Migration'),
+  'settings': part(() => import('./pages/settings'), 'Settings'),
+};
+
+const ROUTES = [...Object.entries(PAGES).map(([path, Page]) => ({ path: `/${path}`, element: <Page /> })), { path: '*', element: <Navigate to="/" replace /> }];
+
+const Routed = () => useRoutes(ROUTES);
+
+/** The page of the present address. While a further page is loaded, the router keeps the one before it. */
+export function Pages() {
+  const { pathname } = useLocation();
+  const [hasFirst, setHasFirst] = useState(false);
+  useEffect(() => {
+    if (hasFirst) return;
+    const first = Object.entries(PAGES).find(([path]) => matchPath(`/${path}`, pathname));
+    void Promise.resolve(first?.[1].preload()).then(() => setHasFirst(true));
+  }, [hasFirst, pathname]);
+  return <Suspense fallback={null}>{hasFirst && <Routed />}</Suspense>;
+}
