@@ -20,10 +20,14 @@ const [CONFIGS, SERVICES, CLIENTS] = [100_000, 10_000, 10_000];
 const TURNS = 3;
 /** A page that asks for nothing for so long is complete, ms. */
 const QUIET = 1_000;
-/** How long each page stays open, ms. Most ask again every ten seconds. 0: only the times are measured. */
-const OPEN = Number(process.env.OPEN ?? 10_000);
-/** So many pages are open at once, so that their share stands out from the rest. */
-const TABS = 4;
+/**
+ * How long each page stays open by the clock of its browser, ms. That clock is put forward in steps, because the clients
+ * take twenty times the processor time of a page, and vary by more than it. 0: only the times are measured.
+ */
+const OPEN = Number(process.env.OPEN ?? 120_000);
+const STEP = 2_500;
+/** How long the server is watched without a page, before and after each one, ms. */
+const REST = 2_000;
 const LIMITS = { ms: 1_000, percent: 1 };
 
 const PAGES = [
@@ -84,30 +88,33 @@ const load = (...options) => {
   return new Promise(resolve => child.once('exit', resolve));
 };
 
-/** Time until a freshly opened page has its last answer, ms. */
-async function time(page, path) {
-  await page.goto('about:blank');
+/** Notes the requests of a page from now on, until `end`. */
+function watch(page) {
   const begun = Date.now();
-  let last = begun;
   const open = new Map();
+  const seen = { open, begun, last: begun };
   const sent = request => open.set(request, Date.now());
   // Some requests, such as those of a worker, have an answer but never an end.
   const answered = request => {
     if (!open.has(request)) return;
-    last = Date.now();
-    if (process.env.REQUESTS) console.log(`  ${open.get(request) - begun} to ${last - begun} ms: ${request.url().slice(server.address.length)}`);
+    seen.last = Date.now();
+    if (process.env.REQUESTS) console.log(`  ${open.get(request) - begun} to ${seen.last - begun} ms: ${request.url().slice(server.address.length)}`);
     open.delete(request);
   };
-  const response = answer => answered(answer.request());
-  page.on('request', sent);
-  page.on('response', response);
-  page.on('requestfailed', answered);
+  const listeners = Object.entries({ request: sent, response: answer => answered(answer.request()), requestfailed: answered });
+  for (const [event, listener] of listeners) page.on(event, listener);
+  return Object.assign(seen, { end: () => listeners.forEach(([event, listener]) => page.off(event, listener)) });
+}
+
+/** Time until a freshly opened page has its last answer, ms. */
+async function time(page, path) {
+  await page.goto('about:blank');
+  const seen = watch(page);
   await page.goto(`${server.address}/nacos/#/${path}`);
-  await until(() => `${path} is complete; open: ${[...open.keys()].map(request => request.url()).join(' ')}`, async () => open.size === 0 && Date.now() - last > QUIET, 20);
-  page.off('request', sent);
-  page.off('response', response);
-  page.off('requestfailed', answered);
-  return last - begun;
+  const isComplete = async () => seen.open.size === 0 && Date.now() - seen.last > QUIET;
+  await until(() => `${path} is complete; open: ${[...seen.open.keys()].map(request => request.url()).join(' ')}`, isComplete, 20);
+  seen.end();
+  return seen.last - seen.begun;
 }
 
 /** Ticks of the processor that the server has used, 100 a second. */
@@ -116,20 +123,30 @@ const ticks = () => {
   return Number(fields[11]) + Number(fields[12]);
 };
 
-/** Share of a core that the server uses meanwhile, percent. */
-async function share(ms) {
-  const [begun, used] = [Date.now(), ticks()];
-  await pause(ms);
-  return ((ticks() - used) * 1_000) / (Date.now() - begun);
+/** Processor time that the server uses during some work, and its duration, both in ms. */
+async function usedDuring(work) {
+  const [begun, before] = [Date.now(), ticks()];
+  await work();
+  return { cpu: (ticks() - before) * 10, lasted: Date.now() - begun };
 }
 
-/** What one open page adds to `rest`, which the clients need without it, percent of a core. */
-async function cost(tabs, path, rest) {
-  for (const page of tabs) await page.goto(`${server.address}/nacos/#/${path}`);
-  for (const page of tabs) await page.waitForLoadState('networkidle');
-  const all = await share(OPEN);
-  for (const page of tabs) await page.goto('about:blank');
-  return Math.max(0, all - rest) / tabs.length;
+/** What an open page adds to the work of the server, percent of a core. */
+async function cost(page, path) {
+  const before = await usedDuring(() => pause(REST));
+  await time(page, path);
+  const seen = watch(page);
+  const open = await usedDuring(async () => {
+    for (let passed = 0; passed < OPEN; passed += STEP) {
+      await page.clock.fastForward(STEP);
+      do await pause(20);
+      while (seen.open.size > 0);
+    }
+  });
+  seen.end();
+  await page.goto('about:blank');
+  const after = await usedDuring(() => pause(REST));
+  const ofClients = (open.lasted * (before.cpu + after.cpu)) / (before.lasted + after.lasted);
+  return (100 * Math.max(0, open.cpu - ofClients)) / OPEN;
 }
 
 const median = all => all.toSorted((one, other) => one - other)[Math.floor(all.length / 2)];
@@ -151,14 +168,15 @@ try {
   await until(() => `all instances and clients are there: ${JSON.stringify(seen)}`, isThere, 180);
   await server.publish('shop.yaml', 'size: 20', { type: 'yaml' });
   browser = await startBrowser();
-  const tabs = await Promise.all(Array.from({ length: TABS }, async () => (await visit({ browser, server }, 'settings')).page));
-  for (const page of tabs) await page.goto('about:blank');
-  const rest = OPEN && median([await share(OPEN), await share(OPEN), await share(OPEN)]);
-  console.log(`${'without a page'.padEnd(50)}            ${rest.toFixed(2)} %`);
+  const { page: timed } = await visit({ browser, server }, 'settings');
+  const { page: hurried } = await visit({ browser, server }, 'settings');
+  await hurried.clock.install();
+  await hurried.goto('about:blank');
   for (const path of pages) {
     const took = [];
-    for (let turn = 0; turn < TURNS; turn += 1) took.push(await time(tabs[0], path));
-    const [ms, percent] = [median(took), OPEN && (await cost(tabs, path, rest))];
+    for (let turn = 0; turn < TURNS; turn += 1) took.push(await time(timed, path));
+    await timed.goto('about:blank');
+    const [ms, percent] = [median(took), OPEN && (await cost(hurried, path))];
     if (ms > LIMITS.ms || percent > LIMITS.percent) over.push(path || 'overview');
     console.log(`${(path || 'overview').padEnd(50)} ${String(ms).padStart(6)} ms  ${percent.toFixed(2)} %`);
   }

@@ -84,7 +84,8 @@ impl<'a> Machines<'a> {
     }
 
     fn include(&self, endpoint: &Endpoint, buffer: &mut String) -> bool {
-        if self.is_whole && endpoint.ip.eq_ignore_ascii_case(self.text) {
+        let is_any = !self.is_whole && self.text.is_empty();
+        if is_any || (self.is_whole && endpoint.ip.eq_ignore_ascii_case(self.text)) {
             return true;
         }
         buffer.clear();
