@@ -79,7 +79,7 @@ pub fn processes(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
     found
 }
 
-/// The same for a list, in which each process must occur once.
+/// Puts connections together for a list, in which each process must occur once.
 pub(super) fn listed(connections: Vec<(u64, ConnectedClient)>) -> Vec<Process> {
     let mut alike: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for one in processes(connections) {

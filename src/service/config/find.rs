@@ -103,7 +103,7 @@ impl Configs {
                 }
                 total += 1;
                 found.push(entry);
-                // What cannot be on the page is dropped while it is still in the processor's cache.
+                // Configs that cannot be on the page are dropped early, while the processor has them cached.
                 if found.len() / 2 > wanted.max(KEPT_MIN) {
                     found.select_nth_unstable_by(wanted, order);
                     found.truncate(wanted);

@@ -12,14 +12,14 @@ const RUNS_DUE: usize = 20;
 /// Maximum size of a last level that is rewritten as a whole. Runs wait for the end of a merge, so it must not take long.
 const REWRITTEN_BYTES_MAX: u64 = 1 << 30;
 
-/// What to do with the runs.
+/// A way to merge the stored runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Plan {
-    /// Merge them into this empty level.
+    /// Merge the runs into this empty level.
     Apart(u8),
     /// Merge all tables into the last level.
     All,
-    /// What fjall's strategy chooses: merge them into the first level that has tables.
+    /// Use the strategy of fjall, which merges the runs into the first level that has tables.
     Leveled,
 }
 
