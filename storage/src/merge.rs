@@ -5,11 +5,11 @@
 //! So fjall has no workers for this database. All merges are done by this thread, which first checks the free space.
 //!
 //! With enough space it merges when enough runs are stored (`merge/plan.rs`). When space is low, it merges
-//! everything into the last level as soon as there is a new run, because removed rows are only deleted there.
+//! everything into the last level as soon as there is a new run, because removed rows are only deleted there. Without
+//! space for that, the merge is *stuck*. Removals then stay in memory until they make the merge fit.
 
 mod plan;
 
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -21,6 +21,7 @@ use crate::space::NoRoom;
 use crate::steady::sync_new_tables;
 use crate::store::Store;
 use plan::{Plan, Sizes};
+pub(crate) use plan::{RUNS_LISTED_MAX, RUNS_WAITING_MAX};
 
 /// Maximum size of a merged table.
 const TABLE_BYTES: u64 = 64 << 20;
@@ -80,6 +81,15 @@ impl MergeSignal {
     }
 }
 
+/// The stored rows that are neither removed nor replaced by a later run.
+#[derive(Default)]
+struct LiveRows {
+    /// Upper estimate of the size written by merging everything.
+    bytes: u64,
+    /// The part of it that is saved if the rows in memory are stored first.
+    removed_bytes: u64,
+}
+
 impl Store {
     /// The loop of the merging thread.
     pub(crate) fn merge_runs(&self) -> Result<(), StorageError> {
@@ -94,7 +104,7 @@ impl Store {
             }?;
             let is_released = self.release_replaced()?;
             self.count_due();
-            let was_stuck = self.merge_is_stuck.swap(merged.is_err(), Ordering::AcqRel);
+            let was_stuck = std::mem::replace(&mut *self.stuck_merge(), merged.err()).is_some();
             if let Err(no_room) = merged
                 && !was_stuck
             {
@@ -133,11 +143,7 @@ impl Store {
                     return Ok(Err(no_room));
                 }
             }
-            self.merge(sizes.cost(plan), |watermark| match plan {
-                Plan::Apart(level) => tree.compact(Arc::new(PullDown(0, level)), watermark),
-                Plan::All => tree.major_compact(TABLE_BYTES, watermark),
-                Plan::Leveled => tree.compact(self.data.config.compaction_strategy.clone(), watermark),
-            })?;
+            self.merge(plan, sizes.cost(plan))?;
             if tree.current_version().id() == version {
                 return Ok(Ok(()));
             }
@@ -153,27 +159,28 @@ impl Store {
         let mut cost_bytes = sizes.all();
         if self.room.check_merge(cost_bytes).is_err() {
             // Most of the data may be removed rows, in which case far less is written.
-            cost_bytes = self.live_bytes()?;
+            let live = self.live_rows()?;
+            cost_bytes = live.bytes;
             if let Err(no_room) = self.room.check_merge(cost_bytes) {
+                if self.room.check_merge(live.bytes - live.removed_bytes).is_ok() {
+                    self.seal_from(1)?;
+                }
                 return Ok(Err(no_room));
             }
         }
-        self.merge(cost_bytes, |watermark| {
-            self.data.tree.major_compact(TABLE_BYTES, watermark)
-        })?;
+        self.merge(Plan::All, cost_bytes)?;
         Ok(Ok(()))
     }
 
-    fn merge(
-        &self,
-        cost_bytes: u64,
-        merge: impl FnOnce(u64) -> Result<(), fjall::LsmError>,
-    ) -> Result<(), StorageError> {
-        let (watermark, _) = self.watermark();
+    fn merge(&self, plan: Plan, cost_bytes: u64) -> Result<(), StorageError> {
+        let (tree, (watermark, _)) = (&self.data.tree, self.watermark());
+        let merge = || match plan {
+            Plan::Apart(level) => tree.compact(Arc::new(PullDown(0, level)), watermark),
+            Plan::All => tree.major_compact(TABLE_BYTES, watermark),
+            Plan::Leveled => tree.compact(self.data.config.compaction_strategy.clone(), watermark),
+        };
         let tables = self.data.path().join("tables");
-        let merged = self
-            .room
-            .merging(cost_bytes, || sync_new_tables(&tables, || merge(watermark)));
+        let merged = self.room.merging(cost_bytes, || sync_new_tables(&tables, merge));
         merged.map_err(|source| self.error(fjall::Error::Storage(source)))?;
         self.release_replaced().map(drop)
     }
@@ -201,15 +208,18 @@ impl Store {
         .1
     }
 
-    /// Upper estimate of the size written by merging everything.
-    fn live_bytes(&self) -> Result<u64, StorageError> {
-        let (_, snapshot) = self.layered(|| self.db.snapshot());
-        let mut bytes = 0;
+    fn live_rows(&self) -> Result<LiveRows, StorageError> {
+        let (gathered, snapshot) = self.layered(|| self.db.snapshot());
+        let mut live = LiveRows::default();
         for row in snapshot.iter(&self.data) {
             let (key, value) = row.into_inner().map_err(|source| self.error(source))?;
-            bytes += (key.len() + value.len() + ROW_OVERHEAD_BYTES) as u64;
+            let row_bytes = |value: &[u8]| (key.len() + value.len() + ROW_OVERHEAD_BYTES) as u64;
+            live.bytes += row_bytes(&value);
+            if let Some(newer) = gathered.get(&key) {
+                live.removed_bytes += row_bytes(&value).saturating_sub(newer.as_deref().map_or(0, row_bytes));
+            }
         }
-        Ok(bytes)
+        Ok(live)
     }
 
     fn sizes(&self) -> Sizes {

@@ -48,7 +48,7 @@ use crate::error::StorageError;
 use crate::fault::{Faults, Point};
 use crate::gather::{Gather, GatherView, RowChange};
 use crate::log::REST_BYTES_MIN;
-use crate::merge::MergeSignal;
+use crate::merge::{MergeSignal, RUNS_LISTED_MAX, RUNS_WAITING_MAX};
 use crate::space::{NoRoom, Room};
 use crate::table::{APPLIED_KEY, encode_applied};
 
@@ -70,10 +70,6 @@ const SLOW_BYTES_PER_S: f64 = 4e6;
 /// meanwhile. So deletions can continue, and history rows that are removed in this time are never written to disk.
 const SHORT_FACTOR: usize = 32;
 
-/// Maximum number of unmerged runs. At the limit the next run waits, unless there is no space to merge. Merging begins
-/// at [`crate::table::RUNS_MAX`] runs, so the limit is only reached if it is far behind.
-const RUNS_WAITING_MAX: usize = 24;
-
 /// Interval at which a waiting thread checks again.
 const POLL: Duration = Duration::from_millis(2);
 
@@ -93,8 +89,8 @@ pub(crate) struct Store {
     flushed: AtomicBool,
     pub(crate) room: Arc<Room>,
     pub(crate) merges: MergeSignal,
-    /// Whether there is not enough disk space for the next merge.
-    pub(crate) merge_is_stuck: AtomicBool,
+    /// Set if there is not enough disk space for the next merge.
+    stuck_merge: Mutex<Option<NoRoom>>,
     /// Keeps the folder locked as long as it can be written to.
     _lock: Arc<Lock>,
 }
@@ -237,13 +233,17 @@ impl Store {
             flushed: AtomicBool::new(false),
             room,
             merges: MergeSignal::default(),
-            merge_is_stuck: AtomicBool::new(false),
+            stuck_merge: Mutex::new(None),
             _lock: lock,
         }
     }
 
     fn layers(&self) -> MutexGuard<'_, Layers> {
         self.layers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn stuck_merge(&self) -> MutexGuard<'_, Option<NoRoom>> {
+        self.stuck_merge.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn wait<'a>(&self, layers: MutexGuard<'a, Layers>) -> MutexGuard<'a, Layers> {
@@ -392,12 +392,15 @@ impl Store {
     /// Stores the collected rows when disk space is low, so that merging them can free the space of removed rows. Does
     /// not wait.
     pub(crate) fn free_room(&self) -> Result<(), StorageError> {
-        self.seal_from(1)?;
+        // Runs that cannot be merged would only pile up.
+        if self.stuck_merge().is_none() {
+            self.seal_from(1)?;
+        }
         self.merges.wake();
         Ok(())
     }
 
-    fn seal_from(&self, bytes_min: u64) -> Result<(), StorageError> {
+    pub(crate) fn seal_from(&self, bytes_min: u64) -> Result<(), StorageError> {
         let mut layers = self.layers();
         layers.check()?;
         if layers.storing.is_none() && layers.gathered_bytes as u64 >= bytes_min {
@@ -467,9 +470,13 @@ impl Store {
             // When disk space is low, each run is merged before the next one is written. Otherwise the runs could use
             // up the space for their merge.
             let runs_max = if self.room.is_short() { 0 } else { RUNS_WAITING_MAX };
-            let is_behind = self.data.tree.l0_run_count() > runs_max;
-            let must_merge = is_behind && !self.merge_is_stuck.load(Ordering::Acquire);
-            let room = self.room.check_run(gather.bytes() as u64);
+            let runs = self.data.tree.l0_run_count();
+            let stuck = *self.stuck_merge();
+            let must_merge = runs > runs_max && stuck.is_none();
+            let room = match stuck {
+                Some(no_room) if runs >= RUNS_LISTED_MAX => Err(no_room),
+                _ => self.room.check_run(gather.bytes() as u64),
+            };
             if room.is_err() && self.room.is_merging() {
                 // The end of the merge will free space.
                 std::thread::sleep(POLL);

@@ -3,7 +3,8 @@
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use raft::{ChunkWrite, HardState, NodeId, Persist, Space, Term};
@@ -195,4 +196,84 @@ fn a_folder_that_is_taken_away_is_noticed() {
         });
         assert!(matches!(*error, StorageError::FolderGone { .. }), "{error}");
     }
+}
+
+/// Rows on a volume that is then filled by others, and the free bytes that this volume reports.
+fn rows_without_room_for_a_merge(folder: &Path, rows: u64) -> (Node, Arc<AtomicU64>) {
+    form(folder, &[1]);
+    let free_bytes = Arc::new(AtomicU64::new(10_000 * MIB));
+    let reported = Arc::clone(&free_bytes);
+    let options = Options {
+        space_probe: Some(Arc::new(move || {
+            Ok(Volume {
+                free_bytes: reported.load(Ordering::SeqCst),
+                total_bytes: 100 * MIB,
+            })
+        })),
+        ..Options::default()
+    };
+    let mut node = Node::start(Folder::open(folder).unwrap().start(options).unwrap());
+    for row in 0..rows {
+        apply(&mut node, row, Some(vec![row as u8; ROW_BYTES].into()));
+    }
+    node.tables.sync().unwrap();
+    // The reserve is 10 MiB. A run must leave a quarter of it, and a merge half of it.
+    free_bytes.store(8 * MIB, Ordering::SeqCst);
+    while is_ample(&node) {
+        next_space(&node);
+    }
+    (node, free_bytes)
+}
+
+/// fjall's manifest has one byte for the number of runs.
+#[test]
+fn runs_that_cannot_be_merged_do_not_pile_up() {
+    let dir = temp_dir();
+    let (mut node, free_bytes) = rows_without_room_for_a_merge(dir.path(), 400);
+    let mut deleted = 0;
+    let refused = loop {
+        apply(&mut node, deleted, None);
+        deleted += 1;
+        assert!(deleted < 255, "more runs than a manifest can list");
+        if let Err(error) = node.tables.sync() {
+            break error;
+        }
+    };
+    assert!(matches!(refused, StorageError::NoRoom(_)), "{refused}");
+    free_bytes.store(10_000 * MIB, Ordering::SeqCst);
+    wait_for_room(&node);
+    while let Err(error) = node.tables.sync() {
+        assert!(matches!(error, StorageError::NoRoom(_)), "{error}");
+    }
+    let applied = node.tables.applied();
+    node.close();
+    let node = Node::open(dir.path());
+    assert_eq!(node.tables.applied(), applied);
+    assert_eq!(node.tables.scan(Table(6), b"").count() as u64, 400 - deleted);
+    node.close();
+}
+
+#[test]
+fn slow_deletions_are_stored_when_they_make_a_merge_fit() {
+    let dir = temp_dir();
+    let (mut node, _) = rows_without_room_for_a_merge(dir.path(), 100);
+    let state = dir.path().join("state");
+    let full = allocated(&state);
+    // An idle node checks the volume every two seconds, and then would store the deletion.
+    let mut delete_slowly = |row| {
+        apply(&mut node, row, None);
+        std::thread::sleep(Duration::from_millis(2_500));
+        node.tables.durable()
+    };
+    assert_eq!(delete_slowly(0), delete_slowly(1));
+    for row in 2..90 {
+        apply(&mut node, row, None);
+    }
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while allocated(&state) > full - 8 * MIB {
+        assert!(Instant::now() < deadline, "the tables were not merged");
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    assert_eq!(node.tables.scan(Table(6), b"").count(), 10);
+    node.close();
 }

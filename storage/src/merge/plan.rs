@@ -5,9 +5,15 @@
 //! runs are merged into a level of their own. Everything is rewritten only when the newer rows are as large as the last
 //! level.
 
-/// Number of runs at which they are merged in any case, because reading the history has to search each run. The next
-/// four can be stored during the merge.
+/// Number of runs at which they are merged in any case, because reading the history has to search each run.
 const RUNS_DUE: usize = 20;
+
+/// Maximum number of unmerged runs. At the limit the next run waits, unless there is no space to merge.
+pub(crate) const RUNS_WAITING_MAX: usize = RUNS_DUE + 4;
+
+/// Number of runs at which the next one waits even if there is no space to merge. fjall's manifest counts the runs in one
+/// byte, and is unreadable with more than 255. The rest is left for installations of snapshots.
+pub(crate) const RUNS_LISTED_MAX: usize = 200;
 
 /// Maximum size of a last level that is rewritten as a whole. Runs wait for the end of a merge, so it must not take long.
 const REWRITTEN_BYTES_MAX: u64 = 1 << 30;
@@ -74,13 +80,23 @@ impl Sizes {
             return (is_worth || runs >= RUNS_DUE).then_some(Plan::Leveled);
         }
         let newer = self.all() - last;
-        let empty_levels = self.levels.iter().take_while(|size| **size == 0).count();
-        match u8::try_from(empty_levels) {
-            _ if newer >= last || (!has_room && newer * 2 >= last) => Some(Plan::All),
-            _ if runs < RUNS_DUE => None,
-            Ok(level @ 1..) if has_room => Some(Plan::Apart(level)),
-            _ => Some(Plan::All),
+        if newer >= last || (!has_room && newer * 2 >= last) {
+            return Some(Plan::All);
         }
+        if runs < RUNS_DUE {
+            return None;
+        }
+        let own_level = self.free_level().filter(|_| has_room);
+        Some(own_level.map_or(Plan::All, Plan::Apart))
+    }
+
+    /// The deepest level that has no tables in it or above it.
+    fn free_level(&self) -> Option<u8> {
+        let levels = (1..=u8::MAX).zip(&self.levels);
+        levels
+            .take_while(|(_, size)| **size == 0)
+            .map(|(level, _)| level)
+            .last()
     }
 }
 
