@@ -20,8 +20,8 @@ use crate::error::StorageError;
 use crate::space::NoRoom;
 use crate::steady::sync_new_tables;
 use crate::store::Store;
+pub(crate) use plan::RUNS_LISTED_MAX;
 use plan::{Plan, Sizes};
-pub(crate) use plan::{RUNS_LISTED_MAX, RUNS_WAITING_MAX};
 
 /// Maximum size of a merged table.
 const TABLE_BYTES: u64 = 64 << 20;
@@ -135,6 +135,9 @@ impl Store {
             if runs >= self.runs_max() {
                 // Tables may double before they are merged, and that merge needs as much again.
                 let has_room = self.room.check_merge(4 * sizes.all()).is_ok();
+                if has_room && self.is_busy() && sizes.may_wait(runs) {
+                    return Ok(Ok(()));
+                }
                 let Some(due) = sizes.plan(runs, has_room) else {
                     return Ok(Ok(()));
                 };
@@ -234,6 +237,17 @@ impl Store {
     /// Updates the maximum size that the next merge can write.
     pub(crate) fn count_due(&self) {
         self.room.merge_is_due(self.sizes().reserved());
+    }
+
+    /// Number of unmerged runs above which the next one waits, unless there is no space to merge.
+    pub(crate) fn runs_waiting_max(&self) -> usize {
+        // When disk space is low, each run is merged before the next one is written. Otherwise the runs could use up
+        // the space for their merge.
+        if self.room.is_short() {
+            0
+        } else {
+            self.sizes().runs_waiting_max()
+        }
     }
 
     /// Total size of all tables.

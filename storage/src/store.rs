@@ -48,7 +48,7 @@ use crate::error::StorageError;
 use crate::fault::{Faults, Point};
 use crate::gather::{Gather, GatherView, RowChange};
 use crate::log::REST_BYTES_MIN;
-use crate::merge::{MergeSignal, RUNS_LISTED_MAX, RUNS_WAITING_MAX};
+use crate::merge::{MergeSignal, RUNS_LISTED_MAX};
 use crate::space::{NoRoom, Room};
 use crate::table::{APPLIED_KEY, encode_applied};
 
@@ -113,6 +113,8 @@ struct Layers {
     held: Option<NoRoom>,
     /// Whether the next gather should start with a small capacity, because the node is idle.
     resting: bool,
+    /// Whether a gather has become full since the node was last idle.
+    is_busy: bool,
     failure: Option<Failure>,
     closing: bool,
 }
@@ -226,6 +228,7 @@ impl Store {
                 durable: LogBase::default(),
                 held: None,
                 resting: false,
+                is_busy: false,
                 failure: None,
                 closing: false,
             }),
@@ -311,6 +314,7 @@ impl Store {
         layers.gathered_bytes = layers.gathering.put(changes);
         layers.applied = point;
         if layers.gathered_bytes >= GATHER_BYTES && layers.storing.is_none() {
+            layers.is_busy = true;
             layers.seal();
             self.changed.notify_all();
         }
@@ -384,9 +388,18 @@ impl Store {
         (layers.applied, layers.stored, layers.durable) = (point, point, point);
     }
 
-    /// Frees memory when the node is idle. Does not wait.
+    /// Frees memory when the node is idle, and starts the merge that has waited for that. Does not wait.
     pub(crate) fn rest(&self) -> Result<(), StorageError> {
-        self.seal_from(REST_BYTES_MIN)
+        self.seal_from(REST_BYTES_MIN)?;
+        if std::mem::take(&mut self.layers().is_busy) {
+            self.merges.wake();
+        }
+        Ok(())
+    }
+
+    /// Whether writes keep coming.
+    pub(crate) fn is_busy(&self) -> bool {
+        self.layers().is_busy
     }
 
     /// Stores the collected rows when disk space is low, so that merging them can free the space of removed rows. Does
@@ -467,12 +480,9 @@ impl Store {
     /// Waits until a run of this gather can be written. Returns false if the thread must end before.
     fn wait_for_room(&self, gather: &Gather) -> Result<bool, StorageError> {
         loop {
-            // When disk space is low, each run is merged before the next one is written. Otherwise the runs could use
-            // up the space for their merge.
-            let runs_max = if self.room.is_short() { 0 } else { RUNS_WAITING_MAX };
             let runs = self.data.tree.l0_run_count();
             let stuck = *self.stuck_merge();
-            let must_merge = runs > runs_max && stuck.is_none();
+            let must_merge = runs > self.runs_waiting_max() && stuck.is_none();
             let room = match stuck {
                 Some(no_room) if runs >= RUNS_LISTED_MAX => Err(no_room),
                 _ => self.room.check_run(gather.bytes() as u64),

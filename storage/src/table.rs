@@ -167,7 +167,7 @@ impl Tables {
         self.store().sync()
     }
 
-    /// Frees memory when the node is idle. Does not wait.
+    /// Frees memory and disk space when the node is idle. Does not wait.
     pub(crate) fn rest(&self) -> Result<(), StorageError> {
         self.store().rest()
     }

@@ -126,6 +126,33 @@ fn removed_rows_give_a_small_volume_its_room_back() {
 }
 
 #[test]
+fn replaced_rows_are_merged_away_when_the_writes_pause() {
+    const RUNS: u64 = 16;
+    let dir = temp_dir();
+    form(dir.path(), &[1]);
+    let mut node = start(dir.path(), 10_000 * MIB);
+    let state = dir.path().join("state");
+    for run in 0..RUNS {
+        apply(&mut node, 0, Some(vec![run as u8; 8 << 20].into()));
+        node.tables.sync().unwrap();
+    }
+    assert!(allocated(&state) >= RUNS * 8 * MIB, "merged while it was busy");
+    wait_for_size(&state, 32 * MIB);
+    let row = node.tables.get(Table(6), &0u64.to_be_bytes()).unwrap();
+    assert_eq!(row.unwrap()[0], RUNS as u8 - 1);
+    node.close();
+}
+
+/// Waits until merges have left at most this many bytes in the folder.
+fn wait_for_size(folder: &Path, bytes: u64) {
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while allocated(folder) > bytes {
+        assert!(Instant::now() < deadline, "the tables were not merged");
+        std::thread::sleep(Duration::from_millis(50));
+    }
+}
+
+#[test]
 fn a_snapshot_that_does_not_fit_is_neither_made_nor_received() {
     let (dir, other) = (temp_dir(), temp_dir());
     form(dir.path(), &[1, 2]);
@@ -269,11 +296,7 @@ fn slow_deletions_are_stored_when_they_make_a_merge_fit() {
     for row in 2..90 {
         apply(&mut node, row, None);
     }
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while allocated(&state) > full - 8 * MIB {
-        assert!(Instant::now() < deadline, "the tables were not merged");
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    wait_for_size(&state, full - 8 * MIB);
     assert_eq!(node.tables.scan(Table(6), b"").count(), 10);
     node.close();
 }

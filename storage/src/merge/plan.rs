@@ -4,12 +4,15 @@
 //! strategy does this for every few runs, although most rows in the level do not change. So while the disk has room,
 //! runs are merged into a level of their own. Everything is rewritten only when the newer rows are as large as the last
 //! level.
+//!
+//! While writes keep coming, the merge waits for more runs. Most of their rows are replaced or removed by then, and are
+//! never written a second time.
 
-/// Number of runs at which they are merged in any case, because reading the history has to search each run.
+/// Number of runs at which they are merged, because reading the history has to search each run.
 const RUNS_DUE: usize = 20;
 
-/// Maximum number of unmerged runs. At the limit the next run waits, unless there is no space to merge.
-pub(crate) const RUNS_WAITING_MAX: usize = RUNS_DUE + 4;
+/// The same for a small state while writes keep coming. These runs take up to 800 MiB.
+const RUNS_DUE_BUSY: usize = 100;
 
 /// Number of runs at which the next one waits even if there is no space to merge. fjall's manifest counts the runs in one
 /// byte, and is unreadable with more than 255. The rest is left for installations of snapshots.
@@ -64,21 +67,37 @@ impl Sizes {
     /// Space that must stay free for merges. A small state can then always be merged as a whole, which frees the space
     /// of removed rows.
     pub(super) fn reserved(&self) -> u64 {
-        if self.last_level() <= REWRITTEN_BYTES_MAX {
+        if self.is_small() {
             self.cost(Plan::All)
         } else {
             self.cost(Plan::Leveled)
         }
     }
 
+    /// Maximum number of unmerged runs: those that are due, and a fifth more that are stored during their merge.
+    pub(super) fn runs_waiting_max(&self) -> usize {
+        let due = if self.is_small() { RUNS_DUE_BUSY } else { RUNS_DUE };
+        due + due / 5
+    }
+
+    /// Whether a busy node with enough space should store more runs before it merges these.
+    pub(super) fn may_wait(&self, runs: usize) -> bool {
+        self.is_small() && runs < RUNS_DUE_BUSY
+    }
+
+    /// Whether the state is rewritten as a whole.
+    fn is_small(&self) -> bool {
+        self.last_level() <= REWRITTEN_BYTES_MAX
+    }
+
     /// The merge for `runs` runs, which are enough for fjall's strategy; `None` to wait for more. `has_room` says
     /// whether the tables may grow.
     pub(super) fn plan(&self, runs: usize, has_room: bool) -> Option<Plan> {
-        let last = self.last_level();
-        if last > REWRITTEN_BYTES_MAX {
+        if !self.is_small() {
             let is_worth = self.runs * 2 >= self.first_level();
             return (is_worth || runs >= RUNS_DUE).then_some(Plan::Leveled);
         }
+        let last = self.last_level();
         let newer = self.all() - last;
         if newer >= last || (!has_room && newer * 2 >= last) {
             return Some(Plan::All);
@@ -138,6 +157,13 @@ mod tests {
     }
 
     #[test]
+    fn a_busy_node_merges_before_new_runs_have_to_wait() {
+        let small = sizes(600, [0, 0, 0, 0, 0, 130]);
+        assert!(small.may_wait(99) && !small.may_wait(100));
+        assert!((101..RUNS_LISTED_MAX).contains(&small.runs_waiting_max()));
+    }
+
+    #[test]
     fn without_room_the_tables_do_not_grow() {
         assert_eq!(sizes(150, [0, 0, 0, 0, 0, 500]).plan(20, false), Some(Plan::All));
         assert_eq!(sizes(90, [0, 0, 0, 0, 0, 170]).plan(12, false), Some(Plan::All));
@@ -149,5 +175,7 @@ mod tests {
         assert_eq!(large.plan(12, true), None);
         assert_eq!(large.plan(20, true), Some(Plan::Leveled));
         assert_eq!(large.reserved(), 750 * MIB);
+        assert!(!large.may_wait(20));
+        assert_eq!(large.runs_waiting_max(), 24);
     }
 }
