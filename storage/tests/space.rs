@@ -137,18 +137,17 @@ fn replaced_rows_are_merged_away_when_the_writes_pause() {
         node.tables.sync().unwrap();
     }
     assert!(allocated(&state) >= RUNS * 8 * MIB, "merged while it was busy");
-    wait_for_size(&state, 32 * MIB);
+    wait_until("the runs are merged", || allocated(&state) < 32 * MIB);
     let row = node.tables.get(Table(6), &0u64.to_be_bytes()).unwrap();
     assert_eq!(row.unwrap()[0], RUNS as u8 - 1);
     node.close();
 }
 
-/// Waits until merges have left at most this many bytes in the folder.
-fn wait_for_size(folder: &Path, bytes: u64) {
+fn wait_until(what: &str, holds: impl Fn() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(60);
-    while allocated(folder) > bytes {
-        assert!(Instant::now() < deadline, "the tables were not merged");
-        std::thread::sleep(Duration::from_millis(50));
+    while !holds() {
+        assert!(Instant::now() < deadline, "waited a minute until {what}");
+        std::thread::sleep(Duration::from_millis(20));
     }
 }
 
@@ -283,20 +282,26 @@ fn runs_that_cannot_be_merged_do_not_pile_up() {
 #[test]
 fn slow_deletions_are_stored_when_they_make_a_merge_fit() {
     let dir = temp_dir();
-    let (mut node, _) = rows_without_room_for_a_merge(dir.path(), 100);
+    let (mut node, free_bytes) = rows_without_room_for_a_merge(dir.path(), 100);
     let state = dir.path().join("state");
     let full = allocated(&state);
-    // An idle node checks the volume every two seconds, and then would store the deletion.
+    // A check of the volume begins by reporting the free bytes, so the second report follows a whole check.
     let mut delete_slowly = |row| {
         apply(&mut node, row, None);
-        std::thread::sleep(Duration::from_millis(2_500));
+        for _ in 0..2 {
+            let changed = free_bytes.fetch_add(1, Ordering::SeqCst) + 1;
+            let metrics = node.handle.as_ref().unwrap().metrics();
+            wait_until("the volume is checked", || {
+                metrics.free_bytes.load(Ordering::Relaxed) == changed
+            });
+        }
         node.tables.durable()
     };
     assert_eq!(delete_slowly(0), delete_slowly(1));
     for row in 2..90 {
         apply(&mut node, row, None);
     }
-    wait_for_size(&state, full - 8 * MIB);
+    wait_until("the runs are merged", || allocated(&state) < full - 8 * MIB);
     assert_eq!(node.tables.scan(Table(6), b"").count(), 10);
     node.close();
 }
