@@ -20,7 +20,6 @@ use crate::error::StorageError;
 use crate::space::NoRoom;
 use crate::steady::sync_new_tables;
 use crate::store::Store;
-pub(crate) use plan::RUNS_LISTED_MAX;
 use plan::{Plan, Sizes};
 
 /// Maximum size of a merged table.
@@ -33,6 +32,33 @@ const PAUSE_FACTOR: u32 = 2;
 
 /// Time until the next attempt, if there was not enough space for a merge or a reader still used replaced tables.
 const LOOK_AGAIN: Duration = Duration::from_secs(2);
+
+/// Number of runs at which the next one waits for a stuck merge. fjall's manifest counts the runs in one byte, and is
+/// unreadable with more than 255.
+const RUNS_STUCK_MAX: usize = 200;
+
+/// Number of further runs that are stored if their removals make the merge fit.
+const RUNS_FREEING_MAX: usize = 40;
+
+/// A merge for which there is not enough disk space.
+#[derive(Clone, Copy)]
+pub(crate) struct Stuck {
+    no_room: NoRoom,
+    /// Whether the merge fits once the rows in memory are stored.
+    removals_help: bool,
+}
+
+impl Stuck {
+    /// Checks whether one more run may be stored.
+    pub(crate) fn check_runs(self, runs: usize) -> Result<(), NoRoom> {
+        let runs_max = RUNS_STUCK_MAX + if self.removals_help { RUNS_FREEING_MAX } else { 0 };
+        if runs < runs_max {
+            Ok(())
+        } else {
+            Err(self.no_room)
+        }
+    }
+}
 
 /// Wakes the thread when there is work.
 #[derive(Default)]
@@ -97,15 +123,16 @@ impl Store {
         while self.merges.wait(pause) {
             let begun = Instant::now();
             let is_little = self.sizes().runs < LITTLE_BYTES;
+            let busy_for = self.busy_for();
             let merged = if self.room.is_short() {
                 self.merge_all()
             } else {
-                self.merge_some()
+                self.merge_some(busy_for.is_some())
             }?;
             let is_released = self.release_replaced()?;
             self.count_due();
             let was_stuck = std::mem::replace(&mut *self.stuck_merge(), merged.err()).is_some();
-            if let Err(no_room) = merged
+            if let Err(Stuck { no_room, .. }) = merged
                 && !was_stuck
             {
                 tracing::warn!(
@@ -114,7 +141,8 @@ impl Store {
                 );
             }
             pause = if merged.is_ok() && is_released {
-                Duration::MAX
+                // A merge that waited for more runs is due when they stop coming.
+                busy_for.unwrap_or(Duration::MAX)
             } else {
                 LOOK_AGAIN
             };
@@ -126,7 +154,7 @@ impl Store {
     }
 
     /// Merges as long as there are enough runs, or fjall's strategy finds a level too large.
-    fn merge_some(&self) -> Result<Result<(), NoRoom>, StorageError> {
+    fn merge_some(&self, is_busy: bool) -> Result<Result<(), Stuck>, StorageError> {
         loop {
             let tree = &self.data.tree;
             let version = tree.current_version().id();
@@ -135,7 +163,7 @@ impl Store {
             if runs >= self.runs_max() {
                 // Tables may double before they are merged, and that merge needs as much again.
                 let has_room = self.room.check_merge(4 * sizes.all()).is_ok();
-                if has_room && self.is_busy() && sizes.may_wait(runs) {
+                if has_room && is_busy && sizes.may_wait(runs) {
                     return Ok(Ok(()));
                 }
                 let Some(due) = sizes.plan(runs, has_room) else {
@@ -143,7 +171,10 @@ impl Store {
                 };
                 plan = due;
                 if let Err(no_room) = self.room.check_merge(sizes.cost(plan)) {
-                    return Ok(Err(no_room));
+                    return Ok(Err(Stuck {
+                        no_room,
+                        removals_help: false,
+                    }));
                 }
             }
             self.merge(plan, sizes.cost(plan))?;
@@ -154,7 +185,7 @@ impl Store {
     }
 
     /// Merges everything into the last level if there are new runs.
-    fn merge_all(&self) -> Result<Result<(), NoRoom>, StorageError> {
+    fn merge_all(&self) -> Result<Result<(), Stuck>, StorageError> {
         let sizes = self.sizes();
         if sizes.last_level() == sizes.all() {
             return Ok(Ok(()));
@@ -165,10 +196,14 @@ impl Store {
             let live = self.live_rows()?;
             cost_bytes = live.bytes;
             if let Err(no_room) = self.room.check_merge(cost_bytes) {
-                if self.room.check_merge(live.bytes - live.removed_bytes).is_ok() {
+                let removals_help = self.room.check_merge(live.bytes - live.removed_bytes).is_ok();
+                if removals_help {
                     self.seal_from(1)?;
                 }
-                return Ok(Err(no_room));
+                return Ok(Err(Stuck {
+                    no_room,
+                    removals_help,
+                }));
             }
         }
         self.merge(Plan::All, cost_bytes)?;
@@ -176,6 +211,7 @@ impl Store {
     }
 
     fn merge(&self, plan: Plan, cost_bytes: u64) -> Result<(), StorageError> {
+        *self.stuck_merge() = None;
         let (tree, (watermark, _)) = (&self.data.tree, self.watermark());
         let merge = || match plan {
             Plan::Apart(level) => tree.compact(Arc::new(PullDown(0, level)), watermark),
@@ -228,8 +264,10 @@ impl Store {
     fn sizes(&self) -> Sizes {
         let version = self.data.tree.current_version();
         let mut levels = version.iter_levels().map(|level| level.size());
+        let run_tables = version.l0().iter().flat_map(|run| run.iter());
         Sizes {
             runs: levels.next().unwrap_or(0),
+            run_filters: run_tables.map(|table| u64::from(table.filter_size())).sum(),
             levels: levels.collect(),
         }
     }

@@ -36,7 +36,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use fjall::{AbstractTree, Database, Keyspace, PersistMode};
@@ -48,7 +48,7 @@ use crate::error::StorageError;
 use crate::fault::{Faults, Point};
 use crate::gather::{Gather, GatherView, RowChange};
 use crate::log::REST_BYTES_MIN;
-use crate::merge::{MergeSignal, RUNS_LISTED_MAX};
+use crate::merge::{MergeSignal, Stuck};
 use crate::space::{NoRoom, Room};
 use crate::table::{APPLIED_KEY, encode_applied};
 
@@ -70,6 +70,9 @@ const SLOW_BYTES_PER_S: f64 = 4e6;
 /// meanwhile. So deletions can continue, and history rows that are removed in this time are never written to disk.
 const SHORT_FACTOR: usize = 32;
 
+/// A node is busy for this long after a gather has become full. That takes some 150 publishes of 1 KiB a second.
+const BUSY_FOR: Duration = Duration::from_secs(30);
+
 /// Interval at which a waiting thread checks again.
 const POLL: Duration = Duration::from_millis(2);
 
@@ -90,7 +93,7 @@ pub(crate) struct Store {
     pub(crate) room: Arc<Room>,
     pub(crate) merges: MergeSignal,
     /// Set if there is not enough disk space for the next merge.
-    stuck_merge: Mutex<Option<NoRoom>>,
+    stuck_merge: Mutex<Option<Stuck>>,
     /// Keeps the folder locked as long as it can be written to.
     _lock: Arc<Lock>,
 }
@@ -113,8 +116,8 @@ struct Layers {
     held: Option<NoRoom>,
     /// Whether the next gather should start with a small capacity, because the node is idle.
     resting: bool,
-    /// Whether a gather has become full since the node was last idle.
-    is_busy: bool,
+    /// When the last gather became full; `None` if the node was idle since.
+    full_at: Option<Instant>,
     failure: Option<Failure>,
     closing: bool,
 }
@@ -228,7 +231,7 @@ impl Store {
                 durable: LogBase::default(),
                 held: None,
                 resting: false,
-                is_busy: false,
+                full_at: None,
                 failure: None,
                 closing: false,
             }),
@@ -245,7 +248,7 @@ impl Store {
         self.layers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn stuck_merge(&self) -> MutexGuard<'_, Option<NoRoom>> {
+    pub(crate) fn stuck_merge(&self) -> MutexGuard<'_, Option<Stuck>> {
         self.stuck_merge.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -314,7 +317,7 @@ impl Store {
         layers.gathered_bytes = layers.gathering.put(changes);
         layers.applied = point;
         if layers.gathered_bytes >= GATHER_BYTES && layers.storing.is_none() {
-            layers.is_busy = true;
+            layers.full_at = Some(Instant::now());
             layers.seal();
             self.changed.notify_all();
         }
@@ -386,20 +389,23 @@ impl Store {
         let mut layers = self.layers();
         assert!(layers.storing.is_none(), "a store during an install");
         (layers.applied, layers.stored, layers.durable) = (point, point, point);
+        drop(layers);
+        self.count_due();
+        self.merges.wake();
     }
 
     /// Frees memory when the node is idle, and starts the merge that has waited for that. Does not wait.
     pub(crate) fn rest(&self) -> Result<(), StorageError> {
         self.seal_from(REST_BYTES_MIN)?;
-        if std::mem::take(&mut self.layers().is_busy) {
+        if self.layers().full_at.take().is_some() {
             self.merges.wake();
         }
         Ok(())
     }
 
-    /// Whether writes keep coming.
-    pub(crate) fn is_busy(&self) -> bool {
-        self.layers().is_busy
+    /// How much longer the node counts as busy if no further gather becomes full. `None` if it is not busy.
+    pub(crate) fn busy_for(&self) -> Option<Duration> {
+        BUSY_FOR.checked_sub(self.layers().full_at?.elapsed())
     }
 
     /// Stores the collected rows when disk space is low, so that merging them can free the space of removed rows. Does
@@ -483,10 +489,8 @@ impl Store {
             let runs = self.data.tree.l0_run_count();
             let stuck = *self.stuck_merge();
             let must_merge = runs > self.runs_waiting_max() && stuck.is_none();
-            let room = match stuck {
-                Some(no_room) if runs >= RUNS_LISTED_MAX => Err(no_room),
-                _ => self.room.check_run(gather.bytes() as u64),
-            };
+            let listed = stuck.map_or(Ok(()), |stuck| stuck.check_runs(runs));
+            let room = listed.and_then(|()| self.room.check_run(gather.bytes() as u64));
             if room.is_err() && self.room.is_merging() {
                 // The end of the merge will free space.
                 std::thread::sleep(POLL);

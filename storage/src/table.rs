@@ -40,7 +40,7 @@ pub(crate) const RUNS_MAX: u8 = 12;
 const BLOCK_BYTES: u32 = 16 << 10;
 
 /// Size of the block cache. Frequently used rows are kept in memory by the state machine itself.
-const CACHE_BYTES: u64 = 4 << 20;
+pub(crate) const CACHE_BYTES: u64 = 4 << 20;
 
 /// Maximum length of a row's key. fjall's limit is 65,535 including the table's byte.
 pub const KEY_BYTES_MAX: usize = 60_000;

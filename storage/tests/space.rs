@@ -251,32 +251,47 @@ fn rows_without_room_for_a_merge(folder: &Path, rows: u64) -> (Node, Arc<AtomicU
     (node, free_bytes)
 }
 
-/// fjall's manifest has one byte for the number of runs.
-#[test]
-fn runs_that_cannot_be_merged_do_not_pile_up() {
-    let dir = temp_dir();
-    let (mut node, free_bytes) = rows_without_room_for_a_merge(dir.path(), 400);
-    let mut deleted = 0;
-    let refused = loop {
-        apply(&mut node, deleted, None);
-        deleted += 1;
-        assert!(deleted < 255, "more runs than a manifest can list");
-        if let Err(error) = node.tables.sync() {
-            break error;
+/// Stores each deletion as a run until that is refused, and returns their number. fjall's manifest has one byte for it.
+fn delete_until_refused(node: &mut Node) -> u64 {
+    for row in 0..255 {
+        apply(node, row, None);
+        if let Err(refused) = node.tables.sync() {
+            assert!(matches!(refused, StorageError::NoRoom(_)), "{refused}");
+            return row + 1;
         }
-    };
-    assert!(matches!(refused, StorageError::NoRoom(_)), "{refused}");
-    free_bytes.store(10_000 * MIB, Ordering::SeqCst);
-    wait_for_room(&node);
-    while let Err(error) = node.tables.sync() {
-        assert!(matches!(error, StorageError::NoRoom(_)), "{error}");
     }
+    panic!("more runs than a manifest can list");
+}
+
+fn assert_stored(node: Node, folder: &Path, rows: u64) {
+    wait_until("all rows are stored", || node.tables.sync().is_ok());
     let applied = node.tables.applied();
     node.close();
-    let node = Node::open(dir.path());
+    let node = Node::open(folder);
     assert_eq!(node.tables.applied(), applied);
-    assert_eq!(node.tables.scan(Table(6), b"").count() as u64, 400 - deleted);
+    assert_eq!(node.tables.scan(Table(6), b"").count() as u64, rows);
     node.close();
+}
+
+#[test]
+fn runs_that_cannot_be_merged_wait_for_added_space() {
+    let dir = temp_dir();
+    let (mut node, free_bytes) = rows_without_room_for_a_merge(dir.path(), 400);
+    let deleted = delete_until_refused(&mut node);
+    free_bytes.store(10_000 * MIB, Ordering::SeqCst);
+    assert_stored(node, dir.path(), 400 - deleted);
+}
+
+#[test]
+fn runs_that_cannot_be_merged_wait_for_enough_deletions() {
+    let dir = temp_dir();
+    let (mut node, _) = rows_without_room_for_a_merge(dir.path(), 400);
+    for row in delete_until_refused(&mut node)..390 {
+        apply(&mut node, row, None);
+    }
+    let state = dir.path().join("state");
+    wait_until("the runs are merged", || allocated(&state) < 8 * MIB);
+    assert_stored(node, dir.path(), 10);
 }
 
 #[test]
@@ -297,8 +312,10 @@ fn slow_deletions_are_stored_when_they_make_a_merge_fit() {
         }
         node.tables.durable()
     };
-    assert_eq!(delete_slowly(0), delete_slowly(1));
-    for row in 2..90 {
+    // The first deletion may be stored before the node knows that it cannot merge.
+    delete_slowly(0);
+    assert_eq!(delete_slowly(1), delete_slowly(2));
+    for row in 3..90 {
         apply(&mut node, row, None);
     }
     wait_until("the runs are merged", || allocated(&state) < full - 8 * MIB);

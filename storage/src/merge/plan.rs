@@ -14,9 +14,8 @@ const RUNS_DUE: usize = 20;
 /// The same for a small state while writes keep coming. These runs take up to 800 MiB.
 const RUNS_DUE_BUSY: usize = 100;
 
-/// Number of runs at which the next one waits even if there is no space to merge. fjall's manifest counts the runs in one
-/// byte, and is unreadable with more than 255. The rest is left for installations of snapshots.
-pub(crate) const RUNS_LISTED_MAX: usize = 200;
+/// Maximum size of the filters of the runs that wait for more. Each lookup asks all of them, so they must fit into the cache.
+const FILTER_BYTES_MAX: u64 = crate::table::CACHE_BYTES / 2;
 
 /// Maximum size of a last level that is rewritten as a whole. Runs wait for the end of a merge, so it must not take long.
 const REWRITTEN_BYTES_MAX: u64 = 1 << 30;
@@ -37,6 +36,8 @@ pub(super) enum Plan {
 pub(super) struct Sizes {
     /// Runs that are not merged yet. They are level 0.
     pub(super) runs: u64,
+    /// The filters of these runs.
+    pub(super) run_filters: u64,
     /// The levels from 1 on.
     pub(super) levels: Vec<u64>,
 }
@@ -82,7 +83,7 @@ impl Sizes {
 
     /// Whether a busy node with enough space should store more runs before it merges these.
     pub(super) fn may_wait(&self, runs: usize) -> bool {
-        self.is_small() && runs < RUNS_DUE_BUSY
+        self.is_small() && runs < RUNS_DUE_BUSY && self.run_filters < FILTER_BYTES_MAX
     }
 
     /// Whether the state is rewritten as a whole.
@@ -128,6 +129,7 @@ mod tests {
     fn sizes(runs: u64, levels: [u64; 6]) -> Sizes {
         Sizes {
             runs: runs * MIB,
+            run_filters: runs * 2_000,
             levels: levels.map(|size| size * MIB).to_vec(),
         }
     }
@@ -160,7 +162,16 @@ mod tests {
     fn a_busy_node_merges_before_new_runs_have_to_wait() {
         let small = sizes(600, [0, 0, 0, 0, 0, 130]);
         assert!(small.may_wait(99) && !small.may_wait(100));
-        assert!((101..RUNS_LISTED_MAX).contains(&small.runs_waiting_max()));
+        assert_eq!(small.runs_waiting_max(), 120);
+    }
+
+    #[test]
+    fn runs_of_many_small_rows_do_not_wait() {
+        let many = Sizes {
+            run_filters: 3 * MIB,
+            ..sizes(300, [0, 0, 0, 0, 0, 130])
+        };
+        assert!(!many.may_wait(50));
     }
 
     #[test]
