@@ -1,7 +1,7 @@
 // Every page, in both languages, light and dark, on a desk and on a phone.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { fits, go, isAccessible, setUp, shoot, visit } from './server.mjs';
+import { fits, go, isAccessible, setUp, shoot, until, visit } from './server.mjs';
 import { looksRight } from './sight.mjs';
 
 const at = setUp();
@@ -15,6 +15,8 @@ const SCREENS = {
   'phone-zh': { viewport: { width: 390, height: 780 }, locale: 'zh-CN' },
 };
 
+const QUIET_MS = 120;
+
 let filled;
 
 async function fill() {
@@ -24,14 +26,32 @@ async function fill() {
   await at.server.publish('gateway.yaml', 'size: 10', { type: 'yaml', namespaceId: 'prod' });
 }
 
+/**
+ * Returns a function that waits until the page has had no open request for a moment. Playwright's `networkidle` does not
+ * wait again when only the hash of the address changes.
+ */
+function watchRequests(page) {
+  const open = new Set();
+  let last = 0;
+  const answered = request => open.delete(request) && (last = Date.now());
+  page.on('request', request => open.add(request));
+  page.on('response', answer => answered(answer.request()));
+  page.on('requestfailed', answered);
+  return () => {
+    last = Date.now();
+    return until('the page has its answers', () => open.size === 0 && Date.now() - last > QUIET_MS);
+  };
+}
+
 for (const [name, options] of Object.entries(SCREENS)) {
   test(`every page loads: ${name}`, async () => {
     await (filled ??= fill());
     const { page, wrong } = await visit(at, 'settings', options);
+    const loaded = watchRequests(page);
     for (const path of PAGES) {
       await go(page, path);
       await page.getByRole('heading', { level: 1 }).waitFor();
-      await page.waitForLoadState('networkidle');
+      await loaded();
       assert.equal(await page.getByText(/could not be loaded|无法加载/).count(), 0, path);
       await fits(page, `${name} ${path}`);
       await looksRight(page, `${name} ${path}`);

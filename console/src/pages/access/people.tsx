@@ -58,7 +58,7 @@ export function RolesOf({ person }: { person: Person }) {
   const { t } = useTranslation();
   return (
     <>
-      {person.roles.join(', ')}
+      <span className="roles">{person.roles.join(', ')}</span>
       {person.mappedRoles.length > 0 && <span className="under">{t('From groups: {{roles}}', { roles: person.mappedRoles.join(', ') })}</span>}
       {person.lacksGroups && <span className="under warn">{t('The identity provider has not sent the claim “{{claim}}”.', { claim: person.missingClaim ?? '' })}</span>}
     </>
