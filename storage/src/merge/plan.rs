@@ -17,6 +17,10 @@ const RUNS_DUE_BUSY: usize = 100;
 /// Maximum size of the filters of the runs that wait for more. Each lookup asks all of them, so they must fit into the cache.
 const FILTER_BYTES_MAX: u64 = crate::table::CACHE_BYTES / 2;
 
+/// Minimum size of runs that wait for more, as a multiple of their filters. It stands for rows of 250 bytes on average.
+/// With smaller rows, waiting saves few bytes, and reading the history becomes several times slower.
+const BYTES_PER_FILTER_BYTE_MIN: u64 = 200;
+
 /// Maximum size of a last level that is rewritten as a whole. Runs wait for the end of a merge, so it must not take long.
 const REWRITTEN_BYTES_MAX: u64 = 1 << 30;
 
@@ -83,7 +87,8 @@ impl Sizes {
 
     /// Whether a busy node with enough space should store more runs before it merges these.
     pub(super) fn may_wait(&self, runs: usize) -> bool {
-        self.is_small() && runs < RUNS_DUE_BUSY && self.run_filters < FILTER_BYTES_MAX
+        let filters_max = FILTER_BYTES_MAX.min(self.runs / BYTES_PER_FILTER_BYTE_MIN);
+        self.is_small() && runs < RUNS_DUE_BUSY && self.run_filters < filters_max
     }
 
     /// Whether the state is rewritten as a whole.
@@ -167,11 +172,13 @@ mod tests {
 
     #[test]
     fn runs_of_many_small_rows_do_not_wait() {
-        let many = Sizes {
-            run_filters: 3 * MIB,
-            ..sizes(300, [0, 0, 0, 0, 0, 130])
+        let with_filters = |runs, run_filters| Sizes {
+            run_filters,
+            ..sizes(runs, [0, 0, 0, 0, 0, 130])
         };
-        assert!(!many.may_wait(50));
+        assert!(with_filters(300, MIB).may_wait(50));
+        assert!(!with_filters(100, MIB).may_wait(15));
+        assert!(!with_filters(700, 3 * MIB).may_wait(90));
     }
 
     #[test]
