@@ -146,16 +146,13 @@ fn the_dashboard_asks_for_metrics_that_there_are() {
 fn files_that_the_manual_names_exist() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let folders = [
-        "cli",
         "console",
-        "domain",
-        "engine",
+        "crates",
         "fuzz",
         "jepsen",
         "loadtest",
         "packaging",
         "proto",
-        "provider",
         "raft",
         "src",
         "storage",

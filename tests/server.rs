@@ -10,7 +10,7 @@ mod accounts;
 mod certificates;
 #[path = "scaling/cluster.rs"]
 mod cluster;
-#[path = "../provider/src/ldap/tests/directory.rs"]
+#[path = "../crates/identity/src/ldap/tests/directory.rs"]
 mod directory;
 #[path = "http_door/support.rs"]
 mod door;
@@ -18,7 +18,7 @@ mod grpc_client;
 #[path = "grpc_client/node.rs"]
 mod grpc_node;
 mod ports;
-#[path = "../provider/src/oidc/tests/mock.rs"]
+#[path = "../crates/identity/src/oidc/tests/mock.rs"]
 mod provider_mock;
 
 mod access;

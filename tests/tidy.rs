@@ -10,13 +10,13 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Folders with the modules of the server: the root crate and the crates below it.
-const SERVER: &[&str] = &["src", "engine/src", "domain/src"];
+const SERVER: &[&str] = &["src", "crates/engine/src", "crates/domain/src"];
 
 /// Crates that count as one module, and their folders.
 const WHOLE: &[(&str, &str)] = &[
-    ("cli", "cli/src"),
-    ("provider", "provider/src"),
-    ("migration", "migration/src"),
+    ("cli", "crates/cli/src"),
+    ("identity", "crates/identity/src"),
+    ("migration", "crates/migration/src"),
 ];
 
 /// The modules of the server that each module may use. The order is that of docs/architecture.md: a module may
@@ -40,7 +40,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "terminal",
         ],
     ),
-    ("provider", &["migration", "settings", "access", "clock", "error"]),
+    ("identity", &["migration", "settings", "access", "clock", "error"]),
     ("migration", &["archive", "model", "clock", "error"]),
     ("backup", &["clock", "state", "config", "access"]),
     ("errand", &[]),
@@ -123,7 +123,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         &[
             "ai",
             "proposal",
-            "provider",
+            "identity",
             "migration",
             "follow",
             "lock",
@@ -226,26 +226,26 @@ const BANNED: &[(&str, &[&str], &str)] = &[
     ),
     (
         "tokio::spawn(",
-        &["engine/src/shutdown.rs"],
+        &["crates/engine/src/shutdown.rs"],
         "every task is tracked: shutdown::spawn",
     ),
     (
         "Instant::now()",
-        &["engine/src/clock.rs", "storage/src/"],
+        &["crates/engine/src/clock.rs", "storage/src/"],
         "time comes from clock",
     ),
     (
         "SystemTime::now()",
-        &["engine/src/clock.rs"],
+        &["crates/engine/src/clock.rs"],
         "time comes from clock",
     ),
     (
         "std::env::var",
         &[
-            "engine/src/settings.rs",
-            "engine/src/settings/",
-            "cli/src/profile.rs",
-            "domain/src/seeded.rs",
+            "crates/engine/src/settings.rs",
+            "crates/engine/src/settings/",
+            "crates/cli/src/profile.rs",
+            "crates/domain/src/seeded.rs",
         ],
         "settings are read in one place",
     ),
@@ -254,11 +254,11 @@ const BANNED: &[(&str, &[&str], &str)] = &[
 /// Existing functions with more than 70 lines. Add one only with a reason.
 const LONG_FUNCTIONS: &[&str] = &[
     // A single struct literal that connects the parts of the loop.
-    "engine/src/consensus/node.rs: start",
+    "crates/engine/src/consensus/node.rs: start",
     // A single struct literal with the initial state of the core.
     "raft/src/node.rs: new",
     // Lists: a command or a question each, with the one call that answers it.
-    "cli/src/config.rs: run",
+    "crates/cli/src/config.rs: run",
     "src/service/questions.rs: answer_node",
 ];
 
@@ -372,11 +372,11 @@ fn functions_do_not_cross_the_limit() {
     let mut long = BTreeSet::new();
     for file in [
         "src",
-        "cli/src",
-        "provider/src",
-        "migration/src",
-        "domain/src",
-        "engine/src",
+        "crates/cli/src",
+        "crates/identity/src",
+        "crates/migration/src",
+        "crates/domain/src",
+        "crates/engine/src",
         "raft/src",
         "storage/src",
         "proto/src",
@@ -587,19 +587,7 @@ fn rust_files(dir: &str) -> Vec<PathBuf> {
 
 fn all_rust_files() -> Vec<PathBuf> {
     [
-        "src",
-        "cli",
-        "provider",
-        "migration",
-        "domain",
-        "engine",
-        "tests",
-        "raft",
-        "storage",
-        "proto",
-        "jepsen",
-        "loadtest",
-        "fuzz",
+        "src", "crates", "tests", "raft", "storage", "proto", "jepsen", "loadtest", "fuzz",
     ]
     .iter()
     .flat_map(|dir| rust_files(dir))

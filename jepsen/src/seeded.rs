@@ -38,7 +38,7 @@ pub enum Finder {
     Naming,
 }
 
-/// Bugs of `domain/src/seeded.rs` that these scenarios must find. That file has more, which other tests find.
+/// Bugs of `crates/domain/src/seeded.rs` that these scenarios must find. That file has more, which other tests find.
 pub const BUGS: [Bug; 9] = [
     Bug {
         name: "stale-read",

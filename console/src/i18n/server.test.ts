@@ -11,12 +11,12 @@ const SHOWN = [
   'src/api_code.rs',
   'src/http',
   'src/service',
-  ...['access', 'ai/resource.rs', 'ai/skill.rs', 'archive', 'config', 'model', 'namespace.rs', 'naming', 'proposal', 'state/rows/proposal.rs', 'syntax'].map(name => `domain/src/${name}`),
-  'engine/src/error.rs',
-  'engine/src/consensus/handle.rs',
-  'engine/src/probe/plan.rs',
-  'migration/src',
-  'domain/src/follow',
+  ...['access', 'ai/resource.rs', 'ai/skill.rs', 'archive', 'config', 'model', 'namespace.rs', 'naming', 'proposal', 'state/rows/proposal.rs', 'syntax'].map(name => `crates/domain/src/${name}`),
+  'crates/engine/src/error.rs',
+  'crates/engine/src/consensus/handle.rs',
+  'crates/engine/src/probe/plan.rs',
+  'crates/migration/src',
+  'crates/domain/src/follow',
   'raft/src/error.rs',
 ];
 
@@ -28,8 +28,8 @@ const OF_OTHERS = new RegExp(
     'src/http/ai/(a2a|client|lifecycle|mcp|registry)|src/service/ai/(agents|http_clients|mcp|mcp_services|mcp_states|mod)[.]rs',
     'src/http/(cluster|form[.]rs|multipart|config/(capacity|client_metrics|history|listener|reading|v1|v2)|door/listener|naming/(admission|batch|beat|catalog|health|metadata|params|prometheus))',
     'src/service/(fuzzy|naming[.]rs|config/watch|naming/(client|switches)[.]rs)',
-    'migration/src/(archive|mysql|http/tls|r_nacos/(folder|grants|packed|replay|sqlite|writer)|client/(details|grpc|history|limits|listen|writing))',
-    'domain/src/(access/token|model/subnet|naming/(registry|replica)[./])',
+    'crates/migration/src/(archive|mysql|http/tls|r_nacos/(folder|grants|packed|replay|sqlite|writer)|client/(details|grpc|history|limits|listen|writing))',
+    'crates/domain/src/(access/token|model/subnet|naming/(registry|replica)[./])',
   ].join('|'),
 );
 

@@ -106,7 +106,7 @@ pub mod envelope {
         ProposalEdit(super::ProposalEdit),
     }
 }
-/// What to remember of another registry that this cluster follows; domain/src/follow says what it is for.
+/// What to remember of another registry that this cluster follows; crates/domain/src/follow says what it is for.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct FollowEdit {
     /// Exactly one; a node that does not know it stops applying.
@@ -261,7 +261,7 @@ pub struct Author {
     #[prost(string, tag = "5")]
     pub emergency: ::prost::alloc::string::String,
 }
-/// A change of a proposal; domain/src/proposal says what each one does.
+/// A change of a proposal; crates/domain/src/proposal says what each one does.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ProposalEdit {
     /// JSON.
@@ -271,7 +271,7 @@ pub struct ProposalEdit {
     #[prost(message, optional, tag = "2")]
     pub changes: ::core::option::Option<ConfigBatch>,
 }
-/// A change of a distributed lock; domain/src/lock says what each one does.
+/// A change of a distributed lock; crates/domain/src/lock says what each one does.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LockEdit {
     /// Exactly one; a node that does not know it stops applying.
@@ -356,7 +356,7 @@ pub struct TrimAudit {
     #[prost(uint32, tag = "2")]
     pub rows_max: u32,
 }
-/// A change of users, roles or permissions; domain/src/access/directory.rs says what each one does.
+/// A change of users, roles or permissions; crates/domain/src/access/directory.rs says what each one does.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AccessEdit {
     /// Exactly one; a node that does not know it stops applying.
@@ -440,7 +440,7 @@ pub struct CompanyAccount {
     #[prost(string, tag = "3")]
     pub name: ::prost::alloc::string::String,
 }
-/// A login with such an account; domain/src/access/company.rs has the rules.
+/// A login with such an account; crates/domain/src/access/company.rs has the rules.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CompanyLogin {
     /// The account.
@@ -479,7 +479,7 @@ pub struct UserLock {
     #[prost(bool, tag = "2")]
     pub locked: bool,
 }
-/// Which secrets sign login tokens; domain/src/access/secrets.rs has the rules.
+/// Which secrets sign login tokens; crates/domain/src/access/secrets.rs has the rules.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TokenSecrets {
     /// Name of the cluster: the first eight digits of its id.
@@ -793,7 +793,7 @@ pub mod config_step {
         Remove(::prost::alloc::boxed::Box<super::ConfigRemove>),
     }
 }
-/// Changes a prompt or a skill; domain/src/ai/resource.rs has the rules.
+/// Changes a prompt or a skill; crates/domain/src/ai/resource.rs has the rules.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ResourcePut {
     /// `prompt` or `skill`.

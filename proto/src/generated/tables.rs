@@ -272,7 +272,7 @@ pub struct Result {
     /// Counter of the operation.
     #[prost(uint64, tag = "1")]
     pub counter: u64,
-    /// Kind of outcome; see domain/src/state/outcome.rs.
+    /// Kind of outcome; see crates/domain/src/state/outcome.rs.
     #[prost(uint32, tag = "2")]
     pub kind: u32,
     /// First number of the outcome, its meaning depends on the kind.

@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-pub use provider::oidc::{COOKIE_S, Return};
-use provider::oidc::{Departure, OidcError, OidcLogins, ProgramError, flow_key};
+pub use identity::oidc::{COOKIE_S, Return};
+use identity::oidc::{Departure, OidcError, OidcLogins, ProgramError, flow_key};
 use serde::Serialize;
 
 use super::logins::LoginResult;
@@ -109,7 +109,7 @@ impl Access {
     }
 
     /// The provider, and the key with which any node of the cluster can finish a login.
-    fn provider_with_key(&self) -> Result<(&OidcLogins, provider::oidc::FlowKey), NoArrival> {
+    fn provider_with_key(&self) -> Result<(&OidcLogins, identity::oidc::FlowKey), NoArrival> {
         let unknown = NoArrival::Denied(Denied::Starting);
         let oidc = self.company.oidc.as_ref().ok_or(unknown)?;
         let directory = self.directory();

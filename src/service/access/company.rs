@@ -9,9 +9,9 @@ use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use provider::SetUpError;
-use provider::ldap::{LdapLogins, Verdict};
-use provider::oidc::OidcLogins;
+use identity::SetUpError;
+use identity::ldap::{LdapLogins, Verdict};
+use identity::oidc::OidcLogins;
 use serde::{Deserialize, Serialize};
 
 use super::accounts::check_name;

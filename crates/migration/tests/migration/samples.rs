@@ -13,7 +13,7 @@ use migration::source::Each;
 use serde_json::Value;
 use tempfile::TempDir;
 
-const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/fixtures/migration");
+const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/fixtures/migration");
 
 /// The folder in `rnacos-data-folder.tar.gz`.
 const UNPACKED: &str = "r-data";

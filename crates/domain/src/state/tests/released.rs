@@ -32,7 +32,7 @@ fn kinds_of(level: u32) -> usize {
 #[test]
 fn a_released_log_gives_the_tables_that_the_release_has_stored() {
     for (release, level) in [("64e7c5f", COMMAND_LEVEL), ("3f045f5", ACCESS_LEVEL)] {
-        let archive = format!("../tests/fixtures/released/{release}.tar.gz");
+        let archive = format!("../../tests/fixtures/released/{release}.tar.gz");
         let folders = TempDir::new().expect("a folder");
         let mut tar = Process::new("tar");
         let tar = tar

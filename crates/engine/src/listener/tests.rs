@@ -20,7 +20,7 @@ const PATIENCE: Duration = Duration::from_secs(20);
 /// Peers authenticate with the cluster token and may do so without TLS, even if clients must use TLS.
 #[tokio::test]
 async fn where_tls_is_required_peers_come_in_clear_text() {
-    let fixtures = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fixtures/tls");
+    let fixtures = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/tls");
     let files = Files {
         certificates: fixtures.join("first.cert.pem"),
         key: fixtures.join("first.key.pem"),
