@@ -102,6 +102,27 @@ pub(super) async fn admit<R: Guarded>(call: &Call, request: &R) -> Result<(), Fa
     Ok(())
 }
 
+impl ai::Permissions for Call {
+    /// For resources that only the handler knows, after [`admit`] has identified the user.
+    fn permit(&self, resource: &Resource<'_>, action: Action) -> engine::error::Result<()> {
+        let Some(access) = self.gateway.access() else {
+            return Ok(());
+        };
+        let who = self.who.get().unwrap_or(&Identity::Nobody);
+        let Err(denied) = access.permit(who, &Needs::Resource(*resource, action)) else {
+            return Ok(());
+        };
+        if access.guards(Area::Applications) {
+            return Err(denied.into());
+        }
+        // `admit` has recorded clients without a login.
+        if access.observes() && *who != Identity::Nobody {
+            access.observed.note_served(&refusable(self, who.name()), denied);
+        }
+        Ok(())
+    }
+}
+
 /// Identifies the user, and remembers the login for the connection.
 async fn identify(call: &Call, access: &Access, credentials: &Credentials<'_>) -> Result<Identity, Denied> {
     let shown = &call.client.logins;
@@ -219,7 +240,7 @@ fn name_in(json: &Json<'_>) -> String {
 
 /// Checks access to something of the AI registry.
 fn registered((namespace, name): (&str, &str), action: Action, check: &mut Check<'_>) -> Result<(), Denied> {
-    let namespace = NamespaceId::new(namespace);
+    let namespace = NamespaceId::new(namespace.trim());
     let name = Some(name).filter(|name| !name.trim().is_empty());
     check(Needs::Resource(ai::resource(&namespace, name), action))
 }

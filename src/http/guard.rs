@@ -18,6 +18,7 @@ use super::{cookie, names};
 use crate::service::Services;
 use crate::service::access::observed::Refusable;
 use crate::service::access::{self as service, Area, Credentials, Denied, Identity, Needs};
+use crate::service::ai::Permissions;
 use domain::access::{Action, Kind, Resource, Visible};
 use domain::model::NamespaceId;
 use engine::error::Result;
@@ -425,6 +426,12 @@ impl Rights {
             user: self.who.name(),
             asked: (asked.route.verb.as_str(), asked.route.path),
         })
+    }
+}
+
+impl Permissions for Rights {
+    fn permit(&self, resource: &Resource<'_>, action: Action) -> Result<()> {
+        Rights::permit(self, resource, action)
     }
 }
 

@@ -20,6 +20,7 @@ use crate::grpc::dispatch::{Call, Failure, Row, rows};
 use crate::service::ai::skills::prompt_key;
 use crate::service::ai::{self, AgentRelease, McpName, McpRelease, ReleaseAs};
 use crate::service::naming::NewInstance;
+use domain::access::Action;
 use domain::ai::agent::Endpoint as AgentEndpoint;
 use domain::ai::{Object, mcp, text};
 use domain::model::{Endpoint, ServiceKey};
@@ -82,7 +83,7 @@ async fn query_mcp<'a>(
         .services()
         .ai
         .mcp
-        .server(&namespace, name, given(&request.version))?;
+        .server(&namespace, name, given(&request.version), call)?;
     Ok(QueryMcpServerResponse {
         server: json(found)?,
         ..QueryMcpServerResponse::ok()
@@ -116,7 +117,7 @@ async fn release_mcp<'a>(
         .services()
         .ai
         .mcp
-        .release(&release, how, &call.caller())
+        .release(&release, how, &call.caller(), call)
         .await?;
     Ok(ReleaseMcpServerResponse {
         id: Some(id.into()),
@@ -168,7 +169,11 @@ async fn mcp_endpoint<'a>(
             }
         }
     } else {
-        let service = call.services().ai.mcp.service(&namespace, name, version)?;
+        let service = call
+            .services()
+            .ai
+            .mcp
+            .service_to_join(&namespace, name, version, call)?;
         change(call, &service, wish, instance)?;
     }
     Ok(McpServerEndpointResponse {
@@ -222,6 +227,7 @@ async fn query_agent<'a>(
         named("agentName", &request.name)?,
         given(&request.version),
         given(&request.registration_type),
+        call,
     )?;
     Ok(QueryAgentCardResponse {
         card: json(Value::Object(card).to_string())?,
@@ -262,7 +268,13 @@ async fn agent_endpoint<'a>(
     let wish = Wish::read(&request.kind)?;
     let namespace = ai::namespace(Some(&request.namespace))?;
     let (version, instance) = agent_instance(call, &object("endpoint", &request.endpoint)?)?;
-    let service = ai::agent_service(&namespace, named("agentName", &request.name)?, &version)?;
+    let service = ai::agent_service(
+        &namespace,
+        named("agentName", &request.name)?,
+        &version,
+        call,
+        Action::Write,
+    )?;
     change(call, &service, wish, instance)?;
     Ok(AgentEndpointResponse {
         kind: request.kind,
@@ -297,7 +309,13 @@ async fn agent_endpoints<'a>(
             "all addresses of a batch must have the same version",
         ));
     }
-    let service = ai::agent_service(&namespace, named("agentName", &request.name)?, &version)?;
+    let service = ai::agent_service(
+        &namespace,
+        named("agentName", &request.name)?,
+        &version,
+        call,
+        Action::Write,
+    )?;
     let set = set.into_iter().map(|(_, instance)| instance).collect();
     Connected::of(call)?.client.register(&service, set)?;
     Ok(AgentEndpointResponse {

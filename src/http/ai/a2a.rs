@@ -36,7 +36,12 @@ fn get(call: Call<'_>) -> Result<Answer> {
         given(&call.params, "version"),
         given(&call.params, "registrationType"),
     );
-    call.reply(call.services.ai.agents.card(&namespace, &name, version, kind)?)
+    call.reply(
+        call.services
+            .ai
+            .agents
+            .card(&namespace, &name, version, kind, &call.rights())?,
+    )
 }
 
 fn list(call: Call<'_>) -> Result<Answer> {

@@ -12,11 +12,10 @@ use crate::http::answer::Answer;
 use crate::http::reply::{self, Reply};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
-use crate::service::ai::http_clients;
+use crate::service::ai::http_clients::{self, Registration};
 use crate::service::ai::skills::{prompt_key, skill_key};
 use domain::access::Action;
 use domain::ai::resource::{Key, Stored};
-use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -116,20 +115,11 @@ fn times() -> Value {
     })
 }
 
-/// An address of an MCP server.
-struct Served {
-    namespace: NamespaceId,
-    server: String,
-    address: String,
-    port: u16,
-    program: String,
-}
-
-fn served(call: &Call<'_>) -> Result<Served> {
+fn registration(call: &Call<'_>) -> Result<Registration> {
     let (namespace, server) = (namespace(call)?, required(&call.params, "mcpName")?);
     permit(call, &namespace, Some(server), Action::Write)?;
     let port = required(&call.params, "port")?;
-    Ok(Served {
+    Ok(Registration {
         namespace,
         server: server.to_owned(),
         address: required(&call.params, "address")?.trim().to_owned(),
@@ -142,39 +132,25 @@ fn served(call: &Call<'_>) -> Result<Served> {
 }
 
 fn serve(call: Call<'_>) -> Result<Answer> {
-    let (served, services) = (served(&call)?, Arc::clone(call.services));
+    let (registration, services, rights) = (registration(&call)?, Arc::clone(call.services), call.rights());
     let version = given(&call.params, "version").map(|version| version.trim().to_owned());
     call.reply_later(async move {
-        let (server, at) = (
-            (&served.namespace, &*served.server),
-            (&*served.address, served.port),
-        );
-        services
-            .ai
-            .mcp
-            .serve(server, version.as_deref(), at, &served.program)
-            .await?;
+        let servers = &services.ai.mcp;
+        servers.serve(&registration, version.as_deref(), &rights).await?;
         Ok(times())
     })
 }
 
 fn stop_serving(call: Call<'_>) -> Result<Answer> {
-    let (served, services) = (served(&call)?, Arc::clone(call.services));
-    let stopped = async move {
-        let (server, at) = (
-            (&served.namespace, &*served.server),
-            (&*served.address, served.port),
-        );
-        services.ai.mcp.stop_serving(server, at, &served.program).await
-    };
+    let (registration, services, rights) = (registration(&call)?, Arc::clone(call.services), call.rights());
+    let stopped = async move { services.ai.mcp.stop_serving(&registration, &rights).await };
     call.done_after(stopped, OK)
 }
 
-/// Any login may send it: it only keeps alive what was registered with a permission.
 fn heartbeat(call: Call<'_>) -> Result<Answer> {
-    let (program, services) = (program(&call)?, Arc::clone(call.services));
+    let (program, services, rights) = (program(&call)?, Arc::clone(call.services), call.rights());
     call.reply_later(async move {
-        services.ai.mcp.heartbeat(&program).await?;
+        services.ai.mcp.heartbeat(&program, &rights).await?;
         Ok(times())
     })
 }

@@ -57,7 +57,11 @@ pub(super) fn named(name: &str) -> McpName<'_> {
 fn get(call: Call<'_>) -> Result<Answer> {
     let (namespace, name) = server(&call, Action::Read)?;
     let version = given(&call.params, "version");
-    let found = call.services.ai.mcp.server(&namespace, named(&name), version)?;
+    let found = call
+        .services
+        .ai
+        .mcp
+        .server(&namespace, named(&name), version, &call.rights())?;
     reply_text(&call, found)
 }
 
@@ -69,7 +73,7 @@ fn get_any(call: Call<'_>) -> Result<Answer> {
         .services
         .ai
         .mcp
-        .any_server(&namespace, named(&name), version)?;
+        .any_server(&namespace, named(&name), version, &call.rights())?;
     reply_text(&call, found)
 }
 
@@ -116,8 +120,8 @@ pub(super) fn put(
     release: McpRelease,
     how: ReleaseAs,
 ) -> impl Future<Output = Result<String>> + Send + use<> {
-    let (services, caller) = (Arc::clone(call.services), call.caller());
-    async move { services.ai.mcp.release(&release, how, &caller).await }
+    let (services, caller, rights) = (Arc::clone(call.services), call.caller(), call.rights());
+    async move { services.ai.mcp.release(&release, how, &caller, &rights).await }
 }
 
 fn create(call: Call<'_>) -> Result<Answer> {
@@ -150,12 +154,12 @@ fn update(call: Call<'_>) -> Result<Answer> {
 fn delete(call: Call<'_>) -> Result<Answer> {
     let (namespace, name) = server(&call, Action::Write)?;
     let version = given(&call.params, "version").map(str::to_owned);
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let (services, caller, rights) = (Arc::clone(call.services), call.caller(), call.rights());
     let deleted = async move {
         services
             .ai
             .mcp
-            .delete(&namespace, named(&name), version.as_deref(), &caller)
+            .delete(&namespace, named(&name), version.as_deref(), &caller, &rights)
             .await
     };
     call.done_after(deleted, OK)

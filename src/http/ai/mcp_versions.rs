@@ -107,14 +107,14 @@ fn put_draft(call: &Call<'_>, is_there: bool) -> Result<Answer> {
     let namespace = release.namespace.clone();
     let name = text(&release.server, "name").unwrap_or_default().to_owned();
     let version = version_of(&release.server).unwrap_or_default().to_owned();
-    let (services, dialect) = (Arc::clone(call.services), call.route.dialect);
+    let (services, dialect, rights) = (Arc::clone(call.services), call.route.dialect, call.rights());
     let made = put(call, release, ReleaseAs::Draft { is_there });
     Ok(Answer::later(async move {
         made.await?;
         let found = services
             .ai
             .mcp
-            .any_server(&namespace, named(&name), Some(&version))?;
+            .any_server(&namespace, named(&name), Some(&version), &rights)?;
         Ok(dialect.reply_json(found.into()))
     }))
 }
@@ -132,12 +132,12 @@ fn delete_draft(call: Call<'_>) -> Result<Answer> {
     let summary = call.services.ai.mcp.summary(&namespace, named(&name))?;
     let draft = summary.draft().map(str::to_owned);
     let draft = draft.ok_or_else(|| Error::NotFound(format!("the MCP server {name} has no draft")))?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let (services, caller, rights) = (Arc::clone(call.services), call.caller(), call.rights());
     let deleted = async move {
         services
             .ai
             .mcp
-            .delete(&namespace, named(&name), Some(&draft), &caller)
+            .delete(&namespace, named(&name), Some(&draft), &caller, &rights)
             .await
     };
     call.done_after(deleted, ())

@@ -85,7 +85,11 @@ impl Reader {
         if !self.sees_server(namespace, &summary.0) {
             return Err(Error::NotFound(format!("there is no server {name}")));
         }
-        let found = self.services.ai.mcp.server(namespace, named, version)?;
+        let found = self
+            .services
+            .ai
+            .mcp
+            .server(namespace, named, version, &self.rights)?;
         let found: Object =
             serde_json::from_str(&found).map_err(|error| Error::Internal(error.to_string()))?;
         Ok(registered(&found))

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::{Document, check_version, refused, resource, while_others_change};
+use super::{Document, Permissions, check_version, refused, resource, while_others_change};
 use crate::service::Caller;
 use crate::service::config::{Configs, Together};
 use crate::service::naming::{ServiceName, ServiceRegistry};
-use domain::access::Visible;
+use domain::access::{Action, Resource, Visible};
 use domain::ai::agent::{self, BadCard, Summary};
-use domain::ai::{Object, text};
+use domain::ai::{Object, name_in_service, text};
 use domain::config::batch::Expected;
 use domain::config::{Entry, Pattern, Query};
 use domain::model::{ConfigKey, NamespaceId, Page, PageRequest, ServiceKey};
@@ -135,6 +135,11 @@ impl Agents {
         let (name, version) = ["name", "version"]
             .map(|field| text(card, field).unwrap_or_default())
             .into();
+        if self.is_card_of_another(namespace, name, version) {
+            let text =
+                format!("the card of another agent is stored as {name}-{version}: choose another version");
+            return Err(refused(AiRefusal::AgentVersionExists, text));
+        }
         summary.release(card, &registration_type, release.as_latest, clock::wall_ms());
         let mut stored = card.clone();
         stored.insert("registrationType".to_owned(), registration_type.into());
@@ -162,13 +167,25 @@ impl Agents {
         Some((entry, summary))
     }
 
+    /// Whether the config for this version belongs to another agent. Version `b-1` of `a` and version `1` of `a-b` have
+    /// the same data id.
+    fn is_card_of_another(&self, namespace: &NamespaceId, name: &str, version: &str) -> bool {
+        let key = ConfigKey::new(namespace, agent::CARDS, &agent::card_id(name, version));
+        let entry = self.configs.state.get(&key);
+        let card = entry.and_then(|entry| serde_json::from_slice::<Object>(&entry.content).ok());
+        card.is_some_and(|card| {
+            let owner = text(&card, "name").zip(text(&card, "version"));
+            owner.is_some_and(|(owner, version)| {
+                owner != name && agent::card_id(owner, version) == key.data_id()
+            })
+        })
+    }
+
     fn stored_card(&self, namespace: &NamespaceId, name: &str, version: &str) -> Result<Object> {
         let key = ConfigKey::new(namespace, agent::CARDS, &agent::card_id(name, version));
-        let entry = self
-            .configs
-            .state
-            .get(&key)
-            .ok_or_else(|| no_version(name, version))?;
+        let entry = self.configs.state.get(&key);
+        let entry = entry.filter(|_| !self.is_card_of_another(namespace, name, version));
+        let entry = entry.ok_or_else(|| no_version(name, version))?;
         serde_json::from_slice(&entry.content).map_err(|_| {
             Error::Internal(format!(
                 "the card of the agent {name} is no JSON: somebody has edited the config {}",
@@ -181,13 +198,14 @@ impl Agents {
     /// the addresses come from; blank means as it was released.
     ///
     /// # Errors
-    /// There is none, or this node does not know all instances yet.
+    /// There is none, this node does not know all instances yet, or as [`agent_service`].
     pub fn card(
         &self,
         namespace: &NamespaceId,
         name: &str,
         version: Option<&str>,
         registration_type: Option<&str>,
+        client: &dyn Permissions,
     ) -> Result<Object> {
         let (_, summary) = self
             .agent_summary(namespace, name)
@@ -202,7 +220,7 @@ impl Agents {
         let mut card = agent::complete(stored).map_err(|error| Error::Internal(error.to_string()))?;
         let asked = registration_type.map(str::trim).filter(|kind| !kind.is_empty());
         if asked.unwrap_or(&stored_type).eq_ignore_ascii_case("SERVICE") {
-            let service = agent_service(namespace, name, version)?;
+            let service = agent_service(namespace, name, version, client, Action::Read)?;
             let filter = Filter {
                 healthy_only: true,
                 ..Filter::default()
@@ -295,6 +313,9 @@ impl Agents {
                 let mut changes = Together::default();
                 for version in &versions {
                     summary.remove(version);
+                    if self.is_card_of_another(namespace, name, version) {
+                        continue;
+                    }
                     let key = ConfigKey::new(namespace, agent::CARDS, &agent::card_id(name, version));
                     changes.remove(&self.configs, key, Expected::Anything, caller);
                 }
@@ -335,14 +356,25 @@ fn summary_document<'a>(
 /// The service whose instances are the addresses of a version. The agent need not exist.
 ///
 /// # Errors
-/// A name cannot be used.
-pub fn agent_service(namespace: &NamespaceId, name: &str, version: &str) -> Result<ServiceKey> {
+/// A name cannot be used. Or colons in the version spell the service of another agent, and the client has no permission
+/// for that service.
+pub fn agent_service(
+    namespace: &NamespaceId,
+    name: &str,
+    version: &str,
+    client: &dyn Permissions,
+    action: Action,
+) -> Result<ServiceKey> {
     agent::check_name(name).map_err(|error| bad_card(&error))?;
     check_version(version)?;
-    ServiceName {
+    let service = ServiceName {
         namespace: Some(namespace.as_str()),
         group: Some(agent::ENDPOINTS),
         service: Some(&agent::service_name(name, version)),
     }
-    .key()
+    .key()?;
+    if name_in_service(service.name()) != Some(&agent::encode(name)) {
+        client.permit(&Resource::service(&service), action)?;
+    }
+    Ok(service)
 }

@@ -11,8 +11,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::mcp::McpServers;
+use super::permissions::{Permissions, permit_service};
 use super::refused;
 use crate::service::naming::{Leaving, NewInstance, ServiceRegistry};
+use domain::access::Action;
 use domain::ai::mcp::INSTANCE_VERSION;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{Kind, preserved};
@@ -38,6 +40,21 @@ const READ_MS: u64 = 2_000;
 const READ_FOR_UNKNOWN_MS: u64 = 200;
 /// Reading may take this part of the time.
 const SHARE: u32 = 50;
+
+/// An address at which a program serves an MCP server.
+#[derive(Clone, Debug)]
+pub struct Registration {
+    /// Namespace of the server.
+    pub namespace: NamespaceId,
+    /// Name of the server.
+    pub server: String,
+    /// IP address or host name.
+    pub address: String,
+    /// Port.
+    pub port: u16,
+    /// The id that the program has given itself.
+    pub program: String,
+}
 
 /// An address of a program.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -138,16 +155,16 @@ impl McpServers {
     /// Registers an address of an MCP server for a program that sends heartbeats.
     ///
     /// # Errors
-    /// There is no such server, or the address is invalid; otherwise as
+    /// There is no such server, the address is invalid, or the client may not write the service; otherwise as
     /// [`ServiceRegistry::register`](crate::service::naming::ServiceRegistry::register).
     pub async fn serve(
         &self,
-        (namespace, server): (&NamespaceId, &str),
+        registration: &Registration,
         version: Option<&str>,
-        (address, port): (&str, u16),
-        client: &str,
+        permissions: &dyn Permissions,
     ) -> Result<()> {
-        let service = self.service(namespace, server, version)?;
+        let (server, client) = (&*registration.server, &*registration.program);
+        let service = self.service_to_join(&registration.namespace, server, version, permissions)?;
         let times = [
             (preserved::BEAT_TIMEOUT, UNHEALTHY_MS.to_string()),
             (preserved::DELETE_TIMEOUT, EXPIRE_MS.to_string()),
@@ -155,8 +172,8 @@ impl McpServers {
         let times = times.iter().map(|(name, ms)| (*name, ms.as_str()));
         let version = version.map(|version| (INSTANCE_VERSION, version));
         let new = NewInstance {
-            ip: address.into(),
-            port,
+            ip: registration.address.as_str().into(),
+            port: registration.port,
             metadata: times
                 .chain([(CLIENT, client), (SERVER, server)])
                 .chain(version)
@@ -177,18 +194,21 @@ impl McpServers {
     /// Deregisters an address of a program, whatever version it serves. It is not an error if there is none.
     ///
     /// # Errors
-    /// As [`ServiceRegistry::deregister`](crate::service::naming::ServiceRegistry::deregister).
+    /// The client may not write the service; otherwise as
+    /// [`ServiceRegistry::deregister`](crate::service::naming::ServiceRegistry::deregister).
     pub async fn stop_serving(
         &self,
-        (namespace, server): (&NamespaceId, &str),
-        (address, port): (&str, u16),
-        client: &str,
+        registration: &Registration,
+        permissions: &dyn Permissions,
     ) -> Result<()> {
+        let client = &registration.program;
         for place in self.http_clients.places(&self.registry, client) {
-            let is_it = &*place.server == server
-                && place.service.namespace_id() == *namespace
-                && (&*place.endpoint.ip, place.endpoint.port) == (address, port);
+            let is_it = *place.server == *registration.server
+                && place.service.namespace_id() == registration.namespace
+                && *place.endpoint.ip == *registration.address
+                && place.endpoint.port == registration.port;
             if is_it {
+                permit_service(permissions, &place.service, Action::Write)?;
                 let leaving = Leaving {
                     endpoint: place.endpoint.clone(),
                     kind: Some(Kind::Ephemeral),
@@ -200,13 +220,16 @@ impl McpServers {
         Ok(())
     }
 
-    /// Keeps all addresses of a program alive.
+    /// Keeps the addresses of a program alive, in the services that the client may write. The id of a program is no
+    /// secret: readers see it in the metadata.
     ///
     /// # Errors
     /// The program has none, or one has expired: then it registers all of them again.
-    pub async fn heartbeat(&self, client: &str) -> Result<()> {
-        let places = self.http_clients.places(&self.registry, client);
-        let mut is_whole = !places.is_empty();
+    pub async fn heartbeat(&self, client: &str, permissions: &dyn Permissions) -> Result<()> {
+        let mut places = self.http_clients.places(&self.registry, client);
+        places.retain(|place| permit_service(permissions, &place.service, Action::Write).is_ok());
+        let has_places = !places.is_empty();
+        let mut is_whole = has_places;
         for place in places {
             let beat = self.registry.beat(place.service, place.endpoint, None);
             is_whole &= beat.await?.is_some();
@@ -214,7 +237,10 @@ impl McpServers {
         if is_whole {
             return Ok(());
         }
-        self.http_clients.forget(client);
+        // A client without permissions must not make this node forget the addresses of another.
+        if has_places {
+            self.http_clients.forget(client);
+        }
         Err(refused(
             AiRefusal::NoClient,
             "no address of this client is known: register all of them again".to_owned(),

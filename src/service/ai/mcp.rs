@@ -9,11 +9,12 @@ use serde_json::value::RawValue;
 use super::http_clients::HttpClients;
 use super::index::McpIndex;
 use super::mcp_contents::{Contents, of_version, publish_summary};
+use super::permissions::{Permissions, is_own_service, permit_service};
 use super::{check_version, refused, resource, while_others_change};
 use crate::service::Caller;
 use crate::service::config::{Configs, Together};
 use crate::service::naming::ServiceRegistry;
-use domain::access::Visible;
+use domain::access::{Action, Resource, Visible};
 use domain::ai::mcp::{self, ServiceRef, Summary};
 use domain::ai::resource::State;
 use domain::ai::{Object, text, without_nulls};
@@ -82,6 +83,16 @@ pub struct McpName<'a> {
     pub id: Option<&'a str>,
 }
 
+impl<'a> McpName<'a> {
+    /// The server with this id.
+    fn with_id(id: &'a str) -> McpName<'a> {
+        McpName {
+            name: None,
+            id: Some(id),
+        }
+    }
+}
+
 /// A server that is stored.
 pub(super) struct Known {
     pub(super) entry: Arc<Entry>,
@@ -142,8 +153,15 @@ impl McpServers {
     /// Releases a version of a server: all of its configs with one entry of the log. Returns the id of the server.
     ///
     /// # Errors
-    /// The specification is invalid, or does not fit what is stored; otherwise as [`Configs::publish`].
-    pub async fn release(&self, release: &McpRelease, how: ReleaseAs, caller: &Caller) -> Result<String> {
+    /// The specification is invalid, or does not fit what is stored; the client has no permission for a service that it
+    /// refers to; otherwise as [`Configs::publish`].
+    pub async fn release(
+        &self,
+        release: &McpRelease,
+        how: ReleaseAs,
+        caller: &Caller,
+        client: &dyn Permissions,
+    ) -> Result<String> {
         let name = text(&release.server, "name").ok_or(Error::missing("serverSpecification.name"))?;
         if name.chars().count() > NAME_MAX || name.chars().any(char::is_control) {
             return Err(Error::Invalid(format!(
@@ -153,16 +171,18 @@ impl McpServers {
         let version = mcp::version_of(&release.server)
             .ok_or(Error::missing("serverSpecification.versionDetail.version"))?;
         check_version(version)?;
-        while_others_change(|| self.try_release_mcp(release, (name, version), how, caller)).await
+        while_others_change(|| self.try_release_mcp(release, how, caller, client)).await
     }
 
     async fn try_release_mcp(
         &self,
         release: &McpRelease,
-        (name, version): (&str, &str),
         how: ReleaseAs,
         caller: &Caller,
+        client: &dyn Permissions,
     ) -> Result<String> {
+        let name = text(&release.server, "name").unwrap_or_default();
+        let version = mcp::version_of(&release.server).unwrap_or_default();
         let (namespace, now_ms) = (&release.namespace, clock::wall_ms());
         let given_id = text(&release.server, "id");
         let named = McpName {
@@ -172,13 +192,7 @@ impl McpServers {
         let mut known = self.index.known(namespace, named);
         if let (ReleaseAs::Change { .. }, None, Some(id)) = (how, &known, given_id) {
             // The server gets another name.
-            known = self.index.known(
-                namespace,
-                McpName {
-                    name: None,
-                    id: Some(id),
-                },
-            );
+            known = self.index.known(namespace, McpName::with_id(id));
         }
         check_known(known.as_ref(), how, (namespace, name, version))?;
         let id = match &known {
@@ -188,10 +202,7 @@ impl McpServers {
         let mut server = without_nulls(release.server.clone());
         // Programs read a server, change its tools and send all of it back.
         server.retain(|name, _| !mcp::ONLY_SHOWN.contains(&name.as_str()));
-        if !mcp::is_local(&server) {
-            let service = self.service_of_release(release, &server, (name, version)).await?;
-            mcp::refer(&mut server, &service);
-        }
+        self.attach_service(release, &mut server, client).await?;
         let expected = known.as_ref().map_or(Expected::Nothing, Known::expected);
         let mut summary = known.map(|known| known.summary).unwrap_or_default();
         let contents = Contents {
@@ -245,7 +256,8 @@ impl McpServers {
         Ok(given.to_owned())
     }
 
-    /// The JSON of a server with its tools and addresses. Without a version it is the latest one.
+    /// The JSON of a server with its tools and addresses. Without a version it is the latest one. Addresses in a service
+    /// that the client may not read are left out.
     ///
     /// # Errors
     /// There is none; one of its configs was edited and is not readable any more; or this node does not know all instances
@@ -255,6 +267,7 @@ impl McpServers {
         namespace: &NamespaceId,
         named: McpName<'_>,
         version: Option<&str>,
+        client: &dyn Permissions,
     ) -> Result<String> {
         let known = self.index.known(namespace, named);
         let known = known.ok_or_else(|| no_server(namespace, named))?;
@@ -263,7 +276,7 @@ impl McpServers {
         if known.summary.hidden().any(|(hidden, _)| hidden == version) {
             return Err(no_version(known.summary.name(), version));
         }
-        self.mcp_version(namespace, &known, version)
+        self.mcp_version(namespace, &known, version, client)
     }
 
     /// As [`McpServers::server`], for an operator: also of versions that clients do not get. Without a version it is the
@@ -276,15 +289,22 @@ impl McpServers {
         namespace: &NamespaceId,
         named: McpName<'_>,
         version: Option<&str>,
+        client: &dyn Permissions,
     ) -> Result<String> {
         let known = self.index.known(namespace, named);
         let known = known.ok_or_else(|| no_server(namespace, named))?;
         let version = version.map(str::trim).filter(|version| !version.is_empty());
         let version = version.or(known.summary.latest()).or(known.summary.draft());
-        self.mcp_version(namespace, &known, version.unwrap_or("latest"))
+        self.mcp_version(namespace, &known, version.unwrap_or("latest"), client)
     }
 
-    fn mcp_version(&self, namespace: &NamespaceId, known: &Known, version: &str) -> Result<String> {
+    fn mcp_version(
+        &self,
+        namespace: &NamespaceId,
+        known: &Known,
+        version: &str,
+        client: &dyn Permissions,
+    ) -> Result<String> {
         let (id, summary) = (known.id(), &known.summary);
         let missing = |version: &str| no_version(summary.name(), version);
         let key = ConfigKey::new(namespace, mcp::SERVERS, &mcp::server_id(id, version));
@@ -312,7 +332,11 @@ impl McpServers {
             }
         }
         if !mcp::is_local(&server) {
-            let (back, front) = self.mcp_addresses(&server)?;
+            let may_read = |service: &ServiceKey| {
+                is_own_service(service, namespace, summary.name())
+                    || permit_service(client, service, Action::Read).is_ok()
+            };
+            let (back, front) = self.mcp_addresses(&server, may_read)?;
             server.insert("backendEndpoints".to_owned(), back.into());
             server.insert("frontendEndpoints".to_owned(), front.into());
         }
@@ -322,6 +346,11 @@ impl McpServers {
                 continue;
             };
             let key = ConfigKey::new(namespace, group, &data_id);
+            // An edited config can name the tools of another server.
+            let is_own = data_id.strip_prefix(id).is_some_and(|rest| rest.starts_with('-'));
+            if !is_own && client.permit(&Resource::config(&key), Action::Read).is_err() {
+                continue;
+            }
             if let Some(part) = self.configs.state.get(&key) {
                 let part: &RawValue = serde_json::from_slice(&part.content).map_err(|_| unreadable(&key))?;
                 json.truncate(json.len() - 1);
@@ -331,9 +360,13 @@ impl McpServers {
         Ok(json)
     }
 
-    fn mcp_addresses(&self, server: &Object) -> Result<(Vec<Value>, Vec<Value>)> {
+    fn mcp_addresses(
+        &self,
+        server: &Object,
+        may_read: impl Fn(&ServiceKey) -> bool,
+    ) -> Result<(Vec<Value>, Vec<Value>)> {
         let failed = RefCell::new(None);
-        let addresses = mcp::addresses(server, |service| match self.instances_of(service) {
+        let addresses = mcp::addresses(server, |service| match self.instances_of(service, &may_read) {
             Ok(found) => found,
             Err(error) => {
                 *failed.borrow_mut() = Some(error);
@@ -344,12 +377,20 @@ impl McpServers {
     }
 
     /// Addresses of the healthy instances of a service, sorted.
-    fn instances_of(&self, service: &ServiceRef) -> Result<Vec<mcp::Address>> {
+    fn instances_of(
+        &self,
+        service: &ServiceRef,
+        may_read: impl Fn(&ServiceKey) -> bool,
+    ) -> Result<Vec<mcp::Address>> {
+        let service = key_of(service)?;
+        if !may_read(&service) {
+            return Ok(Vec::new());
+        }
         let filter = Filter {
             healthy_only: true,
             ..Filter::default()
         };
-        let hosts = self.registry.view(&key_of(service)?, &filter)?.hosts;
+        let hosts = self.registry.view(&service, &filter)?.hosts;
         Ok(hosts
             .into_iter()
             .map(|(endpoint, _)| (endpoint.ip.to_string(), endpoint.port))
@@ -378,8 +419,20 @@ impl McpServers {
     /// The service where a program that serves a version registers itself.
     ///
     /// # Errors
-    /// There is no such version, or clients start the server themselves.
-    pub fn service(&self, namespace: &NamespaceId, name: &str, version: Option<&str>) -> Result<ServiceKey> {
+    /// There is no such version, clients start the server themselves, or the client may not write the service.
+    pub fn service_to_join(
+        &self,
+        namespace: &NamespaceId,
+        name: &str,
+        version: Option<&str>,
+        client: &dyn Permissions,
+    ) -> Result<ServiceKey> {
+        let service = self.service(namespace, name, version)?;
+        permit_service(client, &service, Action::Write)?;
+        Ok(service)
+    }
+
+    fn service(&self, namespace: &NamespaceId, name: &str, version: Option<&str>) -> Result<ServiceKey> {
         let named = McpName {
             name: Some(name),
             id: None,
@@ -425,10 +478,11 @@ impl McpServers {
         named: McpName<'_>,
         version: Option<&str>,
         caller: &Caller,
+        client: &dyn Permissions,
     ) -> Result<()> {
         let versions = while_others_change(|| self.try_delete_mcp(namespace, named, version, caller)).await?;
         for (name, version) in versions {
-            self.delete_made_service(namespace, &name, &version).await;
+            self.delete_made_service(namespace, &name, &version, client).await;
         }
         Ok(())
     }
@@ -520,13 +574,7 @@ impl McpServers {
 
     /// The name of the server with this id.
     pub fn name(&self, namespace: &NamespaceId, id: &str) -> Option<String> {
-        let known = self.index.known(
-            namespace,
-            McpName {
-                name: None,
-                id: Some(id),
-            },
-        )?;
+        let known = self.index.known(namespace, McpName::with_id(id))?;
         Some(known.summary.name().to_owned())
     }
 

@@ -1,53 +1,95 @@
 //! Services whose instances serve an MCP server.
 
 use super::mcp::{McpRelease, McpServers, key_of};
+use super::permissions::{Permissions, permit_service};
 use crate::service::naming::NewInstance;
+use domain::access::Action;
 use domain::ai::mcp::{self, ServiceRef};
 use domain::ai::{Object, text};
 use domain::model::{NamespaceId, ServiceKey};
 use domain::naming::{ClusterMetadata, ServiceMetadata};
 use engine::error::{Error, NamingRefusal, Result};
 
-impl McpServers {
-    /// The service to which a released version refers. For an address it is made here.
-    pub(super) async fn service_of_release(
-        &self,
-        release: &McpRelease,
-        server: &Object,
-        (name, version): (&str, &str),
-    ) -> Result<ServiceRef> {
+/// Where a released version is served.
+enum Backend<'a> {
+    /// By the instances of a service.
+    Service(ServiceRef),
+    /// At the address in `data`, for which the registry makes the service.
+    Direct {
+        service: ServiceRef,
+        data: Option<&'a Object>,
+    },
+}
+
+impl<'a> Backend<'a> {
+    /// `made` is the service of a version that names no other.
+    fn of(release: &'a McpRelease, made: ServiceRef) -> Result<Backend<'a>> {
         let Some(endpoint) = &release.endpoint else {
-            let given = server.get("remoteServerConfig");
+            let given = release.server.get("remoteServerConfig");
             let given = given.and_then(|remote| ServiceRef::read(remote.get("serviceRef")?));
-            return Ok(given.unwrap_or_else(|| made_service(&release.namespace, name, version)));
+            return Ok(Backend::Service(given.unwrap_or(made)));
         };
-        let none = Object::new();
-        let data = endpoint
-            .get("data")
-            .and_then(|data| data.as_object())
-            .unwrap_or(&none);
+        let data = endpoint.get("data");
         match text(endpoint, "type") {
             Some(kind) if kind.eq_ignore_ascii_case("REF") => {
-                let service = ServiceRef::read(&data.clone().into()).ok_or_else(|| {
+                let service = data.and_then(ServiceRef::read).ok_or_else(|| {
                     Error::Invalid(
                         "endpointSpecification.data of the type REF needs namespaceId, groupName and serviceName"
                             .to_owned(),
                     )
                 })?;
-                key_of(&service).map(|_| service)
+                key_of(&service).map(|_| Backend::Service(service))
             }
             Some(kind) if kind.eq_ignore_ascii_case("DIRECT") => {
+                let data = data.and_then(|data| data.as_object());
+                let protocol = data.and_then(|data| text(data, "transportProtocol"));
                 let service = ServiceRef {
-                    protocol: text(data, "transportProtocol").map(str::to_owned),
-                    ..made_service(&release.namespace, name, version)
+                    protocol: protocol.map(str::to_owned),
+                    ..made
                 };
-                self.serve_directly(key_of(&service)?, data).await?;
-                Ok(service)
+                Ok(Backend::Direct { service, data })
             }
             _ => Err(Error::Invalid(
                 "endpointSpecification.type must be DIRECT or REF".to_owned(),
             )),
         }
+    }
+}
+
+impl McpServers {
+    /// Writes into `server` the service that has its addresses. For a direct address that service is made here, after all
+    /// permissions were checked.
+    pub(super) async fn attach_service(
+        &self,
+        release: &McpRelease,
+        server: &mut Object,
+        client: &dyn Permissions,
+    ) -> Result<()> {
+        let mut direct = None;
+        if !mcp::is_local(server) {
+            let name = text(server, "name").unwrap_or_default();
+            let version = mcp::version_of(server).unwrap_or_default();
+            match Backend::of(release, made_service(&release.namespace, name, version))? {
+                Backend::Service(service) => mcp::refer(server, &service),
+                Backend::Direct { service, data } => {
+                    mcp::refer(server, &service);
+                    direct = Some((key_of(&service)?, data));
+                }
+            }
+        }
+        // A name that no service can have refers to nothing.
+        for service in mcp::references(server).iter().flat_map(key_of) {
+            permit_service(client, &service, Action::Read).or_else(|denied| {
+                // A program that only registers itself may lack the permission to read.
+                permit_service(client, &service, Action::Write).map_err(|_| denied)
+            })?;
+        }
+        if let Some((service, data)) = direct {
+            permit_service(client, &service, Action::Write)?;
+            self.serve_directly(service, data.unwrap_or(&Object::new()))
+                .await?;
+        }
+        Ok(())
     }
 
     /// Makes a service with one persistent instance. Nothing connects to the address, so it is never checked.
@@ -107,10 +149,20 @@ impl McpServers {
     }
 
     /// Deletes the service of a deleted version, if the registry has made it. Others may still use any other service.
-    pub(super) async fn delete_made_service(&self, namespace: &NamespaceId, name: &str, version: &str) {
+    pub(super) async fn delete_made_service(
+        &self,
+        namespace: &NamespaceId,
+        name: &str,
+        version: &str,
+        client: &dyn Permissions,
+    ) {
         let Ok(service) = key_of(&made_service(namespace, name, version)) else {
             return;
         };
+        // Blanks or `@@` in the name of a server, or colons in its version, can spell the service of another one.
+        if permit_service(client, &service, Action::Write).is_err() {
+            return;
+        }
         // A later version may have taken over the address.
         if self
             .services(namespace, name)

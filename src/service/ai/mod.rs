@@ -4,6 +4,8 @@
 //! changes all configs of a server or agent with one entry of the log. Whoever edits such a config by hand changes the
 //! registry: what is found by name is an index kept from the configs ([`index`]).
 //!
+//! Their addresses are instances of services, for which [`Permissions`] are checked here.
+//!
 //! Prompts and skills have a table of their own ([`resources`]).
 
 mod agents;
@@ -13,6 +15,7 @@ mod mcp;
 mod mcp_contents;
 mod mcp_services;
 mod mcp_states;
+mod permissions;
 pub mod resources;
 pub mod skills;
 
@@ -25,6 +28,7 @@ use self::http_clients::HttpClients;
 use self::index::McpIndex;
 pub use self::mcp::{McpName, McpRelease, McpServers, ReleaseAs};
 pub use self::mcp_states::McpTurn;
+pub use self::permissions::Permissions;
 use self::resources::{AppliedResources, Resources};
 use super::cluster::readiness::Readiness;
 use super::config::{Configs, Name, NewConfig, Together};

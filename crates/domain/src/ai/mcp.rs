@@ -12,8 +12,8 @@ mod hidden;
 
 use serde_json::{Value, json};
 
-use super::{Object, list, summary, text, utc};
-use crate::model::Md5;
+use super::{Object, list, name_in_service, summary, text, utc};
+use crate::model::{Md5, ServiceKey};
 
 /// Group of the summaries.
 pub const VERSIONS: &str = "mcp-server-versions";
@@ -176,21 +176,38 @@ impl ServiceRef {
     }
 }
 
+/// Name of the MCP server for which the registry makes this service, in the namespace of the service.
+pub fn owner_of(service: &ServiceKey) -> Option<&str> {
+    name_in_service(service.name()).filter(|_| service.group() == ENDPOINTS)
+}
+
 /// The service where programs that serve a version register themselves.
 pub fn service_of(server: &Object) -> Option<ServiceRef> {
     let remote = server.get("remoteServerConfig")?.as_object()?;
     // Behind the protocol `http` there is an application that knows nothing of MCP. A gateway before it serves MCP.
-    if text(server, "protocol") == Some("http") {
-        let front = list(remote, "frontEndpointConfigList").iter();
-        let mut front = front.filter(|one| one.get("endpointType").is_some_and(|kind| kind == "REF"));
-        if let Some(found) = front
-            .next()
-            .and_then(|one| ServiceRef::read(one.get("endpointData")?))
-        {
-            return Some(found);
-        }
+    if text(server, "protocol") == Some("http")
+        && let Some(Some(front)) = front_services(remote).next()
+    {
+        return Some(front);
     }
     ServiceRef::read(remote.get("serviceRef")?)
+}
+
+/// All services that a specification refers to.
+pub fn references(server: &Object) -> Vec<ServiceRef> {
+    let Some(remote) = server.get("remoteServerConfig").and_then(Value::as_object) else {
+        return Vec::new();
+    };
+    let back = remote.get("serviceRef").and_then(ServiceRef::read);
+    back.into_iter().chain(front_services(remote).flatten()).collect()
+}
+
+/// The service of each front endpoint of the type `REF`; `None` for an incomplete reference.
+fn front_services(remote: &Object) -> impl Iterator<Item = Option<ServiceRef>> {
+    let front = list(remote, "frontEndpointConfigList").iter();
+    front
+        .filter(|one| one.get("endpointType").is_some_and(|kind| kind == "REF"))
+        .map(|one| ServiceRef::read(one.get("endpointData")?))
 }
 
 /// Lets a specification refer to a service.

@@ -39,6 +39,12 @@ pub fn without_nulls(mut object: Object) -> Object {
     object
 }
 
+/// The name in `NAME::VERSION`, which is the service of a version of an MCP server or an agent. Both parts may contain
+/// colons, so two pairs can give one text. The service belongs to the pair with the longest name.
+pub fn name_in_service(service: &str) -> Option<&str> {
+    service.rsplit_once("::").map(|(name, _)| name)
+}
+
 /// Time as the registry shows it: `2026-11-22T10:10:48Z`.
 pub fn utc(ms: i64) -> String {
     format!("{}Z", crate::model::date_time(ms).replace(' ', "T"))
