@@ -6,6 +6,7 @@
 //! | `provider` | requests to the provider |
 //! | `published` | its description and its keys, which this node keeps for a while |
 //! | `token`, `keys` | signed tokens |
+//! | `subject` | whether an access token is that of a client or of a person |
 //!
 //! People come with the code flow and PKCE. Programs bring an access token that the provider has issued for this server.
 
@@ -13,6 +14,7 @@ mod flow;
 mod keys;
 mod provider;
 mod published;
+mod subject;
 mod token;
 
 use std::collections::HashMap;
@@ -59,12 +61,23 @@ struct Known {
 /// A program that the provider knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Program {
-    /// Its name there.
+    /// Its client id.
     pub name: Arc<str>,
-    /// Roles that the settings give to its groups, or to its name.
+    /// The person for whom it acts; `None` if the token is the client's own.
+    pub person: Option<Person>,
+    /// Roles that the settings give to the groups in the token. The client's own token also has those of `client:NAME`.
     pub roles: Arc<[Arc<str>]>,
     /// When its token ends, seconds since 1970.
     pub ends_s: u64,
+}
+
+/// A person who has logged in to a program.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Person {
+    /// Lasting id of the account (`sub`); empty if the token has none.
+    pub id: Arc<str>,
+    /// Name of the account, or else its id.
+    pub name: Arc<str>,
 }
 
 /// Where a login begins.
@@ -349,12 +362,37 @@ impl OidcLogins {
     fn program_of(&self, claims: &Claims, audience: &str) -> Result<Program, token::Invalid> {
         let name = claims.of_program(audience)?;
         let mut groups = groups_of(claim(&claims.0, &self.settings.groups_claim));
-        groups.push(format!("{CLIENT}{name}"));
+        let person = (!subject::is_client_itself(&claims.0, name)).then(|| self.person_of(claims));
+        if person.is_none() {
+            groups.push(format!("{CLIENT}{name}"));
+        }
         Ok(Program {
             name: plain(name).into(),
+            person,
             roles: self.roles(&groups),
             ends_s: claims.ends_s(),
         })
+    }
+
+    fn person_of(&self, Claims(claims): &Claims) -> Person {
+        let text = |name: &str| {
+            claim(claims, name)?
+                .as_str()
+                .filter(|text| !text.trim().is_empty())
+        };
+        // Access tokens often have other claims than ID tokens. The id is the last choice, since it tells readers little.
+        let names = self.settings.user_claims.iter().map(|name| &**name);
+        let names = names.filter(|name| *name != "sub");
+        let mut names = names.chain(["preferred_username", "upn", "username", "email", "sub"]);
+        Person {
+            id: text("sub").unwrap_or_default().into(),
+            name: plain(names.find_map(text).unwrap_or("without a name")).into(),
+        }
+    }
+
+    /// The name by which accounts of this provider are stored.
+    pub fn source(&self) -> &str {
+        self.settings.provider.source()
     }
 
     /// The text of the button on the login page.

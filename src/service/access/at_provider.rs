@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::logins::LoginResult;
 use super::users::Welcome;
 use super::{Access, Denied, Identity};
-use domain::access::{ADMINISTRATOR, TokenError};
+use domain::access::{ADMINISTRATOR, Account, Directory, TokenError};
 
 /// What the login page offers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -27,11 +27,23 @@ pub struct LoginOffer {
 /// A program that has shown a token of the provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Program {
-    /// `client NAME`, so that it is taken for no user.
+    /// `client NAME`, or `person NAME via CLIENT` for the token of a person. No user can have such a name.
     pub(super) name: Arc<str>,
+    /// Provider and account id of the person; `None` for the client's own token.
+    account: Option<Arc<Account>>,
     pub(super) roles: Arc<[Arc<str>]>,
     /// When the token ends, seconds since 1970.
     pub(super) ends_s: u64,
+}
+
+impl Program {
+    /// Whether it acts for a person whose user an administrator has locked.
+    pub(super) fn is_locked(&self, directory: &Directory) -> bool {
+        let account = self.account.as_deref();
+        let user = account.and_then(|account| directory.user_of_account(&account.source, &account.id));
+        user.and_then(|name| directory.user(name))
+            .is_some_and(|user| user.locked)
+    }
 }
 
 /// Reason why somebody comes back from the provider without a login here.
@@ -130,13 +142,29 @@ impl Access {
 
     /// The program that a token of the provider belongs to. `None` if it is none of them.
     pub(super) async fn program(&self, token: &str) -> Option<Result<Identity, Denied>> {
-        let program = self.company.oidc.as_ref()?.program(token).await?;
-        Some(match program {
-            Ok(program) => Ok(Identity::Program(Program {
-                name: format!("client {}", program.name).into(),
-                roles: program.roles,
-                ends_s: program.ends_s,
-            })),
+        let oidc = self.company.oidc.as_ref()?;
+        Some(match oidc.program(token).await? {
+            Ok(found) => {
+                let name = match &found.person {
+                    Some(person) => format!("person {} via {}", person.name, found.name),
+                    None => format!("client {}", found.name),
+                };
+                let account = found.person.map(|person| Account {
+                    source: oidc.source().into(),
+                    id: person.id,
+                    name: person.name,
+                });
+                let program = Program {
+                    name: name.into(),
+                    account: account.map(Arc::new),
+                    roles: found.roles,
+                    ends_s: found.ends_s,
+                };
+                match program.is_locked(&self.directory()) {
+                    true => Err(Denied::Locked),
+                    false => Ok(Identity::Program(program)),
+                }
+            }
             Err(ProgramError::Silent) => Err(Denied::CompanySilent),
             Err(ProgramError::Expired) => Err(TokenError::Expired.into()),
             Err(ProgramError::Refused) => Err(TokenError::Signature.into()),

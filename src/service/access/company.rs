@@ -272,7 +272,9 @@ fn is_taken<'u>(name: &str, mut users: impl Iterator<Item = &'u str>) -> bool {
     let is_reserved = [Identity::Server, Identity::Machine]
         .iter()
         .any(|other| other.name() == name)
-        || ["token ", "client "].iter().any(|start| name.starts_with(start));
+        || ["token ", "client ", "person "]
+            .iter()
+            .any(|start| name.starts_with(start));
     is_reserved || check_name("username", name).is_err() || users.any(|user| user.to_lowercase() == *name)
 }
 
@@ -289,6 +291,7 @@ mod tests {
             "ära",
             "token ci",
             "client ci",
+            "person ann via ci",
             "server identity",
             "command line",
             "",

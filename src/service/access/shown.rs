@@ -70,6 +70,7 @@ impl ShownLogin {
                 .is_some_and(|now| (now.created, now.tokens_since) == (then.created, then.tokens_since)),
             (Proven::User(_), _) => false,
             (Proven::ApiToken(hash), _) => directory.token_by(hash).is_some(),
+            (Proven::Program(_), Identity::Program(program)) if program.is_locked(directory) => false,
             (Proven::Program(ends_s), _) => tokens::now_s() < ends_s.saturating_add(PROGRAM_S_MAX),
             (Proven::Machine, _) => true,
         }

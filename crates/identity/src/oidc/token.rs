@@ -140,7 +140,8 @@ impl Claims {
         if !self.is_for(audience) {
             return Err(Invalid::Audience);
         }
-        let name = ["azp", "client_id"]
+        // Okta uses `cid`, and version 1 of the tokens of Entra ID uses `appid`.
+        let name = ["azp", "client_id", "cid", "appid"]
             .iter()
             .find_map(|claim| self.0[*claim].as_str());
         name.filter(|name| !name.is_empty()).ok_or(Invalid::NoClient)

@@ -140,6 +140,22 @@ async fn programs_bring_access_tokens_for_this_server() {
         (json!({"aud": "api", "azp": "shop-ci"}), "shop-ci", "shop"),
         (json!({"aud": ["x", "api"], "client_id": "b"}), "b", ""),
         (
+            json!({"aud": "api", "cid": "shop-ci", "sub": "shop-ci"}),
+            "shop-ci",
+            "shop",
+        ),
+        // A person who has logged in to the client has the roles of the groups only.
+        (
+            json!({"aud": "api", "azp": "shop-ci", "sub": "b2"}),
+            "shop-ci",
+            "",
+        ),
+        (
+            json!({"aud": "api", "azp": "shop-ci", "sub": "b2", "groups": "ops"}),
+            "shop-ci",
+            "ROLE_ADMIN",
+        ),
+        (
             json!({"aud": "api", "azp": "b", "groups": "ops"}),
             "b",
             "ROLE_ADMIN",

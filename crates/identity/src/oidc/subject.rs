@@ -1,0 +1,110 @@
+//! Tells a client's own access token from the token of a person who has logged in to that client.
+//!
+//! Both name the client, and no standard claim says which one a token is. So a token is the client's own only if it has the
+//! shape that a provider gives to the grant `client_credentials`. Any other token is a person's.
+//!
+//! | provider | the client's own token |
+//! |---|---|
+//! | RFC 9068, Okta | `sub` is the client id, or is missing |
+//! | Auth0 | `sub` is `CLIENT@clients` |
+//! | Keycloak | has `client_id` beside `azp`; its user is `service-account-CLIENT` |
+//! | Entra ID | `idtyp` is `app`, or there is no `scp` |
+
+use serde_json::Value;
+
+/// Claims that only a person, or the login of a person, has.
+const OF_PERSONS: [&str; 11] = [
+    "amr",
+    "auth_time",
+    "email",
+    "name",
+    "preferred_username",
+    "session_state",
+    "sid",
+    "uid",
+    "unique_name",
+    "upn",
+    "username",
+];
+
+/// Whether `client` has got this token for itself.
+pub(super) fn is_client_itself(claims: &Value, client: &str) -> bool {
+    let has = |name: &str| !claims[name].is_null();
+    // Keycloak called the claim `clientId` before its version 21.
+    let repeats_client =
+        claims["azp"] == client && (claims["client_id"] == client || claims["clientId"] == client);
+    // Such a token has a `sid` too if the client gets refresh tokens.
+    let service_account = format!("service-account-{}", client.to_lowercase());
+    if repeats_client && claims["preferred_username"] == service_account {
+        return true;
+    }
+    if has("idtyp") {
+        return claims["idtyp"] == "app";
+    }
+    if OF_PERSONS.into_iter().any(has) {
+        return false;
+    }
+    let is_keycloak = claims["typ"] == "Bearer";
+    let is_entra = has("tid") || has("oid");
+    if is_entra && has("scp") {
+        return false;
+    }
+    let subject = &claims["sub"];
+    subject.is_null()
+        || subject == client
+        || *subject == format!("{client}@clients")
+        || claims["gty"] == "client-credentials"
+        || is_keycloak && repeats_client
+        || is_entra
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn tokens_of_the_grant_client_credentials_are_the_clients_own() {
+        for claims in [
+            json!({"typ": "Bearer", "azp": "Shop", "client_id": "Shop", "sub": "a1",
+                "preferred_username": "service-account-shop"}),
+            json!({"typ": "Bearer", "azp": "Shop", "clientId": "Shop", "sub": "a1", "sid": "s",
+                "preferred_username": "service-account-shop"}),
+            json!({"typ": "Bearer", "azp": "Shop", "client_id": "Shop", "sub": "a1", "clientHost": "10.0.0.1"}),
+            json!({"azp": "Shop", "idtyp": "app", "sub": "a1", "oid": "a1", "tid": "t"}),
+            json!({"azp": "Shop", "sub": "a1", "oid": "a1", "tid": "t", "roles": ["ops"]}),
+            json!({"cid": "Shop", "sub": "Shop", "scp": ["nacos"]}),
+            json!({"azp": "Shop", "sub": "Shop@clients", "gty": "client-credentials"}),
+            json!({"client_id": "Shop", "sub": "Shop@clients"}),
+            json!({"client_id": "Shop", "sub": "Shop", "scope": "nacos"}),
+            json!({"client_id": "Shop"}),
+        ] {
+            assert!(is_client_itself(&claims, "Shop"), "{claims}");
+        }
+    }
+
+    #[test]
+    fn all_other_tokens_are_those_of_persons() {
+        for claims in [
+            json!({"typ": "Bearer", "azp": "shop", "sub": "b2", "sid": "s", "preferred_username": "bob"}),
+            json!({"typ": "Bearer", "azp": "shop", "sid": "s"}),
+            json!({"typ": "Bearer", "azp": "shop", "sub": "b2"}),
+            json!({"typ": "Bearer", "azp": "shop", "sub": "b2", "preferred_username": "service-account-shop"}),
+            json!({"typ": "Bearer", "azp": "shop", "client_id": "shop", "sub": "b2", "sid": "s"}),
+            json!({"typ": "Bearer", "azp": "shop", "client_id": "shop", "sub": "b2",
+                "preferred_username": "service-account-other"}),
+            json!({"azp": "shop", "sub": "b2", "oid": "b3", "tid": "t", "scp": "user_impersonation"}),
+            json!({"azp": "shop", "sub": "b2", "oid": "b3", "tid": "t", "idtyp": "user"}),
+            json!({"cid": "shop", "sub": "bob@shop.test", "uid": "00u1", "scp": ["openid"]}),
+            json!({"cid": "shop", "sub": "shop", "uid": "00u1"}),
+            json!({"azp": "shop", "sub": "auth0|7", "gty": "password"}),
+            json!({"azp": "shop", "sub": "other@clients"}),
+            json!({"client_id": "shop", "sub": "b2"}),
+            json!({"client_id": "shop", "azp": "shop", "sub": "b2"}),
+            json!({"client_id": "shop", "sub": "shop", "auth_time": 1}),
+        ] {
+            assert!(!is_client_itself(&claims, "shop"), "{claims}");
+        }
+    }
+}
