@@ -148,7 +148,7 @@ impl Backups {
                 term: point.id.term.0,
                 is_current,
                 with_users: scope.users,
-                with_secrets: match scope.users && scope.secrets {
+                with_secrets: match scope.has_secrets() {
                     true if feature_level < LEVEL_3 => None,
                     with_secrets => Some(with_secrets),
                 },

@@ -37,7 +37,7 @@ pub(in crate::service) use self::site::is_cluster;
 use super::log::ReplicatedLog;
 use super::node::ThisNode;
 use super::{Shared, unexpected, unreadable};
-use domain::follow::{Edit, FollowRefusal, Followed, Note};
+use domain::follow::{Edit, FollowRefusal, Followed, Note, address_to_store};
 pub use domain::follow::{Phase, Side, Task};
 use domain::state::{Command, LEVEL_3, NAMING_BATCH_MAX, Outcome, Reader};
 use engine::clock;
@@ -118,12 +118,18 @@ impl Follow {
     /// # Errors
     /// The other registry does not answer or is followed by another cluster; this cluster follows another one already;
     /// otherwise as for any write.
-    pub async fn begin(&self, task: Task, take_over: bool) -> Result<()> {
+    pub async fn begin(&self, mut task: Task, take_over: bool) -> Result<()> {
         self.log
             .needs_level(LEVEL_3, "following another registry needs")?;
+        let url = address_to_store(&task.url).map_err(|error| Error::Invalid(error.to_string()))?;
+        task.url = url.into();
         // Nothing may be written there if this cluster refuses the task.
         self.log.catch_up().await?;
         if let Some((before, _)) = self.task()? {
+            // The state compares whole addresses, and version 0.3 may have stored this one with a login.
+            if before.public_url() == *task.url {
+                task.url.clone_from(&before.url);
+            }
             let replaced = before.replaced_by(&task);
             replaced.map_err(|refusal| Error::Invalid(refusal.to_string()))?;
         }
@@ -208,7 +214,7 @@ impl Follow {
         })?;
         let now_ms = clock::wall_ms();
         Ok(Some(Status {
-            url: task.url,
+            url: task.public_url().into(),
             user: task.user,
             phase: task.phase.as_str(),
             decides: match task.decides {

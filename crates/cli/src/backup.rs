@@ -11,9 +11,18 @@ use crate::{CommandResult, Context, Failure, Output};
 use domain::model::{ConfigKey, NamespaceId, date_time};
 use engine::backup::{Backup, BackupError, Counts, Detail, Manifest, Unfinished};
 use engine::settings::Settings;
+use engine::terminal::complain;
 
 /// Path at which administrators can download a backup.
 const ROUTE: &str = "/v3/console/rnacos/backup";
+
+/// Warnings about what a backup gives away.
+const SECRETS: &str = "It has the hashes of passwords and the secret that signs login tokens: keep it safe. It also has \
+                       any webhooks, and the password for a followed registry.";
+const SOME_SECRETS: &str = "It has hashes of passwords or API tokens, webhooks, or the password for a followed registry: \
+                            keep it safe.";
+const NO_SECRETS: &str =
+    "Passwords that stand in configs, in their history or in settings of services are in it.";
 
 pub(super) async fn run(command: &BackupCommand, settings: &Settings) -> CommandResult {
     match (&command.query, &command.file) {
@@ -39,15 +48,18 @@ pub(super) async fn run(command: &BackupCommand, settings: &Settings) -> Command
 
 async fn make(command: &BackupCommand, file: &Path, settings: &Settings) -> CommandResult {
     let mut context = Context::open(&command.server, settings)?;
+    let is_for_others = command.without_users || command.without_secrets;
     let is_included = |is_left_out: bool| if is_left_out { "false" } else { "true" };
     let params = [
         ("users", is_included(command.without_users)),
-        ("secrets", is_included(command.without_secrets)),
+        // Servers of version 0.3 keep some secrets unless they are told both.
+        ("secrets", is_included(is_for_others)),
     ];
     if file.as_os_str() == "-" {
         let streamed = context.client.stream(ROUTE, &params).await?;
         let mut out = io::stdout().lock();
         receive(streamed, &mut out).await?;
+        complain(if is_for_others { NO_SECRETS } else { SECRETS });
         return Ok(Output::default());
     }
     let mut unfinished = file.as_os_str().to_owned();
@@ -125,7 +137,9 @@ fn verify(file: &Path, json: bool) -> CommandResult {
 
 fn summary(json: bool, manifest: &Manifest, counts: Counts) -> Output {
     if json {
-        return Output::json(&serde_json::json!({"manifest": manifest, "counts": counts}));
+        return Output::json(
+            &serde_json::json!({"manifest": manifest, "counts": counts, "hasSecrets": counts.secrets > 0}),
+        );
     }
     let mut text = format!(
         "whole: {} UTC, node {} of cluster {}, entry {}, version {}\n{} configs, {} variants, {} older versions, {} \
@@ -142,11 +156,12 @@ fn summary(json: bool, manifest: &Manifest, counts: Counts) -> Output {
         counts.instances,
         counts.users,
     );
-    if manifest.with_secrets == Some(true) {
-        text.push_str(
-            "It has the hashes of passwords and the secret that signs login tokens: keep it safe.\n",
-        );
-    }
+    text.push_str(match (counts.secrets, manifest.with_secrets) {
+        (0, _) => NO_SECRETS,
+        (_, Some(true)) => SECRETS,
+        _ => SOME_SECRETS,
+    });
+    text.push('\n');
     if !manifest.is_current {
         text.push_str("The node had no majority: others may have had newer data.\n");
     }

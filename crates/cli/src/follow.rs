@@ -5,8 +5,10 @@ use serde_json::Value;
 
 use crate::arguments::follow::{FollowCommand, Remote};
 use crate::output::one_line;
-use crate::{CommandResult, Context, Output};
+use crate::{CommandResult, Context, Failure, Output};
+use domain::follow::address_to_store;
 use engine::settings::Settings;
+use engine::terminal::complain;
 
 /// The route for all of it.
 const ROUTE: &str = "/v3/console/rnacos/follow";
@@ -76,7 +78,10 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
 }
 
 async fn begin(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) -> CommandResult {
-    let registry = &remote.registry;
+    let registry = address_to_store(&remote.registry).map_err(|error| Failure::NotDone(error.to_string()))?;
+    if remote.registry.contains('@') && remote.remote_user.is_empty() {
+        complain("the login in the address is not used: give --remote-user and RNACOS_REMOTE_PASSWORD");
+    }
     context.confirm_write(&format!("follow {registry}"))?;
     let login = [
         ("url", registry.as_str()),

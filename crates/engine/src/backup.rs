@@ -18,7 +18,7 @@ use domain::access::DirectoryChange;
 pub use domain::config::{Detail, Gray, History, Operation, Variant as Version};
 pub use domain::state::backup::BackupScope;
 pub use domain::state::backup::Stored;
-use domain::state::backup::{restored, stored};
+use domain::state::backup::{has_secret, restored, stored};
 use domain::state::{FEATURE_LEVEL_MAX, RowError};
 
 /// Manifest of a backup.
@@ -65,6 +65,9 @@ pub struct Counts {
     pub instances: u64,
     /// Users.
     pub users: u64,
+    /// Rows with a secret. The manifest does not tell: version 0.3 left some in backups without users.
+    #[serde(skip)]
+    pub secrets: u64,
 }
 
 /// Reason why a backup could not be made or used.
@@ -142,7 +145,9 @@ impl Backup {
     pub fn verify(&self) -> Result<Counts, BackupError> {
         let mut counts = Counts::default();
         for row in self.file.rows()? {
-            let count = match stored(row?)? {
+            let row = row?;
+            counts.secrets += u64::from(has_secret(&row)?);
+            let count = match stored(row)? {
                 Stored::Config(_) => &mut counts.configs,
                 Stored::Variant(_) => &mut counts.variants,
                 Stored::History { .. } => &mut counts.history,

@@ -26,13 +26,12 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/rnacos/backup"             Open  Nothing Plain with_token;
 };
 
-/// The whole replicated state in one file. `users=false` leaves out users, their permissions and the audit log,
-/// `secrets=false` the hashes of passwords and the secrets that sign login tokens.
+/// The whole replicated state in one file. `secrets=false` leaves out every secret. `users=false` also leaves out users,
+/// their permissions and the audit log.
 fn backup(call: Call<'_>) -> Result<Answer> {
-    let is_wanted = |name| call.params.get(name) != Some("false");
     let scope = BackupScope {
-        users: is_wanted("users"),
-        secrets: is_wanted("secrets"),
+        users: call.params.flag("users")?.unwrap_or(true),
+        secrets: call.params.flag("secrets")?.unwrap_or(true),
     };
     let services = Arc::clone(call.services);
     Ok(Answer::later(async move { Ok(file(services, scope).await) }))

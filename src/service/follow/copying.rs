@@ -9,7 +9,7 @@ use super::leader::Follower;
 use super::memory::{About, Pair};
 use crate::service::config::{Name, NewConfig, NewGray};
 use domain::config::Variant;
-use domain::follow::{Agreed, MAPPING_GROUP, Step, merged};
+use domain::follow::{Agreed, COPIED_FROM, LOST_FROM, MAPPING_GROUP, Step, merged};
 use domain::model::{ConfigKey, Md5, NamespaceId};
 use engine::error::Error;
 use migration::client::{Attributes, Client, ClientError, Condition, NewConfig as TheirNewConfig};
@@ -159,7 +159,7 @@ impl Follower {
         let attributes = attributes.stored(key.data_id());
         // No content has the MD5 `0`, so the config must not exist.
         let expected = before.map_or_else(|| "0".to_owned(), |md5| md5.to_string());
-        let message = format!("copied from {}", self.task.url);
+        let message = format!("{COPIED_FROM}{}", self.task.public_url());
         let new = NewConfig {
             cas_md5: Some(&expected),
             message: Some(&message),
@@ -243,7 +243,7 @@ impl Follower {
         let there = client.config(name(key)).await.map_err(|error| shown(&error))?;
         let Some(there) = there else { return Ok(()) };
         let attributes = there.attributes.stored(key.data_id());
-        let message = format!("lost against the config here; from {}", self.task.url);
+        let message = format!("{LOST_FROM}{}", self.task.public_url());
         let new = NewConfig {
             message: Some(&message),
             gray: Some(NewGray {

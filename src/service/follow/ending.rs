@@ -140,7 +140,7 @@ impl Follower {
             self.failed(why);
             sleep(AGAIN_AFTER).await;
         }
-        tracing::info!(url = %self.task.url, "no longer following another registry");
+        tracing::info!(url = %self.task.public_url(), "no longer following another registry");
     }
 
     async fn try_to_end(&self) -> Result<(), String> {

@@ -80,7 +80,7 @@ pub async fn run(services: Arc<Services>) {
         if follower.task.phase == Phase::Running {
             confirmed = Some(follower.task.confirmed);
         }
-        tracing::info!(url = %follower.task.url, phase = follower.task.phase.as_str(), "following another registry");
+        tracing::info!(url = %follower.task.public_url(), phase = follower.task.phase.as_str(), "following another registry");
         // Boxed, because the compiler cannot tell for so large a future that it can move between threads.
         let work: Pin<Box<dyn Future<Output = ()> + Send>> =
             Box::pin(as_follower(Arc::clone(&follower).work()));
@@ -272,7 +272,7 @@ impl Follower {
     pub(super) fn failed(&self, why: String) {
         let mut report = self.report();
         if report.error != why {
-            tracing::warn!(url = %self.task.url, "the other registry cannot be followed: {why}");
+            tracing::warn!(url = %self.task.public_url(), "the other registry cannot be followed: {why}");
             report.error = why;
         }
     }

@@ -7,6 +7,7 @@ use tokio::sync::mpsc::Sender;
 
 use crate::service::follow::is_cluster;
 use crate::service::node::ThisNode;
+use domain::model::without_login;
 use migration::client::{Client, ClientError, Login, Transport};
 use migration::http::{Route, Url};
 use migration::intake::Wanted;
@@ -34,7 +35,9 @@ enum From {
 impl fmt::Display for Source {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
-            From::Running(route, ..) | From::Backup(route, _) => write!(f, "{:?}", route.url),
+            From::Running(route, ..) | From::Backup(route, _) => {
+                f.write_str(&without_login(&format!("{:?}", route.url)))
+            }
             From::File(_) => f.write_str("a transfer file"),
         }
     }
@@ -68,7 +71,7 @@ impl Source {
     pub(super) async fn read(self, wanted: &Wanted, node: &ThisNode, out: Sender<Found>) -> Result<()> {
         match self.0 {
             From::Running(route, login, kind) => {
-                let address = format!("{:?}", route.url);
+                let address = without_login(&format!("{:?}", route.url));
                 let mut client = Client::new(Transport::by(*route, login)?);
                 if is_cluster(&mut client, node.cluster_id()).await {
                     return Err(SourceError::Unreadable(format!("{address} is this cluster")));

@@ -15,10 +15,11 @@ pub(crate) struct BackupCommand {
     /// File for the backup; `-` for standard output. An existing file is replaced once the backup is complete.
     #[arg(value_hint = ValueHint::FilePath, required = true)]
     pub(crate) file: Option<PathBuf>,
-    /// Leave out users, roles, permissions and the record of who changed what.
+    /// Leave out users, roles, permissions, the audit log, and all that --without-secrets leaves out.
     #[arg(long)]
     pub(crate) without_users: bool,
-    /// Leave out password hashes and the secrets that sign login tokens. After a restore, each user needs a new password.
+    /// Leave out password hashes, API tokens, the secrets that sign login tokens, webhooks, and the password for a followed
+    /// registry. After a restore, each user needs a new password.
     #[arg(long)]
     pub(crate) without_secrets: bool,
     #[command(flatten)]

@@ -8,7 +8,7 @@ use clap::{Args, ValueHint};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct Server {
     /// URL of the server, which may also be Nacos or r-nacos [default: the node on this machine, found by its settings, for example --http-port].
-    #[arg(long, env = "RNACOS_URL", value_name = "URL", value_hint = ValueHint::Url, help_heading = "Server")]
+    #[arg(long, env = "RNACOS_URL", hide_env_values = true, value_name = "URL", value_hint = ValueHint::Url, help_heading = "Server")]
     pub(crate) url: Option<String>,
     /// Name of the user to log in as.
     #[arg(long, env = "RNACOS_USER", value_name = "NAME", help_heading = "Server")]

@@ -7,6 +7,7 @@ use tokio::sync::mpsc::Sender;
 
 use crate::Failure;
 use crate::arguments::import::Remote;
+use domain::model::without_login;
 use migration::archive::read_archive;
 use migration::client::{Client, ClientError, Login, TlsFiles, Transport};
 use migration::http::{Route, Tls, Url};
@@ -36,10 +37,13 @@ pub(super) enum Origin {
 impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Origin::Running(route, ..) | Origin::Backup(route, _) => write!(f, "{:?}", route.url),
-            // Without the login.
+            Origin::Running(route, ..) | Origin::Backup(route, _) => {
+                f.write_str(&without_login(&format!("{:?}", route.url)))
+            }
             #[cfg(feature = "mysql")]
-            Origin::Mysql(url, _) => f.write_str(url.rsplit_once('@').map_or(url, |(_, place)| place)),
+            Origin::Mysql(url, _) => f.write_str(&without_login(
+                url.rsplit_once('@').map_or(url, |(_, place)| place),
+            )),
             Origin::File(path) | Origin::Folder(path) | Origin::Zip { file: path, .. } => {
                 write!(f, "{}", path.display())
             }

@@ -18,6 +18,7 @@
 //! This module reads no clock and does no I/O. The caller passes complete lists of both sides. Without a complete list
 //! there is nothing to decide, so a silent server never causes a removal.
 
+mod address;
 mod instances;
 mod mapping;
 mod new_names;
@@ -27,6 +28,7 @@ mod sides;
 mod task;
 
 pub use crate::naming::Persistent as Registered;
+pub use address::{COPIED_FROM, LOST_FROM, UnclearAddress, address_to_store, reason_without_login};
 pub use instances::{Copy, Listed, Made, Service, Step as InstanceStep, changes};
 pub use mapping::{GROUP as MAPPING_GROUP, merged};
 pub use new_names::NewNames;

@@ -1,7 +1,7 @@
 //! What the replicated state remembers, so that any node can go on following.
 
 use super::{Agreed, Registered, Side, Step, compare, mirror};
-use crate::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey};
+use crate::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey, without_login};
 
 /// Maximum length in bytes of each text of a task, and of a report.
 pub const TEXT_BYTES_MAX: usize = 64 << 10;
@@ -9,7 +9,7 @@ pub const TEXT_BYTES_MAX: usize = 64 << 10;
 /// Another registry, and how it is followed.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Task {
-    /// Its address.
+    /// The address of the registry. Version 0.3 stored it with a login, so show [`Task::public_url`] instead.
     pub url: Box<str>,
     /// User there; empty for none.
     pub user: Box<str>,
@@ -34,7 +34,12 @@ impl Task {
         self.namespaces.is_empty() || self.namespaces.contains(namespace)
     }
 
-    /// The address without a login, for people who may not know it.
+    /// The address as it was typed, without secrets.
+    pub fn public_url(&self) -> String {
+        without_login(&self.url)
+    }
+
+    /// The address with a scheme and without a login. Audit rows contain it, so all versions must compute the same.
     pub fn address(&self) -> String {
         let (scheme, rest) = self.url.split_once("://").unwrap_or(("http", &self.url));
         let place = rest.rsplit_once('@').map_or(rest, |(_, place)| place);
@@ -70,7 +75,7 @@ impl std::fmt::Debug for Task {
     /// Leaves out the password.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Task")
-            .field("url", &self.url)
+            .field("url", &self.public_url())
             .field("user", &self.user)
             .field("phase", &self.phase)
             .finish_non_exhaustive()

@@ -17,6 +17,7 @@ mod operation_id;
 mod page;
 mod service_key;
 mod subnet;
+mod url_login;
 pub mod validate;
 
 pub use ascii::{HttpDate, Md5Hex, date_time};
@@ -31,3 +32,4 @@ pub use operation_id::OperationId;
 pub use page::{Page, PageRequest};
 pub use service_key::ServiceKey;
 pub use subnet::{Subnet, WrongSubnet};
+pub use url_login::without_login;

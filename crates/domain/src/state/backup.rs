@@ -8,6 +8,7 @@
 
 use std::io;
 
+use bytes::Bytes;
 use raft::{Configuration, LogBase};
 use storage::Table;
 use storage::backup::Row;
@@ -28,9 +29,15 @@ const AUDIT: [Table; 2] = [audit::HEAD, audit::AUDIT];
 pub struct BackupScope {
     /// Users, their permissions, API tokens and the audit log.
     pub users: bool,
-    /// The hashes of passwords, the password for a registry that is followed and, from feature level 3 on, the secrets
-    /// that sign login tokens. Only with `users`.
+    /// Everything that [`has_secret`] finds. Counts only with `users`.
     pub secrets: bool,
+}
+
+impl BackupScope {
+    /// Whether the backup contains secrets. One without users is made for others, so it never does.
+    pub fn has_secrets(self) -> bool {
+        self.users && self.secrets
+    }
 }
 
 /// A row of a backup.
@@ -78,7 +85,6 @@ impl Reader {
         let level = view.get(rows::LEVEL, rows::ONLY).map_err(io::Error::other)?;
         let level = level.map_or(Ok(FEATURE_LEVEL_MIN), rows::read_level);
         let level = level.map_err(io::Error::other)?;
-        let has_token_secrets = scope.secrets && level >= LEVEL_3;
         storage::backup::write(
             out,
             &manifest(view.applied(), level),
@@ -86,28 +92,47 @@ impl Reader {
             &configuration,
             |table, key, value| {
                 let ends_with_cluster = [rows::SESSIONS, rows::OUTCOMES, lock::LOCKS].contains(&table);
-                let about_people = access::TABLES.contains(&table) || AUDIT.contains(&table);
-                if ends_with_cluster || (about_people && !scope.users) {
+                let about_people =
+                    access::TABLES.contains(&table) || AUDIT.contains(&table) || table == proposal::LOGINS;
+                let signs_tokens = table == access::SETTINGS && access::is_secret(key);
+                if ends_with_cluster || (about_people && !scope.users) || (signs_tokens && level < LEVEL_3) {
                     return Ok(None);
                 }
-                match table {
-                    access::USERS if !scope.secrets => access::without_password(value)
-                        .map(Some)
-                        .map_err(io::Error::other),
-                    follow::TASK if !scope.secrets => follow::without_password(value)
-                        .map(Some)
-                        .map_err(io::Error::other),
-                    naming::SWITCHES if !scope.secrets && naming::is_webhook(key) => Ok(None),
-                    access::SETTINGS if !has_token_secrets && access::is_secret(key) => Ok(None),
-                    _ => Ok(Some(value)),
+                match scope.has_secrets() {
+                    true => Ok(Some(value)),
+                    false => without_secret(table, key, value).map_err(io::Error::other),
                 }
             },
         )
     }
 }
 
+/// A row without its secret; `None` if nothing of it is left. This is the list of all secrets in the tables.
+fn without_secret(table: Table, key: &[u8], row: Bytes) -> Result<Option<Bytes>, RowError> {
+    Ok(match table {
+        access::USERS => Some(access::without_password(row)?),
+        // A restored copy would accept the API tokens of the original.
+        access::TOKENS => None,
+        access::SETTINGS if access::is_secret(key) => None,
+        naming::SWITCHES if naming::is_webhook(key) => None,
+        follow::TASK => Some(follow::without_password(row)?),
+        rows::HISTORY => Some(rows::history_without_login(row)?),
+        audit::AUDIT => Some(audit::without_login(row)?),
+        _ => Some(row),
+    })
+}
+
+/// Whether a row of a backup has a secret: the hash of a password or of an API token, a secret that signs login tokens, a
+/// webhook, or the login for a followed registry.
+///
+/// # Errors
+/// A row that this version cannot read.
+pub fn has_secret((table, key, row): &Row) -> Result<bool, RowError> {
+    Ok(without_secret(*table, key, row.clone())?.as_ref() != Some(row))
+}
+
 /// The row to store in a new cluster whose log begins at `point` with the given membership.
-pub fn restored(row: &Row, (point, configuration): (LogBase, &Configuration)) -> bytes::Bytes {
+pub fn restored(row: &Row, (point, configuration): (LogBase, &Configuration)) -> Bytes {
     match row {
         (rows::MEMBERSHIP, ..) => rows::membership(point.id.index, configuration),
         (follow::TASK, _, row) => follow::at_rest(row),

@@ -49,6 +49,8 @@ pub(super) mod resource;
 
 use std::sync::Arc;
 
+use std::borrow::Cow;
+
 use bytes::{BufMut, Bytes};
 use prost::Message;
 use proto::tables as wire;
@@ -62,6 +64,7 @@ use super::command::{
 use super::dedup::{BLOCK, Session};
 use super::outcome::Outcome;
 use crate::config::{ConfigId, Detail, Entry, Gray, History, HistoryId, HistoryMark, Operation, Variant};
+use crate::follow::reason_without_login;
 use crate::model::{Attributes, ConfigKey, HttpDate};
 use crate::namespace::Namespace;
 
@@ -516,9 +519,19 @@ pub(super) fn read_history(key: &ConfigKey, row: Bytes) -> Result<StoredHistory,
         at_ms: row.at_ms,
         user: row.user.into(),
         ip: row.ip.into(),
-        message: row.message.into(),
+        message: (&*reason_without_login(&row.message)).into(),
     };
     Ok(StoredHistory { row, content_follows })
+}
+
+/// A history row without the login of a followed registry in its reason.
+pub(super) fn history_without_login(stored: Bytes) -> Result<Bytes, RowError> {
+    let mut row = wire::HistoryRow::decode(stored.clone()).map_err(row_error("history"))?;
+    let Cow::Owned(message) = reason_without_login(&row.message) else {
+        return Ok(stored);
+    };
+    row.message = message;
+    Ok(row.encode_to_vec().into())
 }
 
 pub(super) fn day_key(day: u64, key: &ConfigKey) -> Vec<u8> {

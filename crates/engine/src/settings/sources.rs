@@ -261,6 +261,8 @@ impl Sources {
         let is_secret = find(name).is_some_and(|setting| setting.secret);
         let given = self.look_up(name).map(|(text, source)| match is_secret {
             true => ("(hidden)".to_owned(), source),
+            // An address may be wrong because it has a login.
+            false if text.contains('@') && text.contains(':') => (hide_login(&text), source),
             false => (text, source),
         });
         self.mistakes.push(Mistake {
@@ -441,4 +443,13 @@ fn edits(a: &str, b: &str) -> usize {
         row[0] = i + 1;
     }
     row.last().copied().unwrap_or(0)
+}
+
+/// An address with `***` in the place of its login.
+fn hide_login(address: &str) -> String {
+    let (login, place) = address.rsplit_once('@').unwrap_or(("", address));
+    match login.split_once("://") {
+        Some((scheme, _)) => format!("{scheme}://***@{place}"),
+        None => format!("***@{place}"),
+    }
 }

@@ -1,11 +1,14 @@
 //! Rows of the audit.
 
+use std::borrow::Cow;
+
 use bytes::Bytes;
 use prost::Message;
 use proto::tables as wire;
 use storage::Table;
 
 use super::{RowError, row_error};
+use crate::follow::reason_without_login;
 use crate::model::Md5;
 use crate::state::audit::{Head, Record};
 
@@ -59,9 +62,19 @@ pub(in crate::state) fn read_record(row: Bytes) -> Result<Record, RowError> {
         address: row.address,
         action: row.action,
         target: row.target,
-        reason: row.reason,
+        reason: reason_without_login(&row.reason).into_owned(),
         old_md5: Md5::from_bytes(&row.old_md5),
         new_md5: Md5::from_bytes(&row.new_md5),
         source: row.source,
     })
+}
+
+/// A row without the login of a followed registry in its reason.
+pub(in crate::state) fn without_login(stored: Bytes) -> Result<Bytes, RowError> {
+    let mut row = wire::AuditRow::decode(stored.clone()).map_err(row_error("audit"))?;
+    let Cow::Owned(reason) = reason_without_login(&row.reason) else {
+        return Ok(stored);
+    };
+    row.reason = reason;
+    Ok(row.encode_to_vec().into())
 }

@@ -42,10 +42,11 @@ pub(in crate::state) fn read_task(row: Bytes) -> Result<(Task, Report), RowError
     Ok((task, row.report.into()))
 }
 
-/// The row of the task without the password.
+/// The row of the task without the password, and without a login in its address.
 pub(in crate::state) fn without_password(row: Bytes) -> Result<Bytes, RowError> {
     let (mut followed, report) = read_task(row)?;
     followed.password = Box::default();
+    followed.url = followed.public_url().into();
     Ok(task(&followed, &report))
 }
 

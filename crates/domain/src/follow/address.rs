@@ -1,0 +1,96 @@
+//! The address of a followed registry, which must not carry a login into messages.
+
+use std::borrow::Cow;
+
+use crate::model::without_login;
+
+/// Reason in the history for a config that was copied. The address follows.
+pub const COPIED_FROM: &str = "copied from ";
+/// Reason in the history for a content that has lost against ours. The address follows.
+pub const LOST_FROM: &str = "lost against the config here; from ";
+
+/// An address in which it is not clear where the login ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the address has an @ after its host: give user and password apart from the address")]
+pub struct UnclearAddress;
+
+/// The address that is stored for what an operator has typed. A login in it is never used, so it is dropped.
+///
+/// # Errors
+/// The text after the last `@` may not be the host that was meant.
+pub fn address_to_store(typed: &str) -> Result<String, UnclearAddress> {
+    match after_authority(typed).contains('@') {
+        true => Err(UnclearAddress),
+        false => Ok(without_login(typed)),
+    }
+}
+
+/// The reason of a change without the login of a followed registry. Version 0.3 wrote the address as it was typed.
+pub fn reason_without_login(reason: &str) -> Cow<'_, str> {
+    let begin = [COPIED_FROM, LOST_FROM]
+        .iter()
+        .find_map(|words| Some(reason.find(words)? + words.len()));
+    let Some((before, rest)) = begin.map(|begin| reason.split_at(begin)) else {
+        return reason.into();
+    };
+    let (url, after) = rest.split_at(rest.find(' ').unwrap_or(rest.len()));
+    // The colon tells a login from a mail address.
+    let has_login = url.rsplit_once('@').is_some_and(|(login, _)| login.contains(':'));
+    match has_login && !after_authority(url).contains('@') {
+        true => format!("{before}{}{after}", without_login(url)).into(),
+        false => reason.into(),
+    }
+}
+
+/// Path, query and fragment.
+fn after_authority(url: &str) -> &str {
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    rest.split_once(['/', '?', '#']).map_or("", |(_, after)| after)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_login_is_not_stored() {
+        assert_eq!(
+            address_to_store("http://ann:secret@host:1/n"),
+            Ok("http://host:1/n".to_owned())
+        );
+        assert_eq!(address_to_store("host:1"), Ok("host:1".to_owned()));
+        assert_eq!(address_to_store("http://ann:sec/ret@host"), Err(UnclearAddress));
+    }
+
+    #[test]
+    fn stored_reasons_lose_the_login_and_nothing_else() {
+        for (stored, expected) in [
+            (
+                "copied from http://ann:secret@host:1",
+                "copied from http://host:1",
+            ),
+            (
+                "copied from ann:secret@host; line 1: wrong",
+                "copied from host; line 1: wrong",
+            ),
+            (
+                "undo: copied from http://ann:secret@host",
+                "undo: copied from http://host",
+            ),
+            (
+                "lost against the config here; from https://ann:secret@host/nacos",
+                "lost against the config here; from https://host/nacos",
+            ),
+        ] {
+            assert_eq!(reason_without_login(stored), expected);
+        }
+        for kept in [
+            "",
+            "copied from ann@example.com",
+            "copied from https://example.com/@ann",
+            "ask a:b@c",
+        ] {
+            assert_eq!(reason_without_login(kept), kept);
+        }
+    }
+}
