@@ -1,5 +1,6 @@
 //! Proposals: changes of configs that others look at before they are published (`domain::proposal`).
 
+mod attributes;
 mod due;
 
 use std::collections::BTreeMap;
@@ -9,12 +10,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::Serialize;
 
+pub use self::attributes::{AttributeChange, ProposedAttributes};
 pub use self::due::{Schedules, publish_due};
 use super::access::Identity;
 use super::log::ReplicatedLog;
 use super::{Shared, unexpected, unreadable};
 use domain::config::batch::{Expected, Step, StepChange};
-use domain::config::{Publish, Variant};
 use domain::model::{ConfigKey, Md5, NamespaceId};
 use domain::proposal::{
     Approvals, EMERGENCY, Edit, Phase, Proposal, ProposalRefusal, Proposed, ProposedRules, RULES_MAX, Rule,
@@ -31,7 +32,7 @@ const PATTERN_MAX: usize = 256;
 const APPROVALS_MAX: u32 = 10;
 /// Time for which [`Proposals::programs`] looks back, ms.
 const LOOKED_BACK_MS: i64 = 30 * 86_400_000;
-/// Maximum number of rows that it reads.
+/// Maximum number of audit rows that one question reads.
 const ROWS_MAX: usize = 200_000;
 
 /// The proposals of the cluster.
@@ -58,53 +59,10 @@ pub struct ProposedText {
     pub base: Option<String>,
     /// What else is published with the text.
     pub attributes: Option<ProposedAttributes>,
+    /// The attributes that would differ from the published ones.
+    pub changed_attributes: Vec<AttributeChange>,
     /// Whether somebody has changed the config since the proposal was made.
     pub is_outdated: bool,
-}
-
-/// The attributes that a proposal gives a config, by the names that a publish has. What is missing stays as it is.
-#[derive(Clone, Debug, Default, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct ProposedAttributes {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    app_name: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    config_tags: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    desc: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    r#use: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    effect: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    schema: Option<String>,
-    encrypted_data_key: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    gray_type: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    gray_rule_exp: Option<String>,
-    gray_priority: i32,
-}
-
-impl ProposedAttributes {
-    fn of(publish: &Publish) -> ProposedAttributes {
-        let rule = match &publish.variant {
-            Variant::Formal => None,
-            Variant::Gray { rule, .. } => Some(rule),
-        };
-        ProposedAttributes {
-            app_name: publish.app_name.clone(),
-            config_tags: publish.tags.as_ref().map(|tags| tags.join(",")),
-            desc: publish.description.clone(),
-            r#use: publish.purpose.clone(),
-            effect: publish.effect.clone(),
-            schema: publish.schema.clone(),
-            encrypted_data_key: publish.encrypted_data_key.clone(),
-            gray_type: rule.map(|rule| rule.kind.as_str().to_owned()),
-            gray_rule_exp: rule.map(|rule| rule.expression.to_string()),
-            gray_priority: rule.map_or(0, |rule| rule.priority),
-        }
-    }
 }
 
 /// A proposal as it is shown.
@@ -200,6 +158,31 @@ impl Proposals {
         found.ok_or_else(|| Error::NotFound(ProposalRefusal::Missing.to_string()))
     }
 
+    /// Whether anyone but `user` has changed the texts or the time of a proposal since it was opened. True if the audit log
+    /// does not reach back that far. Blocks.
+    ///
+    /// # Errors
+    /// The tables cannot be read.
+    pub fn is_changed_by_others(&self, proposal: &Proposal, user: &str) -> Result<bool> {
+        if proposal.revision == proposal.id {
+            return Ok(false);
+        }
+        let (mut is_changed, mut rows) = (true, 0);
+        let read = self.state.audit(None, |_, record| {
+            rows += 1;
+            let is_about_it = proposal_in(&record.target) == Some(proposal.id);
+            match &*record.action {
+                "proposal.open" if is_about_it => is_changed = false,
+                "proposal.change" | "proposal.schedule" if is_about_it && record.user != user => {}
+                _ if rows < ROWS_MAX => return ControlFlow::Continue(()),
+                _ => {}
+            }
+            ControlFlow::Break(())
+        });
+        read.map_err(unreadable)?;
+        Ok(is_changed)
+    }
+
     /// The texts of an open proposal, in the order of its configs. Blocks.
     ///
     /// # Errors
@@ -235,6 +218,8 @@ impl Proposals {
             live_md5: live_md5.map(|md5| md5.to_string()).unwrap_or_default(),
             base: base.map(|content| shown(&content)),
             attributes: publish.map(|publish| ProposedAttributes::of(publish)),
+            changed_attributes: publish
+                .map_or_else(Vec::new, |publish| attributes::changes(&self.state, publish)),
         })
     }
 
@@ -333,6 +318,12 @@ impl Proposals {
             other => Err(unexpected(other)),
         }
     }
+}
+
+/// Number of the proposal that the target of an audit row names after the first config.
+pub(super) fn proposal_in(target: &str) -> Option<u64> {
+    let (_, behind) = target.rsplit_once(" proposal ")?;
+    behind.split(' ').next()?.parse().ok()
 }
 
 fn shown(content: &[u8]) -> String {

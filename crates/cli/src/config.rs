@@ -74,13 +74,13 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             number,
             message,
             server,
-        } => proposals::decide(open(server)?, *number, "reject", message).await,
-        ConfigCommand::Withdraw { number, server } => {
-            proposals::decide(open(server)?, *number, "withdraw", "").await
-        }
-        ConfigCommand::Publish { number, server } => {
-            proposals::decide(open(server)?, *number, "publish", "").await
-        }
+        } => proposals::reject(open(server)?, *number, message).await,
+        ConfigCommand::Withdraw { number, server } => proposals::withdraw(open(server)?, *number).await,
+        ConfigCommand::Publish {
+            number,
+            revision,
+            server,
+        } => proposals::publish(open(server)?, *number, *revision).await,
         ConfigCommand::Promote(command) => promote(open(&command.server)?, command).await,
         ConfigCommand::Undo(command) => undo::undo(open(&command.server)?, command).await,
         ConfigCommand::Edit {
@@ -305,8 +305,12 @@ async fn try_put(context: &mut Context, name: &ConfigName, new: &NewText<'_>) ->
     if attributes.kind.is_empty() {
         kind_of(&name.data_id).clone_into(&mut attributes.kind);
     }
+    let others = match &*attributes.differences(&there.attributes) {
+        changed if known.is_none() || changed.is_empty() => String::new(),
+        changed => format!(" (also changes: {})", changed.join(", ")),
+    };
     context.confirm_write(&format!(
-        "{}\n{}",
+        "{}{others}\n{}",
         shown(name),
         difference(&there.content, new.content)
     ))?;

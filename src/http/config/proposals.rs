@@ -63,19 +63,30 @@ struct ListedJson {
     shown: ShownProposal,
     /// Whether the client may write all that the proposal changes.
     can_publish: bool,
+    /// Whether anyone but the client has changed it since it was opened. Only in the answer for one proposal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    is_changed_by_others: Option<bool>,
 }
 
-/// The proposals of configs that the client may read. Those for other rules are shown to administrators.
+/// The proposals of configs that the client may read, or only the one with the number `id`. Those for other rules are shown
+/// to administrators.
 fn list(call: Call<'_>) -> Result<Answer> {
-    let rights = call.rights();
+    let (rights, user) = (call.rights(), call.caller().user);
+    let id = call.params.get("id").filter(|text| !text.is_empty());
+    let id: Option<u64> = id.map(|text| form::number(text, "long")).transpose()?;
     call.reply_blocking(move |services| {
         let mut all = services.proposals.all()?;
+        all.retain(|one| id.is_none_or(|id| id == one.proposal.id));
         all.retain(|one| may(&rights, &one.proposal, Action::Read).is_ok());
-        let listed = all.into_iter().map(|shown| ListedJson {
-            can_publish: may(&rights, &shown.proposal, Action::Write).is_ok(),
-            shown,
+        let listed = all.into_iter().map(|shown| {
+            let is_changed = id.map(|_| services.proposals.is_changed_by_others(&shown.proposal, &user));
+            Ok(ListedJson {
+                can_publish: may(&rights, &shown.proposal, Action::Write).is_ok(),
+                is_changed_by_others: is_changed.transpose()?,
+                shown,
+            })
         });
-        Ok(listed.collect::<Vec<_>>())
+        listed.collect::<Result<Vec<_>>>()
     })
 }
 

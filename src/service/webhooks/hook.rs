@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::troubles::Trouble;
 use super::{ENTRY, Form, HookChange};
+use crate::service::proposals::proposal_in;
 use domain::config::Pattern;
 use domain::proposal::Proposed;
 use domain::state::Record;
@@ -136,12 +137,6 @@ impl<'a> From<&'a Proposed> for ConfigTarget<'a> {
             data_id: &proposed.data_id,
         }
     }
-}
-
-/// Number of the proposal that the target of an audit row names after the first config.
-pub(super) fn proposal_in(target: &str) -> Option<u64> {
-    let (_, behind) = target.rsplit_once(" proposal ")?;
-    behind.split(' ').next()?.parse().ok()
 }
 
 /// A hook.

@@ -2,9 +2,10 @@
 
 use serde::Serialize;
 
-use super::hook::{ConfigTarget, proposal_in};
+use super::hook::ConfigTarget;
 use super::troubles::TroubleNotice;
 use crate::service::node::ThisNode;
+use crate::service::proposals::proposal_in;
 use domain::state::Record;
 
 /// Maximum number of changes in a message. An import of this many configs is one message.

@@ -109,6 +109,10 @@ pub(crate) enum ConfigCommand {
     Publish {
         /// Its number, from `rnacos config proposals`.
         number: u64,
+        /// The revision that you have read. Without it, a terminal shows the proposal and asks. A script then publishes only
+        /// a proposal that is approved, or that nobody else has changed since it was opened.
+        #[arg(long)]
+        revision: Option<u64>,
         #[command(flatten)]
         server: Server,
     },

@@ -1,13 +1,18 @@
 //! Proposals: changes of configs that others look at before they are published.
 
+mod review;
+
+use std::io::{self, IsTerminal as _};
 use std::path::Path;
 
 use http::Method;
 use serde_json::{Value, json};
 
+use self::review::{Review, escape_lines};
 use super::text_file::read_config;
 use super::{difference, key, shown};
 use crate::arguments::config::ConfigName;
+use crate::confirm::{Confirmer, confirm};
 use crate::output::field;
 use crate::{CommandResult, Context, Failure, Output};
 use domain::archive::kind_of;
@@ -44,70 +49,78 @@ pub(super) async fn propose(mut context: Context, proposed: Proposed<'_>) -> Com
         ("", None) => kind_of(data_id),
         (kind, _) => kind,
     };
-    let encrypted = known
-        .as_ref()
-        .and_then(|known| known.attributes.encrypted_data_key.as_deref());
-    context.confirm_write(&format!("propose {}", shown(name)))?;
-    let body = json!({"reason": reason, "atMs": at, "changes": [{
+    let when = match at {
+        Some(at_ms) => format!("; it will be published at {} UTC", date_time(at_ms)),
+        None => String::new(),
+    };
+    let live = known.as_ref().map_or("", |known| &known.content);
+    let effect = match &text {
+        Some(text) => escape_lines(&difference(live, text)),
+        None => "it would be deleted".to_owned(),
+    };
+    context.confirm_write(&format!("propose {}{when}\n{effect}", shown(name)))?;
+    let mut change = json!({
         "namespaceId": namespace,
         "groupName": group,
         "dataId": data_id,
         "content": text,
         "type": kind,
-        "encryptedDataKey": encrypted,
         "md5": known.as_ref().map_or("", |known| &known.md5),
-    }]});
+    });
+    if let Some(attributes) = known.as_ref().map(|known| &known.attributes) {
+        change["encryptedDataKey"] = json!(attributes.encrypted_data_key);
+        // A publish removes those of them that it does not repeat.
+        let kept = [
+            ("desc", &attributes.description),
+            ("use", &attributes.purpose),
+            ("effect", &attributes.effect),
+            ("schema", &attributes.schema),
+        ];
+        for (name, value) in kept.into_iter().filter(|(_, value)| !value.is_empty()) {
+            change[name] = json!(value);
+        }
+    }
+    let body = json!({"reason": reason, "atMs": at, "changes": [change]});
     let made = context.client.own_json(PATH, &[], body.to_string()).await?;
     let id = made["id"].as_u64().unwrap_or_default();
-    let when = match at {
-        Some(at_ms) => format!("; it will be published at {} UTC", date_time(at_ms)),
-        None => String::new(),
-    };
     Ok(Output::done(
         context.json,
         format!("proposed {} with number {id}{when}", shown(name)),
     ))
 }
 
-/// The differences that a proposal would make, and what was said about it.
+/// Everything that a proposal would change, and what was said about it.
 pub(super) async fn show(mut context: Context, id: u64) -> CommandResult {
-    let one = known(&mut context, id).await?;
-    let number = id.to_string();
-    let texts = context
-        .client
-        .own(Method::GET, &format!("{PATH}/texts"), &[("id", &number)])
-        .await?;
+    let review = review(&mut context, id).await?;
     if context.json {
-        return Ok(Output::json(&json!({"proposal": one, "texts": texts})));
-    }
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let (author, reason) = (text(&one["author"]), text(&one["reason"]));
-    let mut shown = format!("{author}: {reason} (revision {})\n", one["revision"]);
-    let configs = one["configs"].as_array().into_iter().flatten();
-    for (config, proposed) in configs.zip(texts.as_array().into_iter().flatten()) {
-        let place = ["namespaceId", "groupName", "dataId"].map(|part| text(&config[part]));
-        let outdated = match proposed["isOutdated"].as_bool() {
-            Some(true) => " (outdated)",
-            _ => "",
-        };
-        shown.push_str(&format!("\n{}{outdated}\n", place.join("/")));
-        match proposed["content"].as_str() {
-            Some(content) => shown.push_str(&difference(&text(&proposed["live"]), content)),
-            None => shown.push_str("it would be deleted\n"),
-        }
-    }
-    for comment in one["comments"].as_array().into_iter().flatten() {
-        shown.push_str(&format!(
-            "\n{}: {}\n",
-            text(&comment["user"]),
-            text(&comment["text"])
+        return Ok(Output::json(
+            &json!({"proposal": review.proposal, "texts": review.texts}),
         ));
     }
-    Ok(Output::text(shown))
+    Ok(Output::text(review.text()))
+}
+
+/// Reads a proposal with the texts of the same revision.
+async fn review(context: &mut Context, id: u64) -> Result<Review, Failure> {
+    let proposal = known(context, id).await?;
+    let (path, number) = (format!("{PATH}/texts"), id.to_string());
+    let texts = context.client.own(Method::GET, &path, &[("id", &number)]).await?;
+    if known(context, id).await?["revision"] != proposal["revision"] {
+        return Err(changed_meanwhile(id));
+    }
+    Ok(Review { proposal, texts })
+}
+
+fn changed_meanwhile(id: u64) -> Failure {
+    Failure::NotDone(format!(
+        "proposal {id} was changed meanwhile: read it again with `rnacos config proposals {id}`"
+    ))
 }
 
 async fn known(context: &mut Context, id: u64) -> Result<Value, Failure> {
-    let found = context.client.own(Method::GET, PATH, &[]).await?;
+    let number = id.to_string();
+    let found = context.client.own(Method::GET, PATH, &[("id", &number)]).await?;
+    // Servers of version 0.3 answer with all proposals.
     let one = found.as_array().into_iter().flatten().find(|one| one["id"] == id);
     one.cloned()
         .ok_or_else(|| Failure::NotDone(format!("there is no proposal {id}")))
@@ -145,38 +158,95 @@ pub(super) async fn list(mut context: Context) -> CommandResult {
 }
 
 /// Approves a proposal if it still has the revision that the user has read.
-pub(super) async fn approve(context: Context, id: u64, revision: u64) -> CommandResult {
-    settle(context, id, &revision.to_string(), ("approve", "")).await
+pub(super) async fn approve(mut context: Context, id: u64, revision: u64) -> CommandResult {
+    confirm_if_protected(&mut context, "approve", id, revision).await?;
+    decide(
+        &mut context,
+        "approve",
+        id,
+        &[("revision", &revision.to_string())],
+    )
+    .await?;
+    Ok(Output::done(context.json, format!("approved proposal {id}")))
 }
 
-/// Rejects, withdraws or publishes the present revision of a proposal.
-pub(super) async fn decide(mut context: Context, id: u64, action: &str, text: &str) -> CommandResult {
-    let revision = known(&mut context, id).await?["revision"].to_string();
-    settle(context, id, &revision, (action, text)).await
-}
-
-async fn settle(
-    mut context: Context,
-    id: u64,
-    revision: &str,
-    (action, text): (&str, &str),
-) -> CommandResult {
-    context.confirm_write(&format!("{action} proposal {id}"))?;
-    let id = id.to_string();
-    let params = [
-        ("id", &*id),
-        ("revision", revision),
-        ("action", action),
-        ("text", text),
-    ];
-    context.client.own(Method::PUT, PATH, &params).await?;
-    let done = match action {
-        "approve" => "approved",
-        "reject" => "rejected",
-        "withdraw" => "withdrew",
-        _ => "published",
+/// Publishes the given revision of a proposal. Without one, it publishes only what somebody has seen.
+pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>) -> CommandResult {
+    let revision = match revision {
+        Some(revision) => {
+            confirm_if_protected(&mut context, "publish", id, revision).await?;
+            revision
+        }
+        None if context.is_protected || io::stdin().is_terminal() => {
+            let review = review(&mut context, id).await?;
+            confirm(
+                &format!("{}\npublish proposal {id}", review.text()),
+                Confirmer::Terminal,
+            )?;
+            review.revision()
+        }
+        None => revision_for_script(&known(&mut context, id).await?)?,
     };
-    Ok(Output::done(context.json, format!("{done} proposal {id}")))
+    decide(
+        &mut context,
+        "publish",
+        id,
+        &[("revision", &revision.to_string())],
+    )
+    .await?;
+    Ok(Output::done(context.json, format!("published proposal {id}")))
+}
+
+/// The present revision, unless somebody else may have replaced the text that the caller knows.
+fn revision_for_script(proposal: &Value) -> Result<u64, Failure> {
+    let (id, revision) = (&proposal["id"], &proposal["revision"]);
+    let is_unchanged = revision == id || proposal["isChangedByOthers"] == false;
+    // Without a rule, a proposal counts as approved although nobody has read it.
+    let is_approved = proposal["isApproved"] == true && proposal["given"].as_u64() > Some(0);
+    // The server explains why a proposal that has ended is not published.
+    if is_unchanged || is_approved || proposal["phase"] != "open" {
+        return Ok(revision.as_u64().unwrap_or_default());
+    }
+    Err(Failure::NotDone(format!(
+        "nothing was published: somebody else has changed proposal {id} since it was opened. Read it with `rnacos config \
+         proposals {id}`, and give the revision that this shows with --revision"
+    )))
+}
+
+/// For a protected server, shows the revision and asks.
+async fn confirm_if_protected(
+    context: &mut Context,
+    action: &str,
+    id: u64,
+    revision: u64,
+) -> Result<(), Failure> {
+    if !context.is_protected {
+        return Ok(());
+    }
+    let review = review(context, id).await?;
+    if review.revision() != revision {
+        return Err(changed_meanwhile(id));
+    }
+    context.confirm_write(&format!("{}\n{action} proposal {id}", review.text()))
+}
+
+pub(super) async fn reject(mut context: Context, id: u64, reason: &str) -> CommandResult {
+    context.confirm_write(&format!("reject proposal {id}"))?;
+    decide(&mut context, "reject", id, &[("text", reason)]).await?;
+    Ok(Output::done(context.json, format!("rejected proposal {id}")))
+}
+
+pub(super) async fn withdraw(mut context: Context, id: u64) -> CommandResult {
+    context.confirm_write(&format!("withdraw proposal {id}"))?;
+    decide(&mut context, "withdraw", id, &[]).await?;
+    Ok(Output::done(context.json, format!("withdrew proposal {id}")))
+}
+
+async fn decide(context: &mut Context, action: &str, id: u64, more: &[(&str, &str)]) -> Result<(), Failure> {
+    let id = id.to_string();
+    let params = [&[("id", &*id), ("action", action)], more].concat();
+    context.client.own(Method::PUT, PATH, &params).await?;
+    Ok(())
 }
 
 /// Reads a time such as `2027-01-01T02:00+08:00` or `2027-01-01T02:00Z`, in ms since 1970.

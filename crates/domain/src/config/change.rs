@@ -188,7 +188,7 @@ impl Publish {
     }
 
     /// The attributes after this publish, if it replaces a version with the attributes `old`.
-    fn attributes(&self, old: Option<&Attributes>) -> Attributes {
+    pub fn attributes(&self, old: Option<&Attributes>) -> Attributes {
         let Publish {
             key: _,
             content: _,

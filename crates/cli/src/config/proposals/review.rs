@@ -1,0 +1,175 @@
+//! Everything that publishing a proposal would do, as a text for whoever decides on it.
+
+use serde_json::Value;
+
+use crate::config::difference;
+use crate::output::field;
+use domain::model::date_time;
+
+/// One revision of a proposal, as the server describes it.
+pub(super) struct Review {
+    pub(super) proposal: Value,
+    /// One for each of its configs; none if the proposal has ended.
+    pub(super) texts: Value,
+}
+
+impl Review {
+    pub(super) fn revision(&self) -> u64 {
+        self.proposal["revision"].as_u64().unwrap_or_default()
+    }
+
+    /// The author wrote most of this text, so nothing in it can move the cursor or pass for another line.
+    pub(super) fn text(&self) -> String {
+        let proposal = &self.proposal;
+        let (author, reason) = (line(proposal, "author"), line(proposal, "reason"));
+        let mut text = format!("{author}: {reason} (revision {})\n", self.revision());
+        if let Some(at_ms) = proposal["schedule"]["atMs"].as_i64() {
+            let at = date_time(at_ms);
+            text.push_str(&format!(
+                "once it is approved, it is published by itself at {at} UTC\n"
+            ));
+        }
+        if proposal["rules"].is_object() {
+            text.push_str(&rules(proposal));
+        }
+        for (config, proposed) in items(&proposal["configs"]).zip(items(&self.texts)) {
+            text.push_str(&change(config, proposed));
+        }
+        for comment in items(&proposal["comments"]) {
+            text.push_str(&format!(
+                "\n{}: {}\n",
+                line(comment, "user"),
+                line(comment, "text")
+            ));
+        }
+        text
+    }
+}
+
+/// The change of one config or variant.
+fn change(config: &Value, proposed: &Value) -> String {
+    let place = ["namespaceId", "groupName", "dataId"].map(|part| line(config, part));
+    let mut text = format!("\n{}", place.join("/"));
+    let variant = line(config, "grayName");
+    if !variant.is_empty() {
+        text.push_str(&format!(", variant {variant}"));
+    }
+    if proposed["isOutdated"] == true {
+        text.push_str(" (outdated)");
+    }
+    text.push('\n');
+    let Some(content) = proposed["content"].as_str() else {
+        return text + "it would be deleted\n";
+    };
+    if proposed["live"].is_null() {
+        text.push_str("it would be created\n");
+    }
+    text.push_str(&attributes(proposed));
+    text + &escape_lines(&difference(&field(proposed, "live"), content))
+}
+
+fn attributes(proposed: &Value) -> String {
+    let Some(changes) = proposed["changedAttributes"].as_array() else {
+        // Servers of version 0.3 tell only the new values.
+        let (kind, others) = (&proposed["type"], &proposed["attributes"]);
+        return escape(&format!("type: {kind}; all other attributes: {others}")) + "\n";
+    };
+    let lines = changes.iter().map(|change| {
+        let (live, proposed) = (line(change, "live"), line(change, "proposed"));
+        format!("{}: \"{live}\" -> \"{proposed}\"\n", line(change, "name"))
+    });
+    lines.collect()
+}
+
+/// The rules of a namespace before and after.
+fn rules(proposal: &Value) -> String {
+    let wanted = &proposal["rules"];
+    let mut text = format!("\nrules for approvals in {}\n", line(wanted, "namespaceId"));
+    for (sign, rules) in [('-', &proposal["oldRules"]), ('+', &wanted["rules"])] {
+        if items(rules).next().is_none() {
+            text.push_str(&format!("{sign}no approvals are needed\n"));
+        }
+        for rule in items(rules) {
+            let pattern = |name| Some(line(rule, name)).filter(|text| !text.is_empty());
+            let [group, data_id] = ["groupName", "dataId"].map(|name| pattern(name).unwrap_or("*".into()));
+            text.push_str(&format!(
+                "{sign}{group}/{data_id}: {} approvals\n",
+                rule["approvals"]
+            ));
+        }
+    }
+    text
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+fn line(value: &Value, name: &str) -> String {
+    escape(&field(value, name))
+}
+
+/// Escapes each line. A carriage return at the end of a line hides nothing, so it stays.
+pub(super) fn escape_lines(text: &str) -> String {
+    let lines = text.split_inclusive('\n').map(|line| {
+        let content = line
+            .strip_suffix("\r\n")
+            .or(line.strip_suffix('\n'))
+            .unwrap_or(line);
+        escape(content) + line.split_at(content.len()).1
+    });
+    lines.collect()
+}
+
+/// Writes characters that a terminal obeys, that reorder text or that have no width as `\u{1b}`.
+fn escape(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for character in text.chars() {
+        let is_invisible = matches!(
+            character,
+            '\u{61c}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}'
+        );
+        match is_invisible || character.is_control() && character != '\t' {
+            true => escaped.extend(character.escape_default()),
+            false => escaped.push(character),
+        }
+    }
+    escaped
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_author_cannot_hide_a_line() {
+        let review = Review {
+            proposal: json!({"author": "rita", "reason": "x\n+pool: 20\u{1b}[8m", "revision": 7,
+                "configs": [{"namespaceId": "prod", "groupName": "g", "dataId": "a"}]}),
+            texts: json!([{"live": "", "content": "db: other\r+pool: 20\u{1b}[2K\u{202e}\r\n", "changedAttributes": []}]),
+        };
+        let text = review.text();
+        assert!(
+            text.starts_with("rita: x\\n+pool: 20\\u{1b}[8m (revision 7)\n"),
+            "{text}"
+        );
+        assert!(
+            text.ends_with("+db: other\\r+pool: 20\\u{1b}[2K\\u{202e}\r\n"),
+            "{text}"
+        );
+    }
+
+    #[test]
+    fn rules_are_shown_before_and_after() {
+        let review = Review {
+            proposal: json!({"author": "ann", "reason": "typo", "revision": 7,
+                "oldRules": [{"groupName": "", "dataId": "*.yaml", "approvals": 2}],
+                "rules": {"namespaceId": "prod", "rules": []}}),
+            texts: json!([]),
+        };
+        let end = "rules for approvals in prod\n-*/*.yaml: 2 approvals\n+no approvals are needed\n";
+        assert!(review.text().ends_with(end), "{}", review.text());
+    }
+}

@@ -1,0 +1,119 @@
+//! What a proposal changes besides the text of a config.
+
+use serde::Serialize;
+
+use domain::config::{GrayRule, Publish, Variant};
+use domain::model::Attributes;
+use domain::state::Reader;
+
+/// The attributes that a proposal gives a config, by the names that a publish has. A missing application or missing tags
+/// stay as they are. Other attributes that are missing are removed.
+#[derive(Clone, Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ProposedAttributes {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    app_name: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    config_tags: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    desc: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    r#use: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    effect: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    schema: Option<String>,
+    encrypted_data_key: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    gray_type: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    gray_rule_exp: Option<String>,
+    gray_priority: i32,
+}
+
+impl ProposedAttributes {
+    pub(super) fn of(publish: &Publish) -> ProposedAttributes {
+        let rule = match &publish.variant {
+            Variant::Formal => None,
+            Variant::Gray { rule, .. } => Some(rule),
+        };
+        ProposedAttributes {
+            app_name: publish.app_name.clone(),
+            config_tags: publish.tags.as_ref().map(|tags| tags.join(",")),
+            desc: publish.description.clone(),
+            r#use: publish.purpose.clone(),
+            effect: publish.effect.clone(),
+            schema: publish.schema.clone(),
+            encrypted_data_key: publish.encrypted_data_key.clone(),
+            gray_type: rule.map(|rule| rule.kind.as_str().to_owned()),
+            gray_rule_exp: rule.map(|rule| rule.expression.to_string()),
+            gray_priority: rule.map_or(0, |rule| rule.priority),
+        }
+    }
+}
+
+/// An attribute that gets another value when the proposal is published.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct AttributeChange {
+    /// Name of the attribute, as a parameter of a publish.
+    pub name: &'static str,
+    /// The present value; empty for none.
+    pub live: String,
+    /// The value afterwards; empty for none.
+    pub proposed: String,
+}
+
+/// The attributes that a publish would change now, including the rule of a variant.
+pub(super) fn changes(state: &Reader, publish: &Publish) -> Vec<AttributeChange> {
+    let (live, live_rule, rule) = match &publish.variant {
+        Variant::Formal => {
+            let entry = state.get(&publish.key);
+            (entry.map(|entry| entry.attributes.clone()), None, None)
+        }
+        Variant::Gray { name, rule } => {
+            let gray = state.gray(&publish.key, name);
+            let (attributes, live_rule) = gray
+                .map(|gray| (gray.attributes.clone(), gray.rule.clone()))
+                .unzip();
+            (attributes, live_rule, Some(rule))
+        }
+    };
+    let before = live.as_deref().map(|live| values(live, live_rule.as_ref()));
+    let mut before = before.into_iter().flatten().map(|(_, value)| value);
+    let after = values(&publish.attributes(live.as_deref()), rule);
+    let all = after.into_iter().map(|(name, proposed)| AttributeChange {
+        name,
+        live: before.next().unwrap_or_default(),
+        proposed,
+    });
+    all.filter(|change| change.live != change.proposed).collect()
+}
+
+fn values(attributes: &Attributes, rule: Option<&GrayRule>) -> [(&'static str, String); 11] {
+    // Without `..`, so that a new attribute cannot be forgotten.
+    let Attributes {
+        kind,
+        app_name,
+        tags: _,
+        description,
+        purpose,
+        effect,
+        schema,
+        encrypted_data_key,
+    } = attributes;
+    let given = |text: &Option<Box<str>>| text.as_deref().unwrap_or_default().to_owned();
+    let of_rule = |part: fn(&GrayRule) -> String| rule.map(part).unwrap_or_default();
+    [
+        ("type", kind.as_str().to_owned()),
+        ("appName", app_name.to_string()),
+        ("configTags", attributes.tag_list()),
+        ("desc", given(description)),
+        ("use", given(purpose)),
+        ("effect", given(effect)),
+        ("schema", given(schema)),
+        ("encryptedDataKey", encrypted_data_key.to_string()),
+        ("grayType", of_rule(|rule| rule.kind.as_str().to_owned())),
+        ("grayRuleExp", of_rule(|rule| rule.expression.to_string())),
+        ("grayPriority", of_rule(|rule| rule.priority.to_string())),
+    ]
+}
