@@ -374,6 +374,48 @@ async fn programs_use_tokens_of_the_provider() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_person_has_the_roles_of_the_groups_and_not_those_of_the_client() {
+    let provider = MockProvider::start().await;
+    let door = server(&provider, &[]).await;
+    let admin = token(&door, "nacos").await;
+    let grant = "role=shop&resource=public:*:*&action=rw";
+    assert_eq!(
+        post(&door, "/nacos/v1/auth/permissions", grant, &admin)
+            .await
+            .status,
+        200
+    );
+    let publish = async |groups: Value| {
+        let claims = json!({"aud": "api", "azp": "shop-ci", "sub": "b2", "sid": "s", "preferred_username": "bob", "groups": groups});
+        post(&door, CONFIG, "content=1", &provider.token(claims))
+            .await
+            .status
+    };
+    assert_eq!(publish(json!([])).await, 403);
+    assert_eq!(publish(json!(["shop"])).await, 200);
+    let audit = as_admin(
+        &door,
+        &admin,
+        "/nacos/v3/console/rnacos/audit?action=config.publish",
+    )
+    .await;
+    assert_eq!(audit["items"][0]["user"], "person bob via shop-ci", "{audit}");
+
+    provider.tell(json!({"sub": "b2", "preferred_username": "bob", "groups": []}));
+    Browser::default().log_in(&door, &provider).await;
+    let locked = put(
+        &door,
+        &format!("{USERS}/lock"),
+        "username=bob&locked=true",
+        &admin,
+    )
+    .await;
+    assert_eq!(locked.status, 200, "{locked:?}");
+    assert_eq!(publish(json!(["shop"])).await, 403);
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn where_people_use_the_provider_passwords_are_for_applications() {
     let provider = MockProvider::start().await;
     let door = server(&provider, &[("RNACOS_PASSWORD_LOGIN", "false")]).await;

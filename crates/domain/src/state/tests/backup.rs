@@ -1,9 +1,12 @@
 //! What a backup contains at each feature level.
 
-use super::run;
-use super::support::Node;
-use crate::access::Edit;
-use crate::state::backup::BackupScope;
+use std::ops::ControlFlow;
+
+use super::support::{Node, key, put};
+use super::{page, run};
+use crate::access::{ApiToken, Edit, PasswordHash, TokenHash};
+use crate::follow::{Edit as FollowEdit, Task};
+use crate::state::backup::{BackupScope, has_secret};
 use crate::state::{ACCESS_LEVEL, Command, LEVEL_3};
 
 #[test]
@@ -28,5 +31,70 @@ fn the_secret_of_tokens_is_in_backups_from_level_3_on() {
         let keep = Edit::KeepSecret("a secret".into());
         let _kept = run(&mut node, &mut log, Command::Access(Box::new(keep)));
         assert_eq!(secrets(&node), expected, "level {level}");
+    }
+}
+
+/// Version 0.3 stored the address of a followed registry as it was typed, also in the reasons of changes.
+#[test]
+fn a_stored_login_is_neither_read_nor_given_to_others() {
+    const URL: &str = "http://ann:in-the-url@main:8848";
+    let (mut node, mut log) = Node::with_session();
+    let mut copied = put("a", "1", 1);
+    if let Command::ConfigPut(publish) = &mut copied {
+        publish.authorship.message = format!("copied from {URL}");
+    }
+    let task = Task {
+        url: URL.into(),
+        ..Task::default()
+    };
+    let administrator = Edit::Begin {
+        user: "nacos".into(),
+        password: PasswordHash::stored("$2a$10$hash"),
+    };
+    let api_token = Edit::CreateToken {
+        name: "ci".into(),
+        token: ApiToken {
+            hash: TokenHash(*b"hash of an API token, 32 bytes.."),
+            role: "ROLE_ADMIN".into(),
+            expires_ms: i64::MAX,
+            created_ms: 1,
+            creator: "nacos".into(),
+        },
+    };
+    for command in [
+        Command::RaiseFeatureLevel(ACCESS_LEVEL),
+        Command::RaiseFeatureLevel(LEVEL_3),
+        Command::Follow(Box::new(FollowEdit::Begin(task))),
+        Command::Access(Box::new(administrator)),
+        Command::Access(Box::new(api_token)),
+        copied,
+    ] {
+        let _applied = run(&mut node, &mut log, command);
+    }
+    let history = node.reader().history(&key("a"), page(1, 9)).expect("reads");
+    assert_eq!(&*history.items[0].message, "copied from http://main:8848");
+    let newest = node.reader().audit(None, |_, record| {
+        assert_eq!(record.reason, "copied from http://main:8848");
+        ControlFlow::Break(())
+    });
+    newest.expect("reads");
+
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().join("backup");
+    for (users, secrets, is_whole) in [(true, true, true), (true, false, false), (false, true, false)] {
+        let out = std::fs::File::create(&path).expect("a file");
+        let made = node
+            .reader()
+            .write_backup(out, BackupScope { users, secrets }, |_, _| Vec::new());
+        made.expect("written");
+        let text = String::from_utf8_lossy(&std::fs::read(&path).expect("a file")).into_owned();
+        let found = ["in-the-url", "$2a$10$hash", "hash of an API token"].map(|secret| text.contains(secret));
+        assert_eq!(found, [is_whole; 3], "users {users}, secrets {secrets}");
+        let backup = storage::backup::BackupFile::open(&path).expect("opens");
+        let mut rows = backup.rows().expect("rows");
+        assert_eq!(
+            rows.any(|row| has_secret(&row.expect("a row")).expect("readable")),
+            is_whole
+        );
     }
 }
