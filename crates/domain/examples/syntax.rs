@@ -1,4 +1,4 @@
-//! Checks texts for `tests/syntax`. On standard input each has its format (a byte, the position in [`Format::ALL`]), its
+//! Checks texts for `tests/suites/syntax`. On standard input each has its format (a byte, the position in [`Format::ALL`]), its
 //! length (four bytes, big-endian) and its UTF-8 bytes. For each there is a line with the error, or an empty one.
 
 use std::io::{self, BufReader, BufWriter, Read, Write};

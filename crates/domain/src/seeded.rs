@@ -1,7 +1,7 @@
 //! Deliberate bugs (feature `seeded-bugs`), which the test harness must detect.
 //!
 //! `jepsen seeded` starts servers with one of these bugs at a time and succeeds only if the chaos tests detect each of
-//! them. `bash tests/sdk/run --broken` does the same for bugs that SDKs can detect. Without the feature no bug can be
+//! them. `bash tests/suites/sdk/run --broken` does the same for bugs that SDKs can detect. Without the feature no bug can be
 //! enabled: every check below is a constant `false`, and the variable `SEEDED_BUG` has no effect.
 //!
 //! `src/service/bugs.rs` has the effects of the bugs that only spoil a request or an answer. The others are checked

@@ -6,6 +6,3 @@ mod encrypted;
 mod pushing;
 mod support;
 mod wrong;
-
-#[path = "../../../tests/grpc_client/mod.rs"]
-mod client;

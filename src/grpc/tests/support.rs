@@ -12,9 +12,9 @@ use proto::nacos::config::{
 };
 use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 
-pub(super) use super::client::{Client, Outcome, Stream, framed, json, setup};
 use crate::grpc::Gateway;
 use crate::grpc::dispatch::{Call, Failure, Row, Table, rows};
+pub(super) use ::support::grpc_client::{Client, Outcome, Stream, framed, json, setup};
 use engine::error::Error;
 use engine::listener::WireKind;
 use engine::listener::{Limits, Listener, Server};

@@ -1,6 +1,6 @@
 //! Checks that a text is what its format says: JSON, YAML, TOML, XML or properties.
 //!
-//! What counts is what applications read. A text that their parsers accept is never refused here (`tests/syntax` compares
+//! What counts is what applications read. A text that their parsers accept is never refused here (`tests/suites/syntax` compares
 //! both on random texts); where the parsers of applications disagree with a standard, they are right. In turn, some texts
 //! pass that an application refuses, for example numbers out of its range. docs/changes.md lists them.
 //!

@@ -1,4 +1,4 @@
-//! What is refused and where, and what applications read although a standard forbids it. `tests/syntax` compares the check
+//! What is refused and where, and what applications read although a standard forbids it. `tests/suites/syntax` compares the check
 //! with their parsers on random texts.
 
 use super::*;

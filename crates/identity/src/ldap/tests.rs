@@ -1,12 +1,10 @@
 //! Logins through a directory that the tests make.
 
-mod directory;
-
 use std::convert::Infallible;
 
 use super::*;
-use directory::{ACCOUNT, BASE, MockDirectory, MockEntry, PASSWORD};
 use engine::settings::Settings;
+use support::directory::{ACCOUNT, BASE, MockDirectory, MockEntry, PASSWORD};
 
 /// Logins through the directory, with further settings.
 fn logins(directory: &MockDirectory, more: &[(&str, &str)]) -> LdapLogins {

@@ -1,6 +1,5 @@
 //! Logins at a provider that the tests make.
 
-mod mock;
 mod tokens;
 
 use std::collections::HashMap;
@@ -10,7 +9,7 @@ use serde_json::json;
 use super::flow::CLOCKS_S;
 use super::*;
 use engine::settings::Settings;
-use mock::{CALLBACK, CLIENT, MockProvider, Mood, SECRET};
+use support::provider::{CALLBACK, CLIENT, MockProvider, Mood, SECRET};
 
 const KEY: FlowKey = [7; 32];
 
@@ -159,7 +158,7 @@ async fn an_id_token_counts_for_this_login_only() {
         json!({"aud": [CLIENT, "another program"]}),
         json!({"azp": "another program"}),
         json!({"iss": "https://evil.example"}),
-        json!({"exp": mock::now_s() - CLOCKS_S}),
+        json!({"exp": support::provider::now_s() - CLOCKS_S}),
         json!({"sub": ""}),
         json!({"sub": 7}),
     ] {
@@ -172,7 +171,7 @@ async fn an_id_token_counts_for_this_login_only() {
         let arrival = arrive(&provider, &logins, &logins).await;
         assert_eq!(arrival, Err(OidcError::Invalid), "{wrong}");
     }
-    provider.tell(json!({"iat": mock::now_s() + 30, "email": "ann@example.com"}));
+    provider.tell(json!({"iat": support::provider::now_s() + 30, "email": "ann@example.com"}));
     let arrival = arrive(&provider, &logins, &logins).await.unwrap();
     assert_eq!(&*arrival.login.user, "ann@example.com", "clocks may differ");
 }

@@ -13,8 +13,8 @@ use sha2::Sha256;
 
 use super::super::keys::Keys;
 use super::super::token::{Invalid, Unchecked};
-use super::mock::{MockProvider, now_s, sign};
 use super::{ProgramError, logins};
+use support::provider::{MockProvider, now_s, sign};
 
 /// A key that only these tests use.
 const RSA: &[u8] = include_bytes!("rsa.der");

@@ -1,0 +1,633 @@
+//! Commands for configs and backups, run against real servers.
+
+mod copies;
+#[cfg(feature = "mysql")]
+mod database;
+mod folder;
+mod moving;
+mod nacos;
+mod pipes;
+mod run;
+mod tls;
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use cli::client::{Attributes, Client, Condition, Login, NewConfig, TlsFiles, Transport};
+use engine::backup::Backup;
+use serde_json::Value;
+use tempfile::TempDir;
+
+use self::run::{refused, run, started};
+use support::ports;
+use support::process::{Node, wait_for_port};
+
+/// A backup of an earlier version. It has two configs, a namespace and a persistent instance.
+const KEPT: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/tests/fixtures/backups/level-2.backup"
+);
+
+/// Starts a node with its own gRPC port and these further settings. Returns its HTTP port, too.
+fn with_grpc(folder: &Path, more: &str) -> (Node, u16) {
+    let (http, grpc) = (ports::free(), ports::free());
+    let settings = format!(
+        "RNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={http}\nRNACOS_GRPC_PORT={grpc}\nRNACOS_HTTP_CONSOLE_PORT=0\n\
+         RNACOS_DATA_DIR=db\n{more}"
+    );
+    fs::write(folder.join("env"), settings).expect("a file");
+    (Node::start(folder, "env", http), http)
+}
+
+/// Waits until the HTTP port in the settings is free, and returns it.
+fn free_port(folder: &Path) -> u16 {
+    let settings = fs::read_to_string(folder.join("env")).expect("settings");
+    let port = settings
+        .lines()
+        .find_map(|line| line.strip_prefix("RNACOS_HTTP_PORT="));
+    let port = port.expect("a port").parse().expect("a number");
+    wait_for_port(port);
+    port
+}
+
+fn publish(node: &Node, number: usize) {
+    let target = format!("/nacos/v1/cs/configs?dataId=c{number:05}&group=g&content=of+{number}");
+    assert_eq!(node.ask("POST", &target).body, "true");
+}
+
+#[test]
+fn a_backup_taken_during_writes_is_the_state_at_one_moment() {
+    let (folder, node) = started();
+    let folder = folder.path();
+    for number in 0..50 {
+        publish(&node, number);
+    }
+    let written = AtomicUsize::new(50);
+    let (before, after) = std::thread::scope(|scope| {
+        let writer = scope.spawn(|| {
+            while written.load(Ordering::SeqCst) < 10_000 {
+                publish(&node, written.load(Ordering::SeqCst));
+                written.fetch_add(1, Ordering::SeqCst);
+            }
+        });
+        let before = written.load(Ordering::SeqCst);
+        run(folder, &["backup", "all.backup"]);
+        let after = written.load(Ordering::SeqCst);
+        written.store(10_000, Ordering::SeqCst);
+        writer.join().expect("writes succeed");
+        (before, after)
+    });
+    let mut names = Vec::new();
+    let backup = Backup::open(&folder.join("all.backup")).expect("a backup");
+    backup
+        .configs(|config| names.push(config.entry.key.data_id().to_owned()))
+        .expect("it is whole");
+    let expected: Vec<_> = (0..names.len()).map(|number| format!("c{number:05}")).collect();
+    assert_eq!(names, expected, "one is missing between others");
+    assert!(
+        (before..=after + 1).contains(&names.len()),
+        "{} of {before} to {after}",
+        names.len()
+    );
+    node.stop();
+
+    let listed = run(folder, &["backup", "ls", "all.backup", "--json"]);
+    run(folder, &["restore", "all.backup", "--data-dir", "db2"]);
+    fs::rename(folder.join("db2"), folder.join("db1")).expect("a folder can be moved");
+    fs::remove_dir_all(folder.join("db")).expect("it is there");
+    fs::rename(folder.join("db1"), folder.join("db")).expect("a folder can be moved");
+    let again = Node::start(folder, "env", free_port(folder));
+    again.wait_until_ready();
+    let there: Value = serde_json::from_str(&run(folder, &["config", "ls", "--json"])).expect("JSON");
+    let listed: Value = serde_json::from_str(&listed).expect("JSON");
+    let md5s = |rows: &Value| -> Vec<String> {
+        let rows = rows.as_array().expect("rows");
+        rows.iter()
+            .map(|row| format!("{}{}", row["dataId"], row["md5"]))
+            .collect()
+    };
+    assert_eq!(md5s(&there), md5s(&listed));
+    let one = again
+        .ask("GET", "/nacos/v1/cs/configs?dataId=c00000&group=g")
+        .content_md5;
+    assert_eq!(there[0]["md5"].as_str(), one.as_deref());
+    publish(&again, 9_999);
+    again.stop();
+}
+
+#[test]
+fn damage_is_found_wherever_it_is() {
+    let folder = TempDir::new().expect("a folder");
+    let path = folder.path().join("damaged.backup");
+    let whole = fs::read(KEPT).expect("a backup");
+    let is_whole = |bytes: &[u8]| {
+        fs::write(&path, bytes).expect("a file");
+        Backup::open(&path).and_then(|backup| backup.verify()).is_ok()
+    };
+    assert!(is_whole(&whole));
+    for place in 0..whole.len() {
+        let mut damaged = whole.clone();
+        damaged[place] ^= 1 << (place % 8);
+        assert!(!is_whole(&damaged), "byte {place}");
+        assert!(!is_whole(&whole[..place]), "cut off after {place} bytes");
+    }
+    assert!(!is_whole(&[&whole[..], b"x"].concat()));
+}
+
+#[test]
+fn a_backup_of_an_earlier_version_is_restored_and_no_data_is_overwritten() {
+    let (folder, node) = started();
+    let folder = folder.path();
+    assert_eq!(run(folder, &["health"]), "well\n");
+    node.stop();
+    assert!(refused(folder, &["health"]).contains("no server answers"));
+    for more in [&["--dry-run"][..], &[]] {
+        let told = refused(folder, &[&["restore", KEPT], more].concat());
+        assert!(told.contains("holds the data of a node"), "{told}");
+    }
+    fs::remove_dir_all(folder.join("db")).expect("it is there");
+
+    // The remains of a restore that was killed. No node starts with them, and the next restore begins again.
+    fs::create_dir(folder.join("db")).expect("a folder");
+    fs::write(folder.join("db/restoring"), "").expect("a file");
+    fs::create_dir(folder.join("db/wal")).expect("a folder");
+    let told = refused(folder, &[]);
+    assert!(told.contains("give `rnacos restore` again"), "{told}");
+    run(folder, &["restore", KEPT]);
+
+    let node = Node::start(folder, "env", free_port(folder));
+    node.wait_until_ready();
+    assert_eq!(run(folder, &["config", "get", "app.yaml"]), "a: 1\nb: 3\n");
+    assert!(run(folder, &["config", "history", "app.yaml"]).contains("second"));
+    assert!(run(folder, &["namespace", "ls"]).contains("dev"));
+    let url = format!("http://{}", node.http());
+    assert!(run(folder, &["service", "get", "shop", "--url", &url]).contains("10.0.0.1:8080"));
+
+    // Single configs are restored as ordinary writes, here into another namespace.
+    let put_back = ["restore", KEPT, "--configs-of", "public", "--as", "dev", "--yes"];
+    assert!(run(folder, &put_back).contains("1 new"));
+    assert!(run(folder, &put_back).contains("0 new, 0 changed, 0 deleted, 1 equal"));
+    assert_eq!(
+        run(folder, &["config", "get", "app.yaml", "-n", "dev"]),
+        "a: 1\nb: 3\n"
+    );
+    node.stop();
+}
+
+#[test]
+fn of_two_people_who_edit_a_config_none_loses_anything() {
+    let (folder, node) = started();
+    let folder = folder.path();
+    let text = |a: u32, b: u32| format!("a: {a}\nx: 0\ny: 0\nz: 0\nb: {b}\n");
+    fs::write(folder.join("first"), text(1, 1)).expect("a file");
+    fs::write(folder.join("theirs"), text(1, 2)).expect("a file");
+    run(folder, &["config", "put", "app.yaml", "first"]);
+    // The other user publishes while the first one is editing.
+    let other = format!(
+        "cd {} && {} -e env config put app.yaml theirs && sed -i 's/a: 1/a: 9/'",
+        folder.display(),
+        env!("CARGO_BIN_EXE_rnacos")
+    );
+    fs::write(folder.join("editor.sh"), format!("{other} \"$1\"\n")).expect("a file");
+    let edit = |folder: &Path| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_rnacos"));
+        let editor = format!("sh {}/editor.sh", folder.display());
+        let command = command
+            .env_clear()
+            .env("PATH", "/usr/bin:/bin")
+            .env("EDITOR", editor);
+        command
+            .args(["-e", "env", "config", "edit", "app.yaml"])
+            .current_dir(folder)
+            .output()
+            .expect("it runs")
+    };
+    let merged = edit(folder);
+    assert!(
+        String::from_utf8_lossy(&merged.stdout).contains("merged"),
+        "{merged:?}"
+    );
+    assert_eq!(run(folder, &["config", "get", "app.yaml"]), text(9, 2));
+
+    // Both users change the same line. The second one gets both versions to decide, and no partial result is
+    // published.
+    run(folder, &["config", "put", "app.yaml", "first"]);
+    fs::write(folder.join("theirs"), text(5, 1)).expect("a file");
+    let overlapping = edit(folder);
+    let told = String::from_utf8_lossy(&overlapping.stderr).into_owned();
+    assert!(told.contains("both changes are still in it"), "{told}");
+    let kept = told.split("Your text is in ").nth(1).expect("a path").trim();
+    assert!(fs::read_to_string(kept).expect("it is there").contains("<<<<<<<"));
+    fs::remove_dir_all(Path::new(kept).parent().expect("a folder")).expect("it is there");
+    assert_eq!(run(folder, &["config", "get", "app.yaml"]), text(5, 1));
+    node.stop();
+}
+
+#[test]
+fn a_folder_is_published_where_it_differs() {
+    let (folder, node) = started();
+    let folder = folder.path();
+    let file = |number: u32| folder.join(format!("tree/app/c{number}.yaml"));
+    fs::create_dir_all(folder.join("tree/app")).expect("a folder");
+    fs::create_dir_all(folder.join("tree/.git")).expect("a folder");
+    fs::write(folder.join("tree/.git/HEAD"), "not a config").expect("a file");
+    for number in 0..200 {
+        fs::write(file(number), format!("n: {number}\n")).expect("a file");
+    }
+    let told = refused(folder, &["config", "push", "tree"]);
+    assert!(told.contains("say --yes"), "{told}");
+    let push = |more: &[&str]| run(folder, &[&["config", "push", "tree", "--yes"], more].concat());
+    assert!(push(&[]).contains("200 new, 0 changed, 0 deleted, 0 equal"));
+    fs::write(file(7), "n: seven\n").expect("a file");
+    fs::remove_file(file(8)).expect("it is there");
+    assert!(push(&["--dry-run"]).contains("~ app/c7.yaml"));
+    assert!(push(&[]).contains("0 new, 1 changed, 0 deleted, 198 equal"));
+    assert!(push(&["--prune"]).contains("0 new, 0 changed, 1 deleted, 199 equal"));
+    assert!(run(folder, &["config", "pull", "copy"]).contains("199 written"));
+    assert_eq!(
+        fs::read(folder.join("copy/app/c7.yaml")).expect("a file"),
+        b"n: seven\n"
+    );
+    assert!(run(folder, &["config", "pull", "copy"]).contains("0 written, 0 deleted, 199 equal"));
+    node.stop();
+}
+
+#[test]
+fn a_release_is_promoted_and_a_machine_taken_out() {
+    let (folder, node) = started();
+    let folder = folder.path();
+    // The audit begins once the new cluster has raised its feature level.
+    for number in 0.. {
+        publish(&node, number);
+        if run(folder, &["changes", "--of", "c0"]).contains("config.publish") {
+            break;
+        }
+    }
+    fs::write(folder.join("a"), "a: 1").expect("a file");
+    run(folder, &["namespace", "add", "test"]);
+    run(folder, &["config", "put", "a.yaml", "a", "-n", "test"]);
+    run(folder, &["config", "put", "b.yaml", "a", "-n", "test"]);
+    run(folder, &["config", "put", "b.yaml", "a"]);
+    let promote = ["config", "promote", "test", "public", "--yes"];
+    assert!(run(folder, &promote).contains("1 new, 0 changed, 0 deleted, 1 equal"));
+    assert_eq!(run(folder, &["config", "get", "a.yaml"]), "a: 1");
+    let told = run(folder, &["changes", "--of", "a.yaml"]);
+    assert_eq!(
+        told.lines()
+            .filter(|line| line.contains("config.publish"))
+            .count(),
+        2,
+        "{told}"
+    );
+
+    // One command takes back the whole release.
+    fs::write(folder.join("b"), "b: 2").expect("a file");
+    run(folder, &["config", "put", "b.yaml", "b", "-n", "test"]);
+    run(folder, &["config", "put", "c.yaml", "b", "-n", "test"]);
+    let release = ["-m", "release 7", "--yes"];
+    run(folder, &[&promote[..4], &release[..]].concat());
+    assert_eq!(run(folder, &["config", "get", "b.yaml"]), "b: 2");
+    let told = run(
+        folder,
+        &[&["config", "undo", "public"][..], &release[..]].concat(),
+    );
+    assert!(told.contains("0 new, 1 changed, 1 deleted"), "{told}");
+    assert_eq!(run(folder, &["config", "get", "b.yaml"]), "a: 1");
+    assert!(refused(folder, &["config", "get", "c.yaml"]).contains("no config"));
+    let unknown = ["config", "undo", "public", "-m", "release 8", "--yes"];
+    assert!(refused(folder, &unknown).contains("no config of public was changed"));
+
+    for address in ["10.0.0.1:80", "10.0.0.2:80"] {
+        run(
+            folder,
+            &["service", "register", "shop", address, "--metadata", "zone=a"],
+        );
+    }
+    // Another machine whose address begins in the same way.
+    run(folder, &["service", "register", "cart", "10.0.0.12:80"]);
+    assert!(run(folder, &["machine", "take-out", "10.0.0.1"]).contains("1 instances"));
+    assert!(run(folder, &["machine", "get", "10.0.0.1"]).contains("out"));
+    let told = refused(folder, &["machine", "take-out", "10.0.0.2"]);
+    assert!(told.contains("shop has nobody else"), "{told}");
+    run(folder, &["machine", "put-back", "10.0.0.1"]);
+    let told = run(folder, &["machine", "take-out", "10.0.0.1", "--for", "30m"]);
+    assert!(told.contains("not called for 30 minutes"), "{told}");
+    run(folder, &["machine", "put-back", "10.0.0.1"]);
+    let there = run(folder, &["service", "get", "shop"]);
+    assert_eq!(there.matches("healthy").count(), 2, "{there}");
+    assert_eq!(there.matches("zone").count(), 2, "{there}");
+    node.stop();
+}
+
+#[test]
+fn versions_are_what_was_published_with_their_message() {
+    let (folder, node) = started();
+    let folder = folder.path();
+    for size in 1..=3 {
+        fs::write(folder.join("text"), format!("size: {size}")).expect("a file");
+        run(
+            folder,
+            &["config", "put", "a.yaml", "text", "-m", &format!("size {size}")],
+        );
+    }
+    let history = run(folder, &["config", "history", "a.yaml"]);
+    let number_of = |message: &str| -> String {
+        let line = history.lines().find(|line| line.ends_with(message));
+        let number = line.and_then(|line| line.split(' ').next());
+        number.expect("a version").to_owned()
+    };
+    for size in 1..=3 {
+        let shown = run(
+            folder,
+            &["config", "history", "a.yaml", &number_of(&format!("size {size}"))],
+        );
+        assert_eq!(shown, format!("size: {size}"));
+    }
+    run(folder, &["config", "rollback", "a.yaml", &number_of("size 2")]);
+    assert_eq!(run(folder, &["config", "get", "a.yaml"]), "size: 2");
+
+    let unknown = [
+        "config",
+        "put",
+        "b.yaml",
+        "text",
+        "--if-md5",
+        "0123456789abcdef0123456789abcdef",
+    ];
+    assert!(refused(folder, &unknown).contains("does not exist"));
+    assert!(run(folder, &["config", "ls", ".ya", "-g", "DEFAULT"]).contains("a.yaml"));
+    run(folder, &["config", "promote", "public", "later", "--yes"]);
+    assert!(run(folder, &["namespace", "ls"]).contains("later"));
+    node.stop();
+}
+
+/// Scripts that start a container wait for `health`, and log in at once.
+#[test]
+fn a_node_that_is_well_knows_its_first_administrator() {
+    let folder = TempDir::new().expect("a folder");
+    let folder = folder.path();
+    let (node, _) = with_grpc(folder, "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
+    run(folder, &["health", "--wait", "30"]);
+    let login = "/nacos/v3/auth/user/login?username=nacos&password=long-enough-1";
+    let answer = node.ask("POST", login).body;
+    assert!(answer.contains(r#""globalAdmin":true"#), "{answer}");
+    node.stop();
+}
+
+/// A command that uses a node without a login gets a token from it. The token ends with the node's process.
+#[test]
+fn a_watch_goes_on_after_a_restart() {
+    let folder = TempDir::new().expect("a folder");
+    let folder = folder.path();
+    fs::write(folder.join("text"), "a: 0").expect("a file");
+    let (node, http) = with_grpc(
+        folder,
+        "RNACOS_ENABLE_OPEN_API_AUTH=true\nRNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n",
+    );
+    let mut node = Some(node);
+    node.as_ref().expect("a node").wait_until_ready();
+    run(folder, &["config", "put", "a.yaml", "text"]);
+    let shown = told(folder, &["config", "watch", "a.yaml", "--count", "2"], |number| {
+        if number == 10 {
+            node.take().expect("a node").stop();
+            wait_for_port(http);
+            let again = Node::start(folder, "env", http);
+            again.wait_until_ready();
+            node = Some(again);
+        }
+        // The first change is seen before the restart, the second after it.
+        if number == 5 || number > 10 {
+            fs::write(folder.join("text"), format!("a: {number}")).expect("a file");
+            run(folder, &["config", "put", "a.yaml", "text"]);
+        }
+    });
+    assert!(shown.contains("+a: 5") && shown.contains("-a: 5"), "{shown}");
+    node.expect("a node").stop();
+}
+
+#[test]
+fn a_publish_waits_for_those_who_listen() {
+    let (folder, node) = started();
+    let folder = folder.path();
+    fs::write(folder.join("a"), "a: 1").expect("a file");
+    assert!(run(folder, &["config", "put", "a.yaml", "a", "--wait"]).contains("0 of 0 clients"));
+    // This client listens, but does not read the config after a notification.
+    let md5 = domain::model::Md5::of(b"a: 1").hex();
+    let listened = format!("Listening-Configs=a.yaml%02DEFAULT_GROUP%02{}%01", md5.as_str());
+    let target = format!("/nacos/v1/cs/configs/listener?{listened}");
+    std::thread::scope(|scope| {
+        let listener = scope.spawn(|| node.ask("POST", &target).body);
+        while !run(folder, &["config", "put", "a.yaml", "a", "--wait", "0"]).contains("1 of 1") {}
+        fs::write(folder.join("a"), "a: 2").expect("a file");
+        run(folder, &["config", "put", "a.yaml", "a"]);
+        assert!(listener.join().expect("an answer").contains("a.yaml"));
+    });
+    node.stop();
+}
+
+/// Runs a command that ends after one change, and repeats the change until then.
+fn told(folder: &Path, arguments: &[&str], mut change: impl FnMut(usize)) -> String {
+    std::thread::scope(|scope| {
+        let watching = scope.spawn(|| run(folder, arguments));
+        for number in 0..300 {
+            if watching.is_finished() {
+                break;
+            }
+            change(number);
+            std::thread::sleep(std::time::Duration::from_millis(100));
+        }
+        watching.join().expect("it ends")
+    })
+}
+
+#[test]
+fn changes_are_shown_as_they_happen() {
+    let folder = TempDir::new().expect("a folder");
+    let folder = folder.path();
+    let (node, _) = with_grpc(folder, "");
+    node.wait_until_ready();
+    let watch = ["config", "watch", "a.yaml", "-g", "g", "--count", "1"];
+    let shown = told(folder, &watch, |number| {
+        let target = format!("/nacos/v1/cs/configs?dataId=a.yaml&group=g&content=number:+{number}");
+        assert_eq!(node.ask("POST", &target).body, "true");
+    });
+    assert!(shown.contains("+number: "), "{shown}");
+    let watch = ["service", "watch", "cart", "--count", "1"];
+    let shown = told(folder, &watch, |number| {
+        let target =
+            format!("/nacos/v1/ns/instance?serviceName=cart&ip=10.0.0.{number}&port=80&ephemeral=false");
+        assert_eq!(node.ask("POST", &target).body, "ok");
+    });
+    assert!(shown.contains(" + 10.0.0."), "{shown}");
+}
+
+#[tokio::test]
+async fn servers_that_know_v1_only_are_asked_with_it() {
+    let (_folder, node) = started();
+    let url = format!("http://{}", node.http());
+    let transport = || Transport::new(&url, Login::None, &TlsFiles::default()).expect("a URL");
+    let mut client = Client::of_v1(transport());
+    client
+        .add_namespace("dev", "Development", "")
+        .await
+        .expect("it is made");
+    for namespace in ["public", "dev"] {
+        let key = (namespace, "g", "a.yaml");
+        let attributes = Attributes {
+            kind: "yaml".to_owned(),
+            ..Attributes::default()
+        };
+        let new = |content, condition| NewConfig {
+            content,
+            attributes: &attributes,
+            message: "",
+            condition,
+        };
+        assert_eq!(client.config(key).await, Ok(None));
+        client
+            .publish(key, new("a: 1", Condition::Absent))
+            .await
+            .expect("it is published");
+        let found = client.config(key).await.expect("an answer").expect("a config");
+        assert_eq!(
+            (found.content.as_str(), found.attributes.kind.as_str()),
+            ("a: 1", "yaml")
+        );
+        client
+            .publish(key, new("a: 2", Condition::Md5(&found.md5)))
+            .await
+            .expect("it has that MD5");
+        client
+            .publish(key, new("a: 3", Condition::Md5(&found.md5)))
+            .await
+            .expect_err("it has another MD5");
+        assert_eq!(
+            client.configs(namespace, "", "a").await,
+            Client::new(transport()).configs(namespace, "", "a").await
+        );
+        let versions = client.history(key).await.expect("a history");
+        assert_eq!(versions.len(), 2);
+        let first = versions[1].id.parse().expect("a number");
+        assert_eq!(client.version(key, first).await.expect("a version").0, "a: 1");
+        client.delete_config(key).await.expect("it is deleted");
+        assert_eq!(client.config(key).await, Ok(None));
+    }
+    assert_eq!(
+        client.namespaces().await,
+        Client::new(transport()).namespaces().await
+    );
+    let key = ("public", "g", "shop");
+    client
+        .register(key, ("10.0.0.1", "80"), ("2", "{\"zone\":\"a\"}"))
+        .await
+        .expect("it is registered");
+    assert_eq!(
+        client.services("public", "sh").await.expect("services")[0].name,
+        "shop"
+    );
+    assert_eq!(
+        client.instances(key).await.expect("instances")[0].metadata["zone"],
+        "a"
+    );
+    client
+        .deregister(key, ("10.0.0.1", "80"))
+        .await
+        .expect("it is deregistered");
+    assert_eq!(client.instances(key).await.expect("instances").len(), 0);
+    node.stop();
+}
+
+/// Stands for `...` in examples with a password.
+const PASSWORD: &str = "correct horse";
+
+/// Starts the node again with an administrator.
+fn with_administrator(folder: &Path, node: Node) -> Node {
+    node.stop();
+    let settings = folder.join("env");
+    let text = fs::read_to_string(&settings).expect("settings");
+    fs::write(
+        &settings,
+        format!("{text}\nRNACOS_INIT_ADMIN_PASSWORD={PASSWORD}\n"),
+    )
+    .expect("a file");
+    let node = Node::start(folder, "env", free_port(folder));
+    node.wait_until_ready();
+    let is_there = || run(folder, &["user", "list"]).contains("nacos");
+    let begun = std::time::Instant::now();
+    while !is_there() {
+        assert!(begun.elapsed().as_secs() < 20, "no administrator");
+        std::thread::sleep(std::time::Duration::from_millis(50));
+    }
+    node
+}
+
+/// Runs the examples of a page of the manual in one shell, like a user who follows it.
+fn follow(page: &str) {
+    let (folder, mut node) = started();
+    let folder = folder.path();
+    for namespace in ["", "dev"] {
+        let target = format!("/nacos/v1/cs/configs?dataId=first&group=g&content=1&tenant={namespace}");
+        assert_eq!(node.ask("POST", &target).body, "true");
+    }
+    let text =
+        fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs").join(page)).expect("a page");
+    let blocks = text.split("```sh\n").skip(1);
+    let mut script: String = blocks.filter_map(|rest| rest.split("```").next()).collect();
+    // The server of this test is built and running already.
+    let lines = script.lines().filter(|line| !line.starts_with("cargo "));
+    script = lines.map(|line| format!("{line}\n")).collect();
+    assert!(script.lines().count() > 1, "{page} has no examples");
+    let settings = fs::read_to_string(folder.join("env")).expect("settings");
+    let settings = settings.lines().filter_map(|line| line.split_once('='));
+    let mut settings: Vec<_> = settings.collect();
+    if script.contains("password=...") {
+        node = with_administrator(folder, node);
+        settings.extend([("RNACOS_USER", "nacos"), ("RNACOS_PASSWORD", PASSWORD)]);
+        // The code for the first administrator is in the log. `tests/server/access.rs` has this request.
+        let lines = script.lines().filter(|line| !line.contains("setupCode=..."));
+        script = lines.map(|line| format!("{line}\n")).collect();
+    }
+    let port = http_port_of(&settings);
+    // The old server of the page on moving is this one, too.
+    let script = script
+        .replace("10.0.0.9:8848", "127.0.0.1:8848")
+        .replace("127.0.0.1:8848", &format!("127.0.0.1:{port}"))
+        .replace("password=...", &format!("password={PASSWORD}"));
+    fs::write(folder.join(".curlrc"), "fail\nsilent\nshow-error\n").expect("a file");
+    let binary = Path::new(env!("CARGO_BIN_EXE_rnacos"))
+        .parent()
+        .expect("a folder");
+    let mut shell = Command::new("bash");
+    let shell = shell
+        .args(["-ex", "-c", &script])
+        .current_dir(folder)
+        .env_clear()
+        .envs(settings)
+        .env("PATH", format!("{}:/usr/bin:/bin", binary.display()))
+        .env("HOME", folder)
+        .env("EDITOR", "sed -i s/80/81/");
+    let output = shell.output().expect("bash runs");
+    let told = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{page}:\n{told}");
+    node.stop();
+}
+
+fn http_port_of<'a>(settings: &[(&str, &'a str)]) -> &'a str {
+    let port = settings.iter().find(|(name, _)| *name == "RNACOS_HTTP_PORT");
+    port.expect("a port").1
+}
+
+#[test]
+fn the_examples_of_the_manual_run() {
+    for page in [
+        "../README.md",
+        "command-line.md",
+        "backup.md",
+        "operations.md",
+        "api.md",
+    ] {
+        follow(page);
+    }
+}

@@ -1,0 +1,147 @@
+//! What a config has beside its text, in the copies that the command line makes.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::Value;
+
+use super::run::{run, started};
+use support::process::Node;
+
+/// A config as a client encrypts it, with a value for each attribute.
+const ENCRYPTED: &str = "dataId=cipher-aes-db&group=g&type=yaml&appName=shop&config_tags=a,b&desc=it%27s:+about&use=u&effect=e&\
+                         schema=%7B%7D";
+
+fn publish(node: &Node, namespace: &str, content: &str, key: &str) {
+    let target = format!(
+        "/nacos/v1/cs/configs?{ENCRYPTED}&tenant={namespace}&content={content}&encryptedDataKey={key}"
+    );
+    assert_eq!(node.ask("POST", &target).body, "true");
+}
+
+/// All that the command line knows of the config.
+fn whole(folder: &Path, namespace: &str) -> Value {
+    let told = run(
+        folder,
+        &[
+            "config",
+            "get",
+            "cipher-aes-db",
+            "-g",
+            "g",
+            "-n",
+            namespace,
+            "--json",
+        ],
+    );
+    serde_json::from_str(&told).expect("JSON")
+}
+
+#[test]
+fn every_copy_has_all_that_is_beside_the_text() {
+    let (folder, node) = started();
+    let folder = folder.path();
+    for namespace in ["from", "to", "other"] {
+        run(folder, &["namespace", "add", namespace]);
+    }
+    publish(&node, "from", "AAAA", "KEY1");
+    let original = whole(folder, "from");
+    let fields = original.as_object().expect("an object");
+    assert!(
+        fields
+            .values()
+            .all(|value| value.as_str().is_some_and(|text| !text.is_empty())),
+        "{original}"
+    );
+
+    run(folder, &["config", "promote", "from", "to", "--yes"]);
+    assert_eq!(whole(folder, "to"), original, "promote");
+
+    run(folder, &["config", "pull", "tree", "-n", "from"]);
+    run(folder, &["config", "push", "tree", "-n", "other", "--yes"]);
+    assert_eq!(whole(folder, "other"), original, "pull and push");
+
+    run(folder, &["backup", "saved"]);
+    run(
+        folder,
+        &["config", "rm", "cipher-aes-db", "-g", "g", "-n", "from"],
+    );
+    run(folder, &["restore", "saved", "--configs-of", "from", "--yes"]);
+    assert_eq!(whole(folder, "from"), original, "restore");
+
+    // The key changes with the text, and comes back with it.
+    publish(&node, "from", "BBBB", "KEY2");
+    let history = run(
+        folder,
+        &["config", "history", "cipher-aes-db", "-g", "g", "-n", "from"],
+    );
+    let first = history
+        .lines()
+        .find(|line| line.contains("insert"))
+        .expect("a version");
+    let first = first.split(' ').next().expect("a number");
+    run(
+        folder,
+        &[
+            "config",
+            "rollback",
+            "cipher-aes-db",
+            first,
+            "-g",
+            "g",
+            "-n",
+            "from",
+        ],
+    );
+    assert_eq!(whole(folder, "from"), original, "rollback");
+    node.stop();
+}
+
+#[test]
+fn a_folder_says_what_its_configs_have_or_changes_nothing() {
+    let (folder, node) = started();
+    let folder = folder.path();
+    for namespace in ["from", "new"] {
+        run(folder, &["namespace", "add", namespace]);
+    }
+    publish(&node, "from", "AAAA", "KEY1");
+    fs::write(folder.join("text"), "a: 1\n").expect("a file");
+    run(folder, &["config", "put", "plain.yaml", "text", "-n", "from"]);
+    let push = |namespace: &str| run(folder, &["config", "push", "tree", "-n", namespace, "--yes"]);
+    run(folder, &["config", "pull", "tree", "-n", "from"]);
+    let list = folder.join("tree/.metadata.yml");
+    let text = fs::read_to_string(&list).expect("a list");
+    assert!(!text.contains("plain.yaml"), "it has only a text: {text}");
+    assert!(run(folder, &["config", "pull", "tree", "-n", "from"]).contains("0 written, 0 deleted, 2 equal"));
+    assert!(push("from").contains("0 changed, 0 deleted, 2 equal"));
+
+    // People edit the list, and so does everybody who publishes.
+    fs::write(&list, text.replace("it''s: about", "Prices")).expect("a file");
+    assert!(push("from").contains("~ g/cipher-aes-db (description)"));
+    publish(&node, "from", "AAAA", "KEY1");
+    let told = run(folder, &["config", "pull", "tree", "-n", "from"]);
+    assert!(told.contains("~ g/cipher-aes-db (description)"), "{told}");
+    assert_eq!(fs::read_to_string(&list).expect("a list"), text);
+
+    // Without the list nobody knows the key. The server keeps what it has, and a new config cannot get one.
+    fs::remove_file(&list).expect("it is there");
+    let before = whole(folder, "from");
+    assert!(push("from").contains("0 changed, 0 deleted, 2 equal"));
+    assert_eq!(whole(folder, "from"), before);
+    assert!(
+        push("new")
+            .contains("+ g/cipher-aes-db (by its name a client has encrypted it, and its key is not known")
+    );
+
+    // A list as Nacos and people write it.
+    fs::write(&list, "\u{feff}metadata:\r\n- dataId: plain.yaml\r\n  group: DEFAULT_GROUP\r\n  desc: Prices\r\n  type: yml\r\n")
+        .expect("a file");
+    assert!(push("from").contains("~ DEFAULT_GROUP/plain.yaml (description)"));
+    fs::write(&list, "metadata: [").expect("a file");
+    let told = super::run::refused(folder, &["config", "push", "tree", "-n", "from", "--yes"]);
+    assert!(
+        told.contains("nothing was changed: tree: .metadata.yml:"),
+        "{told}"
+    );
+    node.stop();
+}

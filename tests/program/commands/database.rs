@@ -1,0 +1,145 @@
+//! The database behind a Nacos is imported. It is played by MariaDB, if that is on this machine.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::thread::sleep;
+use std::time::Duration;
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use super::run::{run, started, try_run};
+use support::ports;
+
+const TABLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/migration/nacos.sql");
+
+/// A running MariaDB with the tables. It ends with this value.
+struct Database {
+    process: Child,
+    port: u16,
+    _folder: TempDir,
+}
+
+impl Drop for Database {
+    fn drop(&mut self) {
+        // It may have ended by itself, after which there is nothing to do.
+        drop(self.process.kill());
+        drop(self.process.wait());
+    }
+}
+
+fn program(name: &str) -> Option<PathBuf> {
+    let folders = ["/usr/sbin", "/usr/bin"];
+    let mut found = folders.iter().map(|folder| Path::new(folder).join(name));
+    found.find(|path| path.exists())
+}
+
+impl Database {
+    /// `None` if this machine has no MariaDB.
+    fn start() -> Option<Database> {
+        let (server, install, client) = (
+            program("mariadbd")?,
+            program("mariadb-install-db")?,
+            program("mariadb")?,
+        );
+        let folder = TempDir::new().expect("a folder");
+        let data = format!("--datadir={}", folder.path().join("data").display());
+        let quiet = |command: &mut Command| {
+            let command = command.stdout(Stdio::null()).stderr(Stdio::null());
+            command.status().expect("it runs").success()
+        };
+        let mut install = Command::new(install);
+        let install = install.args(["--no-defaults", &data, "--auth-root-authentication-method=normal"]);
+        assert!(quiet(install), "there is no data folder for MariaDB");
+        let (port, socket) = (
+            ports::free(),
+            format!("--socket={}", folder.path().join("s").display()),
+        );
+        let mut server = Command::new(server);
+        let server = server
+            .args([
+                "--no-defaults",
+                &data,
+                &socket,
+                "--bind-address=127.0.0.1",
+                "--skip-name-resolve",
+            ])
+            .arg(format!("--port={port}"));
+        // As root it only starts when it is told to.
+        let server = if rustix::process::geteuid().is_root() {
+            server.arg("--user=root")
+        } else {
+            server
+        };
+        let process = server
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn()
+            .expect("it starts");
+        let database = Database {
+            process,
+            port,
+            _folder: folder,
+        };
+        let ask = || {
+            let mut client = Command::new(&client);
+            client.args([
+                "--no-defaults",
+                "-uroot",
+                &socket,
+                "--default-character-set=utf8mb4",
+            ]);
+            client
+        };
+        for _ in 0..300 {
+            if quiet(ask().args(["-e", "SELECT 1"])) {
+                break;
+            }
+            sleep(Duration::from_millis(200));
+        }
+        let tables = File::open(TABLES).expect("a file");
+        assert!(quiet(ask().stdin(tables)), "the tables cannot be made");
+        Some(database)
+    }
+}
+
+#[test]
+fn everything_in_the_database_of_a_nacos_comes_along() {
+    let Some(database) = Database::start() else {
+        println!("SKIPPED: this machine has no MariaDB");
+        return;
+    };
+    let (folder, node) = started();
+    let folder = folder.path();
+    let url = format!("mysql://nacos:se%20cret%401@127.0.0.1:{}/nacos", database.port);
+    let output = try_run(folder, &["import", "mysql", &url, "--json"]);
+    let told = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{told}");
+    let report: Value = serde_json::from_slice(&output.stdout).expect("JSON");
+    let items = report["items"].as_array().expect("items").iter();
+    let created: Vec<_> = items.filter_map(|item| item["item"].as_str()).collect();
+    let wanted = [
+        "namespace dev",
+        "config public/g/a.yaml",
+        "config public/g/b.txt",
+        "config dev/g/cipher-x",
+        "variant beta of public/g/b.txt",
+        "variant tag_canary of public/g/b.txt",
+        "user ann",
+        "role readers of ann",
+        "permission readers :*:* r",
+    ];
+    assert_eq!(created, wanted);
+    assert!(
+        report["leftOut"].to_string().contains("the user is disabled"),
+        "{report:#}"
+    );
+    assert_eq!(
+        run(folder, &["config", "get", "a.yaml", "-g", "g"]),
+        "a: 3 😀\r\n"
+    );
+    let history = run(folder, &["config", "history", "b.txt", "-g", "g"]);
+    assert!(history.contains("ann") && history.contains("bob"), "{history}");
+    node.stop();
+}

@@ -1,0 +1,88 @@
+//! Servers that ask for a certificate of the client.
+
+use std::fs;
+use std::net::{Ipv4Addr, TcpListener};
+
+use tempfile::TempDir;
+
+use super::run::{refused, run};
+use super::told;
+use support::certificates::{Authority, Files, Order};
+use support::ports;
+use support::process::Node;
+
+#[test]
+fn the_command_line_shows_its_certificate() {
+    let folder = TempDir::new().expect("a folder");
+    let folder = folder.path();
+    let authority = Authority::new("company");
+    let trusted = authority.write(folder);
+    let made = |name: &str, by: Option<&Authority>| {
+        let files = Files::in_folder(folder, name);
+        files.renew(
+            name,
+            Order {
+                by,
+                ..Order::default()
+            },
+        );
+        files
+    };
+    let server = made("server", Some(&authority));
+    let settings = server
+        .settings()
+        .map(|(name, value)| format!("{name}={value}\n"))
+        .concat();
+    // Clients compute the gRPC port from that of HTTP.
+    let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::LOCALHOST, port + 1000)).is_ok();
+    let port = std::iter::repeat_with(ports::free).find(is_free).expect("ports");
+    let settings = format!(
+        "{settings}RNACOS_TLS_CLIENT_CA_FILE={trusted}\nRNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={port}\n\
+         RNACOS_GRPC_PORT={}\nRNACOS_HTTP_CONSOLE_PORT=0\nRNACOS_DATA_DIR=db\n",
+        port + 1000
+    );
+    fs::write(folder.join("env"), settings).expect("a file");
+    let node = Node::start(folder, "env", port);
+    node.wait_until_ready();
+    let url = format!("https://127.0.0.1:{port}");
+    let with =
+        |more: &[&'static str]| [&["config", "ls", "--url", &url, "--ca-file", &trusted], more].concat();
+
+    assert!(refused(folder, &with(&[])).contains("name one with --cert-file and --key-file"));
+    made("mine", Some(&authority));
+    run(
+        folder,
+        &with(&["--cert-file", "mine.crt", "--key-file", "mine.key"]),
+    );
+    let both = ["mine.key", "mine.crt"].map(|name| fs::read(folder.join(name)).expect("a file"));
+    fs::write(folder.join("both.pem"), both.concat()).expect("a file");
+    run(folder, &with(&["--cert-file", "both.pem"]));
+
+    // Changes come over gRPC.
+    let server = &with(&["--cert-file", "both.pem"])[2..];
+    let watch = [&["config", "watch", "a.yaml", "-g", "g", "--count", "1"], server].concat();
+    let shown = told(folder, &watch, |number| {
+        let target = format!("/nacos/v1/cs/configs?dataId=a.yaml&group=g&content=number:+{number}");
+        assert_eq!(node.ask("POST", &target).body, "true");
+    });
+    assert!(shown.contains("+number: "), "{shown}");
+
+    made("other", None);
+    for (files, why) in [
+        (
+            &["--cert-file", "other.crt", "--key-file", "other.key"][..],
+            "does not accept the client certificate",
+        ),
+        (
+            &["--cert-file", "mine.crt", "--key-file", "other.key"],
+            "cannot be used together",
+        ),
+        (&["--cert-file", "mine.crt"], "mine.crt: it holds no key"),
+        (&["--key-file", "mine.key"], "name that with --cert-file"),
+        (&["--cert-file", "nosuch.crt"], "nosuch.crt: "),
+    ] {
+        let told = refused(folder, &with(files));
+        assert!(told.contains(why), "{files:?}: {told}");
+    }
+    node.stop();
+}

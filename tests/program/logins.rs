@@ -1,0 +1,244 @@
+//! How long logins last when passwords, secrets and whole clusters are replaced.
+
+use std::fs;
+use std::io::Write as _;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::thread::sleep;
+use std::time::Duration;
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use support::ports;
+use support::process::Node;
+
+const ADMINISTRATOR: &str = "username=nacos&password=Str0ng-and-long-1";
+
+/// Config that needs a login.
+const CONFIG: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
+
+/// A backup without the secret for tokens, made at feature level 2.
+const EARLIER: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/tests/fixtures/backups/level-2.backup"
+);
+
+/// Writes the settings of a server that requires logins. Returns its HTTP port.
+fn settle(folder: &Path) -> u16 {
+    let [http, grpc] = [ports::free(), ports::free()];
+    let settings = format!(
+        "RNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={http}\nRNACOS_GRPC_PORT={grpc}\nRNACOS_HTTP_CONSOLE_PORT=0\n\
+         RNACOS_DATA_DIR=db\nRNACOS_ENABLE_OPEN_API_AUTH=true\nRNACOS_INIT_ADMIN_PASSWORD=Str0ng-and-long-1\n"
+    );
+    fs::write(folder.join("env"), settings).expect("a file");
+    http
+}
+
+/// Starts the server and waits for the first login.
+fn start(folder: &Path, http: u16) -> Node {
+    let node = Node::start(folder, "env", http);
+    node.wait_until_ready();
+    while login(&node, ADMINISTRATOR).is_none() {
+        sleep(Duration::from_millis(20));
+    }
+    node
+}
+
+fn login(node: &Node, who: &str) -> Option<String> {
+    let answer = node.ask("POST", &format!("/nacos/v1/auth/login?{who}"));
+    let token: Value = serde_json::from_str(&answer.body).ok()?;
+    token["accessToken"].as_str().map(str::to_owned)
+}
+
+fn change(node: &Node, token: &str, method: &str, target: &str) {
+    let answer = node.ask_as(token, method, &format!("/nacos{target}"));
+    assert_eq!(answer.status, 200, "{method} {target}: {}", answer.body);
+}
+
+/// Creates a user who may read everything, and logs in.
+fn application(node: &Node, admin: &str) -> String {
+    change(
+        node,
+        admin,
+        "POST",
+        "/v1/auth/users?username=shop&password=Long-enough-1",
+    );
+    change(node, admin, "POST", "/v1/auth/roles?role=readers&username=shop");
+    change(
+        node,
+        admin,
+        "POST",
+        "/v1/auth/permissions?role=readers&resource=*:*:*&action=r",
+    );
+    login(node, "username=shop&password=Long-enough-1").expect("a login")
+}
+
+/// 404 for a valid login, because there is no such config.
+fn is_served(node: &Node, token: &str) -> bool {
+    loop {
+        let answer = node.ask_as(token, "GET", CONFIG);
+        match answer.status {
+            404 => return true,
+            403 => return false,
+            // A restored cluster makes its secret first.
+            503 => sleep(Duration::from_millis(20)),
+            status => panic!("{status}: {}", answer.body),
+        }
+    }
+}
+
+/// Runs a command with the settings of the server. Returns what it says.
+fn run(folder: &Path, arguments: &[&str], input: &str) -> String {
+    let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
+    let program = program
+        .env_clear()
+        .args(["-e", "env"])
+        .args(arguments)
+        .current_dir(folder);
+    let program = program
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
+    let mut running = program.spawn().expect("it runs");
+    running
+        .stdin
+        .take()
+        .expect("a pipe")
+        .write_all(input.as_bytes())
+        .expect("it reads");
+    let output = running.wait_with_output().expect("it ends");
+    let told = [output.stdout, output.stderr]
+        .map(|text| String::from_utf8(text).expect("text"))
+        .concat();
+    assert!(output.status.success(), "{arguments:?}: {told}");
+    told
+}
+
+#[test]
+fn a_new_password_ends_logins_unless_they_are_to_be_kept() {
+    let folder = TempDir::new().expect("a folder");
+    let folder = folder.path();
+    let http = settle(folder);
+    let node = start(folder, http);
+    let admin = login(&node, ADMINISTRATOR).expect("a login");
+    let shop = application(&node, &admin);
+
+    // Somebody else sets it, the user does, and a command does.
+    let [others, own] = ["/v1/auth/users", "/v3/auth/user"];
+    change(
+        &node,
+        &admin,
+        "PUT",
+        &format!("{others}?username=shop&newPassword=Long-enough-2&keepTokens=true"),
+    );
+    assert!(is_served(&node, &shop));
+    assert_eq!(login(&node, "username=shop&password=Long-enough-1"), None);
+    change(
+        &node,
+        &shop,
+        "PUT",
+        &format!("{own}?username=shop&newPassword=Long-enough-3&keepTokens=true"),
+    );
+    assert!(is_served(&node, &shop));
+    let command = [
+        "user",
+        "reset-password",
+        "shop",
+        "--password-stdin",
+        "--keep-logins",
+    ];
+    run(folder, &command, "Long-enough-4\n");
+    assert!(is_served(&node, &shop));
+    let newest = login(&node, "username=shop&password=Long-enough-4").expect("a login");
+    assert!(is_served(&node, &newest));
+
+    change(
+        &node,
+        &admin,
+        "PUT",
+        &format!("{others}?username=shop&newPassword=Long-enough-5"),
+    );
+    assert!(!is_served(&node, &shop) && !is_served(&node, &newest));
+
+    let audit = node.ask_as(
+        &admin,
+        "GET",
+        "/nacos/v3/console/rnacos/audit?action=user.password",
+    );
+    let audit: Value = serde_json::from_str(&audit.body).expect("a page");
+    let rows = audit["data"]["items"].as_array().expect("rows").iter();
+    let targets: Vec<_> = rows.map(|row| row["target"].as_str().expect("a name")).collect();
+    let kept = "shop (logins stay valid)";
+    assert_eq!(targets, ["shop", kept, kept, kept]);
+    node.stop();
+}
+
+#[test]
+fn running_applications_stay_logged_in_after_a_restore() {
+    let folder = TempDir::new().expect("a folder");
+    let folder = folder.path();
+    let http = settle(folder);
+    let node = start(folder, http);
+    let admin = login(&node, ADMINISTRATOR).expect("a login");
+    let shop = application(&node, &admin);
+    run(folder, &["backup", "all.backup"], "");
+    run(folder, &["backup", "public.backup", "--without-secrets"], "");
+    node.stop();
+
+    fs::remove_dir_all(folder.join("db")).expect("it is there");
+    let told = run(folder, &["restore", "all.backup"], "");
+    assert!(!told.contains("log in"), "{told}");
+    let node = start(folder, http);
+    assert!(is_served(&node, &shop));
+    let url = format!("http://{}", node.http());
+    run(
+        folder,
+        &[
+            "config",
+            "ls",
+            "--url",
+            &url,
+            "--user",
+            "nacos",
+            "--password",
+            "'Str0ng-and-long-1'",
+        ],
+        "",
+    );
+    // The new cluster can end the logins of the old one.
+    let admin = login(&node, ADMINISTRATOR).expect("a login");
+    change(
+        &node,
+        &admin,
+        "PUT",
+        "/v1/auth/users?username=shop&newPassword=Long-enough-2",
+    );
+    assert!(!is_served(&node, &shop));
+    node.stop();
+
+    fs::remove_dir_all(folder.join("db")).expect("it is there");
+    let told = run(folder, &["restore", "public.backup"], "");
+    assert!(told.contains("rnacos user reset-password NAME"), "{told}");
+    let node = Node::start(folder, "env", http);
+    node.wait_until_ready();
+    assert!(!is_served(&node, &shop));
+    assert_eq!(login(&node, ADMINISTRATOR), None);
+    run(
+        folder,
+        &["user", "reset-password", "nacos", "--password-stdin"],
+        "Str0ng-and-long-1",
+    );
+    assert!(login(&node, ADMINISTRATOR).is_some());
+    node.stop();
+}
+
+#[test]
+fn a_restore_without_the_secret_tells_how_applications_go_on() {
+    let folder = TempDir::new().expect("a folder");
+    let folder = folder.path();
+    settle(folder);
+    let told = run(folder, &["restore", EARLIER], "");
+    assert!(told.contains("must log in again: restart them"), "{told}");
+    assert!(told.contains("RNACOS_TOKEN_SECRET_KEY"), "{told}");
+}

@@ -1,0 +1,9 @@
+//! Tests of the program `rnacos` as operators use it: the server process, its commands, upgrades and data folders.
+
+mod commands;
+mod gathering;
+mod logins;
+mod process;
+mod released;
+mod upgrades;
+mod whole_servers;

@@ -1,0 +1,139 @@
+//! The server as a process with a log, as an operator runs it.
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{SocketAddr, TcpStream};
+use std::process::{Child, ChildStderr, Command, Stdio};
+use std::time::Duration;
+
+use support::certificates::{Files, Order};
+
+/// A running server, which is killed when this is dropped.
+struct Node {
+    process: Child,
+    log: BufReader<ChildStderr>,
+    seen: String,
+    http: SocketAddr,
+    _folder: tempfile::TempDir,
+}
+
+impl Node {
+    fn start(settings: &[(&str, &str)]) -> Node {
+        let folder = tempfile::tempdir().expect("a folder");
+        let mut process = Command::new(env!("CARGO_BIN_EXE_rnacos"))
+            .args(["--http-port", "0", "--sdk-host", "127.0.0.1", "--data-dir"])
+            .arg(folder.path())
+            .envs(settings.iter().copied())
+            .current_dir(folder.path())
+            .stderr(Stdio::piped())
+            .spawn()
+            .expect("the server starts");
+        let log = BufReader::new(process.stderr.take().expect("a log"));
+        let mut node = Node {
+            process,
+            log,
+            seen: String::new(),
+            http: SocketAddr::from(([127, 0, 0, 1], 0)),
+            _folder: folder,
+        };
+        let line = node.until("serving http=");
+        let address = line.split("http=").nth(1).and_then(|rest| rest.split(' ').next());
+        node.http = address
+            .and_then(|address| address.parse().ok())
+            .expect("an address");
+        node
+    }
+
+    /// Waits for the next log line with this text.
+    fn until(&mut self, part: &str) -> String {
+        loop {
+            let mut line = String::new();
+            let length = self.log.read_line(&mut line).expect("a log");
+            assert!(length > 0, "the log ends without {part:?}:\n{}", self.seen);
+            self.seen.push_str(&line);
+            if line.contains(part) {
+                return line;
+            }
+        }
+    }
+
+    fn connect(&self) -> TcpStream {
+        let socket = TcpStream::connect(self.http).expect("a connection");
+        socket
+            .set_read_timeout(Some(Duration::from_secs(20)))
+            .expect("a time limit");
+        socket
+    }
+
+    fn ask(&self, method: &str, target: &str) -> String {
+        let mut socket = self.connect();
+        let request = format!("{method} /nacos{target} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n");
+        socket.write_all(request.as_bytes()).expect("a request");
+        let mut answer = String::new();
+        socket.read_to_string(&mut answer).expect("an answer");
+        answer
+    }
+
+    /// Repeats a query until the registry is loaded.
+    fn once_ready(&self, method: &str, target: &str) -> String {
+        for _ in 0..100 {
+            let answer = self.ask(method, target);
+            if !answer.starts_with("HTTP/1.1 503") {
+                return answer;
+            }
+            std::thread::sleep(Duration::from_millis(100));
+        }
+        panic!("{target} is answered 503 for ten seconds");
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        drop(self.process.kill());
+        drop(self.process.wait());
+    }
+}
+
+#[test]
+fn the_address_of_the_console_is_one_that_a_browser_can_open() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let files = Files::in_folder(folder.path(), "node");
+    files.renew("node", Order::default());
+    let mut secured = files.settings().to_vec();
+    secured.push(("RNACOS_HTTP_TLS_REQUIRED", "true".to_owned()));
+    for (settings, scheme) in [(Vec::new(), "http"), (secured, "https")] {
+        let settings: Vec<_> = settings
+            .iter()
+            .map(|(name, value)| (*name, value.as_str()))
+            .collect();
+        let told = Node::start(&settings).until(" and enter the code ");
+        assert!(told.contains(&format!("Open {scheme}://127.0.0.1:")), "{told}");
+    }
+}
+
+#[test]
+fn a_first_start_warns_of_nothing_and_refused_connections_are_told() {
+    let mut node = Node::start(&[
+        ("RNACOS_HTTP_CONNECTIONS_MAX", "4"),
+        ("RNACOS_PARAM_CHECK", "false"),
+        ("RNACOS_LOG_FORMAT", "TEXT"),
+    ]);
+    assert!(
+        !node.seen.contains("WARN") && !node.seen.contains("ERROR"),
+        "{}",
+        node.seen
+    );
+
+    // Names that Nacos accepts if its checks are switched off: `订单 a` in the group `组`.
+    let name = "serviceName=%E8%AE%A2%E5%8D%95%20a&groupName=%E7%BB%84";
+    let registered = node.ask("POST", &format!("/v1/ns/instance?{name}&ip=10.0.0.1&port=80"));
+    assert!(registered.ends_with("\r\n\r\nok"), "{registered}");
+    let list = node.once_ready("GET", &format!("/v1/ns/instance/list?{name}"));
+    assert!(list.contains("组@@订单 a") && list.contains("10.0.0.1"), "{list}");
+
+    let _held: Vec<_> = (0..5).map(|_| node.connect()).collect();
+    let told = node.until("a connection to the HTTP port was refused");
+    assert!(
+        told.contains("WARN") && told.contains("RNACOS_HTTP_CONNECTIONS_MAX"),
+        "{told}"
+    );
+}

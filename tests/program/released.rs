@@ -1,0 +1,162 @@
+//! Compatibility with the commits that are in use: their data folders can be opened with all data, and their routes,
+//! settings, flags and metrics still exist.
+//!
+//! `tests/fixtures/released` has, for each commit, the folder of a node that was stopped, those of three nodes that
+//! were killed, and the answers that these servers gave. The tests start the present program in the same way as the
+//! operators of that version.
+
+pub(crate) mod answers;
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::thread::sleep;
+use std::time::Duration;
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use support::process::{FIXTURES, Node, unpack, wait_for_port};
+
+/// The commits that are in use, oldest first.
+const RELEASES: [&str; 2] = ["64e7c5f", "3f045f5"];
+
+/// Starts nodes with their original env files, repeats the recorded requests, compares the answers, and stops the
+/// nodes.
+fn opens_whole(folder: &Path, nodes: &[(&str, u16)]) {
+    for (_, http) in nodes {
+        wait_for_port(*http);
+        wait_for_port(*http + 1_000);
+    }
+    let started: Vec<Node> = nodes
+        .iter()
+        .map(|(env_file, http)| Node::start(folder, env_file, *http))
+        .collect();
+    let stored = fs::read_to_string(folder.join("answers.json")).expect("answers");
+    let stored: Value = serde_json::from_str(&stored).expect("JSON");
+    for node in &started {
+        node.wait_until_ready();
+        let different = answers::different(node, stored.as_object().expect("an object"));
+        assert!(different.is_empty(), "of {}: {different:#?}", node.http());
+    }
+    for node in started {
+        node.stop();
+    }
+}
+
+#[test]
+fn a_stopped_node_of_each_release_opens_whole() {
+    for release in RELEASES {
+        opens_whole(&unpack(release).path().join("one"), &[("env1", 18_700)]);
+    }
+}
+
+#[test]
+fn three_killed_nodes_of_each_release_open_whole() {
+    let nodes = [("env1", 18_710), ("env2", 18_711), ("env3", 18_712)];
+    for release in RELEASES {
+        opens_whole(&unpack(release).path().join("three"), &nodes);
+    }
+}
+
+fn surfaces() -> impl Iterator<Item = Value> {
+    RELEASES.iter().map(|release| {
+        let file = PathBuf::from(FIXTURES).join(format!("{release}.surface.json"));
+        serde_json::from_str(&fs::read_to_string(file).expect("the surface")).expect("JSON")
+    })
+}
+
+fn words(value: &Value) -> impl Iterator<Item = &str> {
+    let list = value.as_array().expect("a list");
+    list.iter().map(|word| word.as_str().expect("a word"))
+}
+
+#[test]
+fn every_setting_and_flag_of_each_release_is_there() {
+    let all = Command::new(env!("CARGO_BIN_EXE_rnacos")).arg("--help").output();
+    let all = String::from_utf8(all.expect("it runs").stdout).expect("text");
+    let surfaces: Vec<Value> = surfaces().collect();
+    let commands = surfaces
+        .iter()
+        .flat_map(|surface| surface["names"].as_object().expect("an object"));
+    for (command, names) in commands {
+        let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
+        let output = program.args(command.split_whitespace()).arg("--help").output();
+        let help = output.expect("it runs").stdout;
+        let help = String::from_utf8(help).expect("text");
+        let there: BTreeSet<&str> = help
+            .split(|sign: char| !sign.is_ascii_alphanumeric() && sign != '-' && sign != '_')
+            .collect();
+        // The help of a subcommand lists only the flags that concern it, but the subcommand accepts all.
+        let is_taken = |name: &str| {
+            let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
+            let arguments = command.split_whitespace().chain([name, "x", "--help"]);
+            !name.starts_with("--")
+                || program
+                    .args(arguments)
+                    .output()
+                    .expect("it runs")
+                    .status
+                    .success()
+        };
+        let missing: Vec<_> = words(names)
+            .filter(|name| !(there.contains(name) || all.contains(*name) && is_taken(name)))
+            .collect();
+        assert!(
+            missing.is_empty(),
+            "`rnacos {command}` has no {missing:?} any more"
+        );
+    }
+}
+
+#[test]
+fn every_metric_of_each_release_is_there() {
+    let families = engine::metrics::names::FAMILIES;
+    let there: BTreeSet<_> = families.iter().map(|family| family.name).collect();
+    for surface in surfaces() {
+        let missing: Vec<_> = words(&surface["metrics"])
+            .filter(|name| !there.contains(name))
+            .collect();
+        assert!(missing.is_empty(), "gone: {missing:?}");
+    }
+}
+
+/// Routes whose status was wrong in a release, with the right one and the reason.
+const CORRECTED: [(&str, &str, u64); 0] = [];
+
+/// Asks each route without parameters, on a server that is otherwise empty.
+fn answers_as(surface: &Value) {
+    let folder = TempDir::new().expect("a folder");
+    let node = Node::fresh(folder.path());
+    node.wait_until_ready();
+    // A new cluster has no users until it has reached the feature level that they need.
+    while node.ask("GET", "/nacos/v1/auth/users").status == 503 {
+        sleep(Duration::from_millis(20));
+    }
+    let mut different = Vec::new();
+    for route in surface["routes"].as_array().expect("a list") {
+        let text = |place: usize| route[place].as_str().expect("a word");
+        // Routes that move clients to other nodes were not recorded.
+        let Some(status) = route[2].as_u64() else { continue };
+        let (method, path) = (text(0), text(1));
+        let corrected = CORRECTED
+            .iter()
+            .find(|(verb, place, _)| (*verb, *place) == (method, path));
+        let status = corrected.map_or(status, |(_, _, right)| *right);
+        let prefix = if path.starts_with("/v") { "/nacos" } else { "" };
+        let answer = node.ask(method, &format!("{prefix}{path}"));
+        if u64::from(answer.status) != status {
+            different.push(format!("{method} {path}: {}, was {status}", answer.status));
+        }
+    }
+    assert!(different.is_empty(), "{different:#?}");
+    node.stop();
+}
+
+#[test]
+fn every_route_of_each_release_answers_with_its_status() {
+    for surface in surfaces() {
+        answers_as(&surface);
+    }
+}

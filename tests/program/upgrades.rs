@@ -1,0 +1,245 @@
+//! Who replaces only the program of commit 3f045f5 keeps a running server, also where a setting means something else now.
+//! Each test begins with a data folder of that commit.
+
+use crate::released::answers;
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::Value;
+
+use support::ports;
+use support::process::{Node, unpack, wait_for_port};
+
+const RELEASE: &str = "3f045f5";
+
+/// Token of the recorded clusters.
+const CLUSTER_TOKEN: &str = "0123456789abcdef0123";
+
+/// The program with the settings of the recorded node, other ports and a changed environment.
+fn program(folder: &Path, environment: &[(&str, &str)]) -> (Command, u16) {
+    let [http, grpc] = [ports::free(), ports::free()];
+    let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
+    program.env_clear().args(["-e", "env1"]).current_dir(folder);
+    program.env("RNACOS_HTTP_PORT", http.to_string());
+    program.env("RNACOS_GRPC_PORT", grpc.to_string());
+    program.env("RNACOS_HTTP_CONSOLE_PORT", "0");
+    program.env("RNACOS_RAFT_NODE_ADDR", format!("127.0.0.1:{grpc}"));
+    program.envs(environment.iter().copied());
+    (program, http)
+}
+
+fn start(folder: &Path, environment: &[(&str, &str)]) -> Node {
+    let (program, http) = program(folder, environment);
+    let node = Node::run(program, http, &folder.join("log"));
+    node.wait_until_ready();
+    node
+}
+
+/// Starts a server that must refuse to run. Returns the reason.
+fn refused(folder: &Path, environment: &[(&str, &str)]) -> String {
+    let output = program(folder, environment).0.output().expect("it runs");
+    assert!(!output.status.success(), "it must not start");
+    String::from_utf8(output.stderr).expect("text")
+}
+
+fn has_all(node: &Node, folder: &Path) {
+    let stored = fs::read_to_string(folder.join("answers.json")).expect("answers");
+    let stored: Value = serde_json::from_str(&stored).expect("JSON");
+    let different = answers::different(node, stored.as_object().expect("an object"));
+    assert!(different.is_empty(), "{different:#?}");
+}
+
+fn log(folder: &Path) -> String {
+    fs::read_to_string(folder.join("log")).expect("a log")
+}
+
+#[test]
+fn a_folder_with_quotes_in_its_name_stays_in_use() {
+    let unpacked = unpack(RELEASE);
+    let folder = unpacked.path().join("one");
+    fs::rename(folder.join("db1"), folder.join("\"db1\"")).expect("a name");
+    let quoted = [("RNACOS_DATA_DIR", "\"db1\"")];
+    let node = start(&folder, &quoted);
+    has_all(&node, &folder);
+    node.stop();
+    assert!(!folder.join("db1").exists());
+
+    // The warning has the commands that move the data.
+    let log = log(&folder);
+    let (_, commands) = log.split_once("run `").expect("a warning");
+    let (commands, _) = commands.split_once('`').expect("commands");
+    let mut shell = Command::new("sh");
+    let moved = shell.args(["-ec", commands]).current_dir(&folder).status();
+    assert!(moved.expect("a shell").success(), "{commands}");
+    let node = start(&folder, &quoted);
+    has_all(&node, &folder);
+    node.stop();
+    assert!(folder.join("db1").join("FORMAT").exists());
+    assert!(!folder.join("\"db1\"").exists());
+}
+
+#[test]
+fn data_beside_a_folder_with_quotes_in_its_name_stay_in_use() {
+    let unpacked = unpack(RELEASE);
+    let folder = unpacked.path().join("one");
+    let other = folder.join("\"db1\"");
+    fs::create_dir(&other).expect("a folder");
+    fs::copy(folder.join("db1/FORMAT"), other.join("FORMAT")).expect("a file");
+    let node = start(&folder, &[("RNACOS_DATA_DIR", "\"db1\"")]);
+    has_all(&node, &folder);
+    node.stop();
+    assert!(log(&folder).contains("They are not used"));
+}
+
+/// The first node gets its token with quotes from the environment. The others take them for a part of it, as the release
+/// did.
+#[test]
+fn nodes_with_quotes_around_the_cluster_token_understand_each_other() {
+    let unpacked = unpack(RELEASE);
+    let folder = unpacked.path().join("three");
+    let nodes = [("env1", 18_710), ("env2", 18_711), ("env3", 18_712)];
+    for (file, http) in nodes {
+        wait_for_port(http);
+        wait_for_port(http + 1_000);
+        let text = fs::read_to_string(folder.join(file)).expect("settings");
+        let quoted = text.replace(CLUSTER_TOKEN, &format!("'\"{CLUSTER_TOKEN}\"'"));
+        assert_ne!(text, quoted);
+        fs::write(folder.join(file), quoted).expect("settings");
+    }
+    let started = nodes.map(|(file, http)| {
+        let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
+        program.env_clear().args(["-e", file]).current_dir(&folder);
+        if file == "env1" {
+            program.env("RNACOS_CLUSTER_TOKEN", format!("\"{CLUSTER_TOKEN}\""));
+        }
+        Node::run(program, http, &folder.join("log"))
+    });
+    for node in &started {
+        node.wait_until_ready();
+        has_all(node, &folder);
+    }
+    started.into_iter().for_each(Node::stop);
+}
+
+#[test]
+fn secrets_that_need_their_quotes_keep_them() {
+    let unpacked = unpack(RELEASE);
+    let folder = unpacked.path().join("one");
+    // Without the quotes one is too short, and the other is in every tutorial.
+    let environment = [
+        ("RNACOS_CLUSTER_TOKEN", "\"abcdef\""),
+        ("RNACOS_SERVER_IDENTITY_KEY", "\"serverIdentity\""),
+        ("RNACOS_SERVER_IDENTITY_VALUE", "\"security\""),
+    ];
+    let node = start(&folder, &environment);
+    has_all(&node, &folder);
+    node.stop();
+    let empty = [("RNACOS_DATA_DIR", "new")];
+    let reason = refused(&folder, &[&environment[..], &empty[..]].concat());
+    assert!(
+        reason.contains("RNACOS_CLUSTER_TOKEN") && reason.contains("RNACOS_SERVER_IDENTITY_VALUE"),
+        "{reason}"
+    );
+}
+
+#[test]
+fn a_password_that_was_stored_with_quotes_keeps_them() {
+    let unpacked = unpack(RELEASE);
+    let folder = unpacked.path().join("one");
+    let node = start(&folder, &[]);
+    let stored = fs::read_to_string(folder.join("answers.json")).expect("answers");
+    let stored: Value = serde_json::from_str(&stored).expect("JSON");
+    let login = |node: &Node, password: &str| {
+        let target = format!("/nacos/v1/auth/users/login?username=nacos&password={password}");
+        node.ask("POST", &target)
+    };
+    let answer = login(&node, stored["administrator"][0][1].as_str().expect("a password"));
+    let answer: Value = serde_json::from_str(&answer.body).expect("a token");
+    let target = "/nacos/v1/auth/users?username=nacos&newPassword=%22Long-enough-1%22";
+    let changed = node.ask_as(answer["accessToken"].as_str().expect("a token"), "PUT", target);
+    assert_eq!(changed.status, 200, "{}", changed.body);
+    node.stop();
+
+    let node = start(&folder, &[("RNACOS_INIT_ADMIN_PASSWORD", "\"Long-enough-1\"")]);
+    assert_eq!(login(&node, "%22Long-enough-1%22").status, 200);
+    assert_eq!(login(&node, "Long-enough-1").status, 403);
+    // Commands in the same container get the same environment.
+    let mut command = Command::new(env!("CARGO_BIN_EXE_rnacos"));
+    let url = format!("\"http://{}\"", node.http());
+    let command = command.env_clear().args(["config", "ls"]).env("RNACOS_URL", url);
+    let command = command
+        .env("RNACOS_USER", "\"nacos\"")
+        .env("RNACOS_PASSWORD", "\"Long-enough-1\"");
+    assert!(command.status().expect("it runs").success());
+    node.stop();
+    assert!(log(&folder).contains("the password of nacos begins and ends with a quote"));
+}
+
+#[test]
+fn variables_of_nacos_that_ask_for_logins_stop_only_new_clusters() {
+    let unpacked = unpack(RELEASE);
+    let folder = unpacked.path().join("one");
+    // The recorded node requires logins by the setting of this server, which then answers the question.
+    let file = folder.join("env1");
+    let text = fs::read_to_string(&file).expect("settings");
+    fs::write(&file, text.replace("RNACOS_ENABLE_OPEN_API_AUTH=true\n", "")).expect("settings");
+    let environment = [("NACOS_AUTH_ENABLE", "\"true\"")];
+    let reason = refused(&folder, &[environment[0], ("RNACOS_DATA_DIR", "new")]);
+    let sentence = "NACOS_AUTH_ENABLE=true has no effect: set RNACOS_ENABLE_OPEN_API_AUTH=true";
+    assert!(reason.contains(sentence), "{reason}");
+
+    for _ in 0..2 {
+        let (mut program, http) = program(&folder, &environment);
+        program.env("RUST_LOG", "warn");
+        let address = program
+            .get_envs()
+            .find(|(name, _)| *name == "RNACOS_RAFT_NODE_ADDR");
+        let address = address
+            .and_then(|(_, value)| value?.to_str())
+            .expect("an address")
+            .to_owned();
+        let node = Node::run(program, http, &folder.join("log"));
+        node.wait_until_ready();
+        let mut status = Command::new(env!("CARGO_BIN_EXE_rnacos"));
+        let status = status
+            .env_clear()
+            .args(["-e", "env1", "cluster", "status", "--at", &address]);
+        let status = status.current_dir(&folder).output().expect("it runs").stdout;
+        let status = String::from_utf8(status).expect("text");
+        assert!(status.contains(sentence), "{status}");
+        node.stop();
+        assert!(log(&folder).contains(sentence));
+    }
+}
+
+#[test]
+fn the_namespace_of_v1_counts_where_v3_names_none() {
+    let unpacked = unpack(RELEASE);
+    let folder = unpacked.path().join("one");
+    let node = start(&folder, &[]);
+    let stored = fs::read_to_string(folder.join("answers.json")).expect("answers");
+    let stored: Value = serde_json::from_str(&stored).expect("JSON");
+    let token = stored["administrator"][1].as_str().expect("a token");
+    let config = "dataId=app-1.properties&groupName=DEFAULT_GROUP&tenant=team-a";
+    for path in ["/v3/client/cs/config", "/v3/admin/cs/config"] {
+        let answer = node.ask_as(token, "GET", &format!("/nacos{path}?{config}"));
+        let answer: Value = serde_json::from_str(&answer.body).expect("JSON");
+        assert_eq!(answer["data"]["content"], stored["config team-a/1"][1], "{path}");
+    }
+    node.stop();
+}
+
+#[test]
+fn a_password_that_was_never_usable_closes_nothing() {
+    let unpacked = unpack(RELEASE);
+    let folder = unpacked.path().join("one");
+    let long = "x".repeat(73);
+    let environment = [("RNACOS_INIT_ADMIN_PASSWORD", long.as_str())];
+    let node = start(&folder, &environment);
+    has_all(&node, &folder);
+    node.stop();
+    assert!(log(&folder).contains("RNACOS_INIT_ADMIN_PASSWORD has no effect"));
+    let reason = refused(&folder, &[environment[0], ("RNACOS_DATA_DIR", "new")]);
+    assert!(reason.contains("longer than 72 bytes"), "{reason}");
+}

@@ -1,0 +1,720 @@
+//! Rules of this project that the compiler does not check: dependencies between modules, forbidden calls, the length
+//! of functions, a description at the beginning of each file, and the accepted packages.
+
+mod loops;
+mod sizes;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// Folders with the modules of the server: the root crate and the crates below it.
+const SERVER: &[&str] = &["src", "crates/engine/src", "crates/domain/src"];
+
+/// Crates that count as one module, and their folders.
+const WHOLE: &[(&str, &str)] = &[
+    ("cli", "crates/cli/src"),
+    ("identity", "crates/identity/src"),
+    ("migration", "crates/migration/src"),
+];
+
+/// The modules of the server that each module may use. The order is that of docs/architecture.md: a module may
+/// only use modules below it.
+const ARROWS: &[(&str, &[&str])] = &[
+    ("main", &["cli", "server", "settings", "telemetry", "error"]),
+    (
+        "cli",
+        &[
+            "ai",
+            "migration",
+            "backup",
+            "cluster",
+            "errand",
+            "settings",
+            "archive",
+            "access",
+            "model",
+            "clock",
+            "error",
+            "terminal",
+        ],
+    ),
+    ("identity", &["migration", "settings", "access", "clock", "error"]),
+    ("migration", &["archive", "model", "clock", "error"]),
+    ("backup", &["clock", "state", "config", "access"]),
+    ("errand", &[]),
+    (
+        "server",
+        &[
+            "backup",
+            "lock",
+            "access",
+            "errand",
+            "http",
+            "grpc",
+            "listener",
+            "service",
+            "discovery",
+            "naming",
+            "probe",
+            "push",
+            "state",
+            "consensus",
+            "cluster",
+            "model",
+            "error",
+            "settings",
+            "clock",
+            "shutdown",
+            "telemetry",
+            "tls",
+            "open_files",
+        ],
+    ),
+    (
+        "http",
+        &[
+            "ai",
+            "proposal",
+            "migration",
+            "access",
+            "service",
+            "api_code",
+            "model",
+            "metrics",
+            "error",
+            "settings",
+            "clock",
+            "shutdown",
+            "config",
+            "namespace",
+            "naming",
+            "archive",
+            "syntax",
+            "telemetry",
+            "tls",
+            "open_files",
+        ],
+    ),
+    (
+        "grpc",
+        &[
+            "ai",
+            "listener",
+            "lock",
+            "access",
+            "service",
+            "api_code",
+            "model",
+            "metrics",
+            "error",
+            "clock",
+            "shutdown",
+            "cluster",
+            "config",
+            "naming",
+            "tls",
+            "open_files",
+        ],
+    ),
+    (
+        "service",
+        &[
+            "ai",
+            "proposal",
+            "identity",
+            "migration",
+            "follow",
+            "lock",
+            "access",
+            "consensus",
+            "discovery",
+            "naming",
+            "probe",
+            "push",
+            "config",
+            "namespace",
+            "cluster",
+            "state",
+            "model",
+            "error",
+            "settings",
+            "clock",
+            "metrics",
+            "shutdown",
+            "seeded",
+            "archive",
+            "syntax",
+            "errand",
+            "backup",
+            "tls",
+        ],
+    ),
+    (
+        "listener",
+        &["cluster", "clock", "metrics", "open_files", "shutdown", "tls"],
+    ),
+    ("probe", &["naming", "model", "clock"]),
+    (
+        "push",
+        &["state", "config", "naming", "model", "clock", "metrics", "seeded"],
+    ),
+    ("consensus", &["state", "model", "clock", "shutdown", "seeded"]),
+    (
+        "state",
+        &[
+            "ai",
+            "proposal",
+            "follow",
+            "lock",
+            "access",
+            "config",
+            "namespace",
+            "naming",
+            "model",
+            "seeded",
+        ],
+    ),
+    ("cluster", &["tls", "clock", "shutdown", "settings"]),
+    ("syntax", &["config", "model"]),
+    ("ai", &["model"]),
+    ("proposal", &["config", "access", "model"]),
+    ("archive", &["model"]),
+    ("config", &["access", "model"]),
+    ("follow", &["naming", "model"]),
+    ("namespace", &["model"]),
+    ("naming", &["model", "seeded"]),
+    (
+        "discovery",
+        &["distro", "naming", "model", "cluster", "clock", "error", "seeded"],
+    ),
+    ("distro", &["naming", "model"]),
+    ("model", &[]),
+    ("api_code", &["error"]),
+    ("error", &["access", "consensus"]),
+    ("settings", &["access", "model", "tls"]),
+    ("access", &["model"]),
+    ("lock", &[]),
+    ("clock", &[]),
+    ("metrics", &[]),
+    ("open_files", &[]),
+    ("shutdown", &[]),
+    ("seeded", &[]),
+    ("telemetry", &["settings"]),
+    ("terminal", &[]),
+    ("tls", &["clock"]),
+];
+
+/// Forbidden texts, the files in which they are allowed, and the reason.
+const BANNED: &[(&str, &[&str], &str)] = &[
+    ("dbg!(", &[], "left over from a search for a bug"),
+    (
+        "FIXME",
+        &[],
+        "mend it or say what is missing and why: TODO(reason)",
+    ),
+    (
+        "unbounded_channel",
+        &[],
+        "every queue has a bound and says what happens at it",
+    ),
+    (
+        "mpsc::channel()",
+        &["storage/src/writer.rs"],
+        "every queue has a bound and says what happens at it",
+    ),
+    (
+        "tokio::spawn(",
+        &["crates/engine/src/shutdown.rs"],
+        "every task is tracked: shutdown::spawn",
+    ),
+    (
+        "Instant::now()",
+        &["crates/engine/src/clock.rs", "storage/src/"],
+        "time comes from clock",
+    ),
+    (
+        "SystemTime::now()",
+        &["crates/engine/src/clock.rs"],
+        "time comes from clock",
+    ),
+    (
+        "std::env::var",
+        &[
+            "crates/engine/src/settings.rs",
+            "crates/engine/src/settings/",
+            "crates/cli/src/profile.rs",
+            "crates/domain/src/seeded.rs",
+        ],
+        "settings are read in one place",
+    ),
+];
+
+/// Existing functions with more than 70 lines. Add one only with a reason.
+const LONG_FUNCTIONS: &[&str] = &[
+    // A single struct literal that connects the parts of the loop.
+    "crates/engine/src/consensus/node.rs: start",
+    // A single struct literal with the initial state of the core.
+    "raft/src/node.rs: new",
+    // Lists: a command or a question each, with the one call that answers it.
+    "crates/cli/src/config.rs: run",
+    "src/service/questions.rs: answer_node",
+];
+
+const FUNCTION_LINES_MAX: usize = 70;
+
+#[test]
+fn modules_use_only_what_lies_below_them() {
+    let mut wrong = Vec::new();
+    let table: BTreeMap<&str, &[&str]> = ARROWS.iter().copied().collect();
+    for file in SERVER
+        .iter()
+        .chain(WHOLE.iter().map(|(_, dir)| dir))
+        .flat_map(|dir| rust_files(dir))
+        .filter(|file| !is_test(file))
+    {
+        let module = top_module(&file);
+        if module == "lib" {
+            continue;
+        }
+        let Some(allowed) = table.get(module.as_str()) else {
+            wrong.push(format!(
+                "{}: module `{module}` has no row in ARROWS",
+                file.display()
+            ));
+            continue;
+        };
+        for (number, line) in production_lines(&file) {
+            for used in used_modules(&file, &line)
+                .into_iter()
+                .filter(|used| *used != module)
+            {
+                if table.contains_key(used.as_str()) && !allowed.contains(&used.as_str()) {
+                    wrong.push(format!(
+                        "{}:{number}: `{module}` may not use `{used}`",
+                        file.display()
+                    ));
+                }
+            }
+        }
+    }
+    assert!(
+        wrong.is_empty(),
+        "arrows that point the wrong way:\n{}",
+        wrong.join("\n")
+    );
+}
+
+#[test]
+fn every_test_file_is_part_of_a_program() {
+    let mut lost = Vec::new();
+    for file in rust_files("tests") {
+        let folder = file.parent().expect("a folder");
+        let name = file.file_stem().expect("a name").to_string_lossy();
+        if file.starts_with("tests/suites") || ["main", "lib"].contains(&&*name) {
+            continue;
+        }
+        let parents = [
+            folder.join("main.rs"),
+            folder.join("lib.rs"),
+            folder.with_extension("rs"),
+        ];
+        let mut parents = parents.iter().filter(|parent| root().join(parent).exists());
+        if !parents.any(|parent| read(parent).contains(&format!("mod {name};"))) {
+            lost.push(file.display().to_string());
+        }
+    }
+    assert!(
+        lost.is_empty(),
+        "these tests never run: each needs a `mod` line below tests/server, tests/program or tests/project: {lost:?}"
+    );
+}
+
+#[test]
+fn modules_lie_where_their_names_say() {
+    let mut files = all_rust_files();
+    files.retain(|file| read(file).contains("#[path"));
+    assert!(
+        files.is_empty(),
+        "shared code of tests belongs in tests/support, not behind `#[path]`: {files:?}"
+    );
+}
+
+#[test]
+fn nothing_banned_is_written() {
+    let mut wrong = Vec::new();
+    for file in all_rust_files() {
+        let name = file.display().to_string();
+        let tools = ["jepsen/", "loadtest/", "fuzz/"]
+            .iter()
+            .any(|tool| name.starts_with(tool))
+            || name.contains("/examples/")
+            || is_test(&file);
+        for (number, line) in production_lines(&file) {
+            for (word, except, why) in BANNED {
+                let style = matches!(*word, "dbg!(" | "FIXME");
+                if (tools && !style) || except.iter().any(|place| name.starts_with(place)) {
+                    continue;
+                }
+                if line.contains(word) && !line.trim_start().starts_with("//") {
+                    wrong.push(format!("{name}:{number}: `{word}`: {why}"));
+                }
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn every_file_says_what_it_is_for() {
+    let silent: Vec<String> = all_rust_files()
+        .into_iter()
+        .filter(|file| !file.to_string_lossy().contains("generated"))
+        .filter(|file| !read(file).trim_start().starts_with("//!") && !read(file).starts_with("#!["))
+        .map(|file| file.display().to_string())
+        .collect();
+    assert!(
+        silent.is_empty(),
+        "these files do not begin with a `//!` line: {silent:?}"
+    );
+}
+
+#[test]
+fn functions_do_not_cross_the_limit() {
+    let mut long = BTreeSet::new();
+    for file in [
+        "src",
+        "crates/cli/src",
+        "crates/identity/src",
+        "crates/migration/src",
+        "crates/domain/src",
+        "crates/engine/src",
+        "raft/src",
+        "storage/src",
+        "proto/src",
+    ]
+    .iter()
+    .flat_map(|dir| rust_files(dir))
+    {
+        if file.to_string_lossy().contains("generated") || is_test(&file) {
+            continue;
+        }
+        for (name, lines) in functions(&file) {
+            if lines > FUNCTION_LINES_MAX {
+                long.insert(format!("{}: {name}", file.display()));
+            }
+        }
+    }
+    let known: BTreeSet<String> = LONG_FUNCTIONS.iter().map(|name| (*name).to_owned()).collect();
+    let crossed: Vec<_> = long.difference(&known).collect();
+    let shrunk: Vec<_> = known.difference(&long).collect();
+    assert!(
+        crossed.is_empty(),
+        "split these (the parent keeps the control flow): {crossed:#?}"
+    );
+    assert!(
+        shrunk.is_empty(),
+        "no longer long, take them off the list: {shrunk:#?}"
+    );
+}
+
+#[test]
+fn nothing_points_outside_the_project() {
+    let mut wrong = Vec::new();
+    for file in tracked_files() {
+        let Ok(text) = fs::read_to_string(&file) else {
+            continue;
+        };
+        for (number, line) in text.lines().enumerate() {
+            let absolute = ["/work/", "/root/", "/home/"]
+                .iter()
+                .any(|path| line.contains(path));
+            if absolute && !file.ends_with("tests/project/tidy.rs") {
+                wrong.push(format!("{}:{}: {}", file.display(), number + 1, line.trim()));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "paths of some machine:\n{}", wrong.join("\n"));
+}
+
+/// Accepted licences of packages.
+const LICENCES: &[&str] = &[
+    "MIT",
+    "Apache-2.0",
+    "BSD-2-Clause",
+    "BSD-3-Clause",
+    "ISC",
+    "Zlib",
+    "Unicode-3.0",
+    "CC0-1.0",
+    "0BSD",
+    "Unlicense",
+    "BSL-1.0",
+    "MIT-0",
+    "Apache-2.0 WITH LLVM-exception",
+];
+
+/// Packages that are used in two versions, and the packages that cause this.
+const TWICE: &[&str] = &[
+    // tonic uses an older version.
+    "base64",
+    // mysql_async uses older versions.
+    "block-buffer",
+    "cpufeatures",
+    "crypto-common",
+    "digest",
+    "sha2",
+    "foldhash",
+    // ring (TLS) uses an older version to get random numbers from the system.
+    "getrandom",
+    // fjall's caches and maps use different versions.
+    "hashbrown",
+    // Used by protox, which compiles the .proto files in a test, and by its dependency miette.
+    "logos",
+    "logos-codegen",
+    "logos-derive",
+    // Derive macros change to a new major version at different times. They are only used at compile time.
+    "syn",
+];
+
+#[test]
+fn packages_come_from_the_registry_once_and_under_a_licence_we_accept() {
+    let metadata = metadata();
+    let mut wrong = Vec::new();
+    let mut versions: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for package in metadata["packages"].as_array().expect("packages") {
+        let name = package["name"].as_str().unwrap_or_default().to_owned();
+        let Some(source) = package["source"].as_str() else {
+            continue;
+        };
+        if !source.starts_with("registry+") && !source.starts_with("sparse+") {
+            wrong.push(format!("{name} comes from {source}"));
+        }
+        let licence = package["license"].as_str().unwrap_or("none").replace('/', " OR ");
+        let accepted = licence.split(" OR ").any(|choice| {
+            choice
+                .split(" AND ")
+                .all(|part| LICENCES.contains(&part.trim_matches(['(', ')', ' '])))
+        });
+        if !accepted {
+            wrong.push(format!("{name} is under {licence}"));
+        }
+        versions
+            .entry(name)
+            .or_default()
+            .insert(package["version"].as_str().unwrap_or_default().to_owned());
+    }
+    for (name, versions) in versions {
+        if versions.len() > 1 && !TWICE.contains(&name.as_str()) {
+            wrong.push(format!(
+                "{name} comes in {} versions: {versions:?}",
+                versions.len()
+            ));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+/// Packages whose private file formats `storage` reads, with the versions for which it was tested.
+const EXACT: &[(&str, &str)] = &[("fjall", "3.1.13"), ("lsm-tree", "3.1.10")];
+
+#[test]
+fn packages_whose_files_we_read_ourselves_do_not_move() {
+    let metadata = metadata();
+    let packages = metadata["packages"].as_array().expect("packages");
+    let storage = packages.iter().find(|package| package["name"] == "storage");
+    let wanted = storage.expect("storage is a package")["dependencies"]
+        .as_array()
+        .expect("it depends on some");
+    for (name, version) in EXACT {
+        let requirement = wanted.iter().find(|dependency| dependency["name"] == *name);
+        let requirement = requirement.map(|dependency| &dependency["req"]);
+        assert_eq!(
+            requirement,
+            Some(&format!("={version}").into()),
+            "`storage` must ask for exactly this {name}: `cargo install` without --locked takes the newest otherwise. \
+             Before another version, compare its journal with storage/src/journal.rs and open old data folders"
+        );
+        let taken = packages.iter().filter(|package| package["name"] == *name);
+        let taken: Vec<_> = taken.map(|package| &package["version"]).collect();
+        assert_eq!(taken, [*version], "of {name}");
+    }
+}
+
+fn metadata() -> serde_json::Value {
+    let metadata = Command::new(env!("CARGO"))
+        .args(["metadata", "--format-version", "1", "--locked", "--offline"])
+        // Packages of other platforms may be missing on this machine.
+        .args(["--filter-platform", &host()])
+        .current_dir(root())
+        .output()
+        .expect("cargo metadata runs");
+    assert!(
+        metadata.status.success(),
+        "{}",
+        String::from_utf8_lossy(&metadata.stderr)
+    );
+    serde_json::from_slice(&metadata.stdout).expect("cargo metadata is JSON")
+}
+
+/// Default target platform of the compiler.
+fn host() -> String {
+    let version = Command::new("rustc").arg("-vV").output().expect("rustc runs");
+    let version = String::from_utf8_lossy(&version.stdout).into_owned();
+    let line = version.lines().find_map(|line| line.strip_prefix("host: "));
+    line.expect("rustc names its host").to_owned()
+}
+
+/// True for test files. These may use modules above the ones that they test.
+fn is_test(file: &Path) -> bool {
+    file.components().any(|part| part.as_os_str() == "tests") || file.ends_with("tests.rs")
+}
+
+fn root() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+}
+
+fn read(file: &Path) -> String {
+    fs::read_to_string(root().join(file)).unwrap_or_else(|error| panic!("{}: {error}", file.display()))
+}
+
+/// Rust files below a folder of the project, as sorted relative paths.
+fn rust_files(dir: &str) -> Vec<PathBuf> {
+    let mut found = Vec::new();
+    let mut open = vec![root().join(dir)];
+    while let Some(dir) = open.pop() {
+        let Ok(entries) = fs::read_dir(&dir) else { continue };
+        for entry in entries.flatten() {
+            let path = entry.path();
+            if path.is_dir() && !path.ends_with("target") {
+                open.push(path);
+            } else if path.extension().is_some_and(|extension| extension == "rs") {
+                found.push(path.strip_prefix(root()).expect("below the root").to_owned());
+            }
+        }
+    }
+    found.sort();
+    found
+}
+
+fn all_rust_files() -> Vec<PathBuf> {
+    [
+        "src", "crates", "tests", "raft", "storage", "proto", "jepsen", "loadtest", "fuzz",
+    ]
+    .iter()
+    .flat_map(|dir| rust_files(dir))
+    .filter(|file| !file.to_string_lossy().contains("/generated/"))
+    .filter(|file| !file.ends_with("tests/project/tidy.rs"))
+    .collect()
+}
+
+fn tracked_files() -> Vec<PathBuf> {
+    let listed = Command::new("git").arg("ls-files").current_dir(root()).output();
+    // Without a git checkout, as in a source archive, there are no tracked files to check.
+    let Ok(listed) = listed else { return Vec::new() };
+    String::from_utf8_lossy(&listed.stdout)
+        .lines()
+        .map(|name| root().join(name))
+        .collect()
+}
+
+/// Name of the crate that counts as one module, if the file belongs to one.
+fn whole(file: &Path) -> Option<&'static str> {
+    let found = WHOLE.iter().find(|(_, dir)| file.starts_with(dir));
+    found.map(|(name, _)| *name)
+}
+
+fn top_module(file: &Path) -> String {
+    if let Some(name) = whole(file) {
+        return name.to_owned();
+    }
+    let inside = SERVER.iter().find_map(|dir| file.strip_prefix(dir).ok());
+    let inside = inside.expect("a file of the server");
+    let first = inside
+        .components()
+        .next()
+        .expect("a name")
+        .as_os_str()
+        .to_string_lossy()
+        .into_owned();
+    first.trim_end_matches(".rs").to_owned()
+}
+
+/// Lines of a file with their numbers, without the tests at its end.
+fn production_lines(file: &Path) -> Vec<(usize, String)> {
+    read(file)
+        .lines()
+        .enumerate()
+        .take_while(|(_, line)| !line.starts_with("#[cfg(test)]"))
+        .map(|(number, line)| (number + 1, line.to_owned()))
+        .collect()
+}
+
+/// Names of the modules of the server that a line of code uses.
+fn used_modules(file: &Path, line: &str) -> Vec<String> {
+    let code = line.split("//").next().unwrap_or_default();
+    let crates = WHOLE.iter().map(|(name, _)| name);
+    let used = crates.filter(|name| {
+        let path = format!("{name}::");
+        let mut places = code.match_indices(&path);
+        places.any(|(at, _)| !code[..at].ends_with(|c: char| c.is_ascii_alphanumeric() || c == '_'))
+    });
+    let used: Vec<_> = used.map(|name| (*name).to_owned()).collect();
+    if !used.is_empty() {
+        return used;
+    }
+    let crates: &[&str] = if whole(file).is_some() {
+        &["engine::", "domain::"]
+    } else {
+        &["crate::", "engine::", "domain::"]
+    };
+    crates
+        .iter()
+        .flat_map(|name| code.match_indices(name))
+        // In texts, such as log filters, a path is no use of the module.
+        .filter(|(at, _)| !code[..*at].ends_with('"'))
+        .map(|(at, word)| {
+            let rest = &code[at + word.len()..];
+            rest.chars()
+                .take_while(|c| c.is_ascii_alphanumeric() || *c == '_')
+                .collect()
+        })
+        .filter(|name: &String| !name.is_empty())
+        .collect()
+}
+
+/// Functions of a file with their numbers of lines. This relies on the formatting of rustfmt.
+fn functions(file: &Path) -> Vec<(String, usize)> {
+    let lines = production_lines(file);
+    let mut found = Vec::new();
+    for (at, (_, line)) in lines.iter().enumerate() {
+        let Some(name) = function_name(line) else { continue };
+        let indent: String = line.chars().take_while(|c| c.is_whitespace()).collect();
+        let end = lines[at..]
+            .iter()
+            .position(|(_, line)| *line == format!("{indent}}}"));
+        found.push((name, end.unwrap_or(0) + 1));
+    }
+    found
+}
+
+fn function_name(line: &str) -> Option<String> {
+    let mut words = line.trim_start();
+    for prefix in [
+        "pub(crate) ",
+        "pub(super) ",
+        "pub ",
+        "const ",
+        "async ",
+        "unsafe ",
+    ] {
+        words = words.strip_prefix(prefix).unwrap_or(words);
+    }
+    let name = words.strip_prefix("fn ")?;
+    Some(
+        name.chars()
+            .take_while(|c| c.is_ascii_alphanumeric() || *c == '_')
+            .collect(),
+    )
+}

@@ -1,0 +1,674 @@
+//! Users, roles and permissions over HTTP.
+
+mod beginning;
+mod renewal;
+
+use std::fmt::Write as _;
+use std::sync::Arc;
+
+use engine::settings::Settings;
+use rnacos::http::table::ROUTES;
+use rnacos::server::Server;
+use serde_json::Value;
+
+use support::accounts::{PASSWORD, guarded, guarded_in, is_reviewed, login, post, token, user};
+use support::door::Door;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rights_decide_what_a_user_may_do() {
+    let door = guarded().await;
+    let configs = "/nacos/v1/cs/configs";
+    let config = "dataId=a&group=g&tenant=dev";
+    let nobody = door.get(&format!("{configs}?{config}")).await;
+    assert_eq!(nobody.status, 403);
+    assert!(
+        nobody.body.contains(r#""message":"user not found!""#),
+        "{nobody:?}"
+    );
+    let admin = token(&door, "nacos").await;
+    assert_eq!(
+        post(&door, configs, &format!("{config}&content=1"), &admin)
+            .await
+            .body,
+        "true"
+    );
+
+    let reader = user(&door, &admin, "reader", "dev:*:*", "r").await;
+    let read = door
+        .get(&format!("{configs}?{config}&accessToken={reader}"))
+        .await;
+    assert_eq!((read.status, read.body.as_str()), (200, "1"));
+    let written = post(&door, configs, &format!("{config}&content=2"), &reader).await;
+    assert!(
+        written.status == 403 && written.body.contains("authorization failed!"),
+        "{written:?}"
+    );
+    let elsewhere = door
+        .get(&format!("{configs}?dataId=a&group=g&accessToken={reader}"))
+        .await;
+    assert_eq!(elsewhere.status, 403);
+
+    // The history contains the author.
+    let writer = user(&door, &admin, "writer", "dev:g:config/a", "rw").await;
+    assert_eq!(
+        post(&door, configs, &format!("{config}&content=3"), &writer)
+            .await
+            .body,
+        "true"
+    );
+    for (token, write) in [(&reader, false), (&writer, true)] {
+        let rights = "/nacos/v3/console/rnacos/configs/rights?namespaceId=dev&groupName=g&dataId=a";
+        let told = door.get(&format!("{rights}&accessToken={token}")).await;
+        assert!(told.body.contains(&format!(r#""write":{write}"#)), "{told:?}");
+    }
+    let history = format!("/nacos/v1/cs/history?search=accurate&{config}&accessToken={writer}");
+    assert!(door.get(&history).await.body.contains(r#""srcUser":"writer""#));
+
+    // The permission is checked for each config in a long poll.
+    let poll = |data_id: &str| format!("Listening-Configs={data_id}%02g%02x%02dev%01");
+    let listener = "/nacos/v1/cs/configs/listener";
+    assert_eq!(post(&door, listener, &poll("a"), &writer).await.status, 200);
+    assert_eq!(post(&door, listener, &poll("b"), &writer).await.status, 403);
+    let both = format!("{}b%02g%02x%02dev%01", poll("a"));
+    let told = post(&door, listener, &both, &writer).await;
+    assert_eq!((told.status, told.body.trim()), (200, "a%02g%02dev%01"));
+
+    // If a request gives two namespaces, the check and the handler must not use different ones.
+    for sly in [
+        "/nacos/v1/ns/instance/list?serviceName=s&tenant=dev&namespaceId=secret",
+        "/nacos/v1/ns/instance/list?serviceName=s&namespaceId=secret&namespaceId=dev",
+        "/nacos/v1/ns/instance/statuses?namespaceId=dev&serviceName=s&key=secret%23%23g%40%40s",
+        "/nacos/v2/ns/instance/statuses/secret%23%23g%40%40s?namespaceId=dev&serviceName=s",
+        "/nacos/v1/cs/configs?dataId=a&group=g&namespaceId=dev&tenant=secret",
+    ] {
+        let answer = door.get(&format!("{sly}&accessToken={reader}")).await;
+        assert_eq!(answer.status, 403, "{sly}");
+    }
+
+    // The token of a deleted user is invalid, even after a user with the same name is created.
+    let delete = format!(
+        "DELETE /nacos/v1/auth/users?username=reader&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n"
+    );
+    assert_eq!(door.raw(delete).await.status, 200);
+    let gone = door
+        .get(&format!("{configs}?{config}&accessToken={reader}"))
+        .await;
+    assert_eq!(gone.status, 403);
+    post(&door, "/nacos/v1/auth/users", &login("reader"), &admin).await;
+    let back = door
+        .get(&format!("{configs}?{config}&accessToken={reader}"))
+        .await;
+    assert!(
+        back.status == 403 && back.body.contains("token expired!"),
+        "{back:?}"
+    );
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn wrong_passwords_are_limited_and_right_ones_pass() {
+    let door = guarded().await;
+    let wrong = "username=nacos&password=wrong";
+    let mut statuses = Vec::new();
+    for _ in 0..7 {
+        statuses.push(door.post("/nacos/v1/auth/login", wrong).await.status);
+    }
+    assert_eq!(statuses, [403, 403, 403, 403, 403, 429, 429]);
+    // A client that has logged in successfully before is not locked out by wrong passwords of others.
+    assert_eq!(
+        door.post("/nacos/v1/auth/login", &login("nacos")).await.status,
+        200
+    );
+    // Some SDKs send their password with each request. Those that still have the old one do not lock out those that were
+    // restarted with the new one.
+    let admin = token(&door, "nacos").await;
+    user(&door, &admin, "shop", "public:*:*", "r").await;
+    let change = format!(
+        "PUT /nacos/v1/auth/users?username=shop&newPassword=another+horse&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n"
+    );
+    assert_eq!(door.raw(change).await.status, 200);
+    let config = "/nacos/v1/cs/configs?dataId=a&group=g&username=shop&password";
+    for _ in 0..9 {
+        let answer = door.get(&format!("{config}=correct+horse")).await;
+        assert!([403, 429].contains(&answer.status), "{answer:?}");
+    }
+    assert_eq!(door.get(&format!("{config}=another+horse")).await.status, 404);
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_an_administrator_applications_and_their_logins_go_on() {
+    let door = Door::open(&[]).await;
+    let configs = "/nacos/v1/cs/configs";
+    assert_eq!(
+        door.post(configs, "dataId=a&group=g&content=1").await.body,
+        "true"
+    );
+    let welcome = door
+        .post("/nacos/v1/auth/users/login", "username=any&password=thing")
+        .await;
+    assert!(
+        welcome.status == 200 && welcome.body.contains("AUTH_DISABLED"),
+        "{welcome:?}"
+    );
+    // Managing users always requires a login. Otherwise the first client could make itself the administrator.
+    let users = "/nacos/v1/auth/users?search=blur&pageNo=1&pageSize=9";
+    // The answer is 503 until the new cluster has reached the feature level for users.
+    while door.get(users).await.status == 503 {
+        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+    }
+    assert_eq!(door.get(users).await.status, 403);
+    let begin = door
+        .post("/nacos/v1/auth/users/admin", "password=long-enough")
+        .await;
+    assert!(
+        begin.status == 400 && begin.body.contains("set-up code"),
+        "{begin:?}"
+    );
+    door.close().await;
+}
+
+/// None of these headers replaces a login. Several of them did in versions of Nacos.
+#[tokio::test(flavor = "multi_thread")]
+async fn no_header_takes_the_place_of_a_login() {
+    let door = guarded().await;
+    for header in [
+        "User-Agent: Nacos-Server",
+        "X-Forwarded-For: 127.0.0.1",
+        "X-Real-IP: 127.0.0.1",
+        "Host: 127.0.0.1",
+        "Referer: http://127.0.0.1/nacos/",
+        "X-Original-URL: /nacos/v1/console/health/liveness",
+        "serverIdentity: security",
+        "Authorization: Bearer AUTH_DISABLED",
+        "Authorization: Basic bmFjb3M6bmFjb3M=",
+    ] {
+        for path in [
+            "/v1/cs/configs?dataId=a&group=g",
+            "/v1/auth/users?search=blur&pageNo=1&pageSize=9",
+            "/v2/ns/client/list",
+        ] {
+            let request = format!("GET /nacos{path} HTTP/1.1\r\n{header}\r\n\r\n");
+            assert_eq!(door.raw(request).await.status, 403, "{header} {path}");
+        }
+    }
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn before_logins_are_needed_it_is_told_who_has_none() {
+    let door = Door::open(&[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]).await;
+    let admin = loop {
+        let answer = door.post("/nacos/v1/auth/login", &login("nacos")).await;
+        let body: Value = serde_json::from_str(&answer.body).expect("a welcome");
+        if body["globalAdmin"] == true {
+            break body["accessToken"].as_str().expect("a token").to_owned();
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+    };
+    let config = "/nacos/v1/cs/configs?dataId=a&group=g";
+    assert_eq!(door.get(config).await.status, 404, "served without a login");
+    assert_eq!(door.get(config).await.status, 404);
+    let with_login = format!("{config}&accessToken={admin}");
+    assert_eq!(door.get(&with_login).await.status, 404);
+    let observed = format!("/nacos/v3/console/rnacos/access/observed?accessToken={admin}");
+    let body: Value = serde_json::from_str(&door.get(&observed).await.body).expect("a list");
+    assert_eq!(body["data"]["observing"], true, "{body}");
+    let requests = body["data"]["requests"].as_array().expect("requests");
+    let told: Vec<_> = requests
+        .iter()
+        .map(|seen| {
+            (
+                seen["request"].as_str(),
+                seen["count"].as_u64(),
+                seen["user"].as_str(),
+            )
+        })
+        .collect();
+    assert_eq!(told, [(Some("GET /v1/cs/configs"), Some(2), Some(""))]);
+}
+
+/// After logins are required, operators look for the applications that were forgotten.
+#[tokio::test(flavor = "multi_thread")]
+async fn refused_applications_are_named() {
+    let door = guarded().await;
+    let admin = token(&door, "nacos").await;
+    let reader = user(&door, &admin, "reader", "dev:g:config/a", "r").await;
+    let unknown =
+        "GET /nacos/v1/cs/configs?dataId=a&group=g HTTP/1.1\r\nhost: x\r\nClient-AppName: 计费\r\n\r\n";
+    assert_eq!(door.raw(unknown.to_owned()).await.status, 403);
+    let listener = "/nacos/v1/cs/configs/listener";
+    let forbidden = "Listening-Configs=b%02g%02x%02dev%01";
+    assert_eq!(post(&door, listener, forbidden, &reader).await.status, 403);
+    let partly = format!("{forbidden}a%02g%02x%02dev%01");
+    assert_eq!(post(&door, listener, &partly, &reader).await.status, 200);
+    let list = "/nacos/v1/cs/configs?search=accurate&dataId=&group=&pageNo=1&pageSize=9&tenant=other";
+    assert_eq!(
+        door.get(&format!("{list}&accessToken={reader}")).await.status,
+        403
+    );
+
+    let observed = format!("/nacos/v3/console/rnacos/access/observed?accessToken={admin}");
+    let body: Value = serde_json::from_str(&door.get(&observed).await.body).expect("a list");
+    let requests = body["data"]["requests"].as_array().expect("requests");
+    let mut told: Vec<_> = requests
+        .iter()
+        .map(|row| {
+            assert_eq!(row["refused"], true, "{row}");
+            let text = |name: &str| row[name].as_str().expect("a text").to_owned();
+            (
+                text("request"),
+                text("user"),
+                text("application"),
+                row["count"].as_u64(),
+            )
+        })
+        .collect();
+    told.sort_unstable();
+    let row = |request: &str, user: &str, application: &str, count| {
+        (
+            request.to_owned(),
+            user.to_owned(),
+            application.to_owned(),
+            Some(count),
+        )
+    };
+    assert_eq!(
+        told,
+        [
+            row("GET /v1/cs/configs", "", "计费", 1),
+            row("GET /v1/cs/configs", "reader", "", 1),
+            row("POST /v1/cs/configs/listener", "reader", "", 2),
+        ]
+    );
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lists_show_what_may_be_read() {
+    let door = guarded().await;
+    let admin = token(&door, "nacos").await;
+    for (group, name) in [("SHOP", "a"), ("SHOP", "b"), ("BANK", "c")] {
+        let config = format!("dataId={name}&group={group}&tenant=dev&content=1");
+        assert_eq!(
+            post(&door, "/nacos/v1/cs/configs", &config, &admin).await.body,
+            "true"
+        );
+        let instance = format!("serviceName={name}&groupName={group}&namespaceId=dev&ip=10.0.0.1&port=80");
+        assert_eq!(
+            post(&door, "/nacos/v1/ns/instance", &instance, &admin).await.body,
+            "ok"
+        );
+    }
+    let shop = user(&door, &admin, "shop", "dev:SHOP:*", "r").await;
+    let other = user(&door, &admin, "other", "test:*:*", "rw").await;
+    let lists = [
+        (
+            "/nacos/v1/cs/configs?search=blur&dataId=&group=&pageNo=1&pageSize=9&tenant=dev",
+            "totalCount",
+            2,
+        ),
+        (
+            "/nacos/v3/admin/cs/config/list?pageNo=1&pageSize=1&namespaceId=dev",
+            "totalCount",
+            2,
+        ),
+        (
+            "/nacos/v3/admin/ns/service/list?pageNo=1&pageSize=9&namespaceId=dev",
+            "totalCount",
+            2,
+        ),
+        (
+            "/nacos/v1/ns/catalog/services?pageNo=1&pageSize=9&namespaceId=dev",
+            "count",
+            2,
+        ),
+        (
+            "/nacos/v1/ns/service/list?pageNo=1&pageSize=9&namespaceId=dev&groupName=SHOP",
+            "count",
+            2,
+        ),
+        (
+            "/nacos/v1/ns/service/list?pageNo=1&pageSize=9&namespaceId=dev&groupName=BANK",
+            "count",
+            0,
+        ),
+    ];
+    for (list, count, expected) in lists {
+        let answer = door.get(&format!("{list}&accessToken={shop}")).await;
+        let counted = format!("\"{count}\":{expected}");
+        assert!(
+            answer.body.contains(&counted) && !answer.body.contains("BANK"),
+            "{list}: {answer:?}"
+        );
+        assert_eq!(
+            door.get(&format!("{list}&accessToken={other}")).await.status,
+            403,
+            "{list}"
+        );
+    }
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn scripts_have_tokens_of_their_own() {
+    let door = guarded().await;
+    let admin = token(&door, "nacos").await;
+    let tokens = "/nacos/v3/console/rnacos/access/tokens";
+    user(&door, &admin, "reader", "dev:*:*", "r").await;
+    let make = |name: &str, role: &str| format!("name={name}&role={role}&days=1");
+    let made = post(&door, tokens, &make("prometheus", "of-reader"), &admin).await;
+    let made: Value = serde_json::from_str(&made.body).expect("a token");
+    let secret = made["data"]["token"].as_str().expect("a token").to_owned();
+    let config = "/nacos/v1/cs/configs?dataId=a&group=g&tenant=dev";
+    assert_eq!(
+        door.get(&format!("{config}&accessToken={secret}")).await.status,
+        404
+    );
+    let bearer = format!("GET {config} HTTP/1.1\r\nAuthorization: Bearer {secret}\r\n\r\n");
+    assert_eq!(door.raw(bearer).await.status, 404);
+    let write = "dataId=a&group=g&tenant=dev&content=1";
+    assert_eq!(
+        post(&door, "/nacos/v1/cs/configs", write, &secret).await.status,
+        403
+    );
+    assert_eq!(
+        door.get(&format!("{tokens}?accessToken={secret}")).await.status,
+        403
+    );
+
+    let list = door.get(&format!("{tokens}?accessToken={admin}")).await;
+    assert!(
+        list.body.contains("prometheus") && !list.body.contains(&secret),
+        "{list:?}"
+    );
+    assert!(
+        post(&door, tokens, &make("prometheus", "of-reader"), &admin)
+            .await
+            .status
+            == 400
+    );
+    assert!(
+        post(&door, tokens, &make("ci", "no-such-role"), &admin)
+            .await
+            .status
+            == 400
+    );
+
+    // The history names the token that was used.
+    let made = post(&door, tokens, &make("ci", "ROLE_ADMIN"), &admin).await;
+    let made: Value = serde_json::from_str(&made.body).expect("a token");
+    let ci = made["data"]["token"].as_str().expect("a token").to_owned();
+    assert_eq!(post(&door, "/nacos/v1/cs/configs", write, &ci).await.body, "true");
+    let audit = door
+        .get(&format!(
+            "/nacos/v3/console/rnacos/audit?pageSize=1&accessToken={ci}"
+        ))
+        .await;
+    assert!(audit.body.contains("token ci"), "{audit:?}");
+
+    let end = format!("DELETE {tokens}?name=prometheus&accessToken={admin} HTTP/1.1\r\n\r\n");
+    assert_eq!(door.raw(end).await.status, 200);
+    assert_eq!(
+        door.get(&format!("{config}&accessToken={secret}")).await.status,
+        403
+    );
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_administrator_turns_logins_on_for_all_nodes() {
+    let door = Door::open(&[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]).await;
+    while !door
+        .post("/nacos/v1/auth/login", &login("nacos"))
+        .await
+        .body
+        .contains("\"globalAdmin\":true")
+    {
+        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+    }
+    let admin = token(&door, "nacos").await;
+    let config = "/nacos/v1/cs/configs?dataId=a&group=g";
+    assert_eq!(door.get(config).await.status, 404);
+    let switch = "/nacos/v3/console/rnacos/access/required";
+    let turn = async |to: &str| {
+        let request = format!("PUT {switch}?{to}&accessToken={admin} HTTP/1.1\r\ncontent-length: 0\r\n\r\n");
+        door.raw(request).await
+    };
+    let refused = turn("required=true").await;
+    assert!(
+        refused.status == 400 && refused.body.contains("would have been refused"),
+        "{refused:?}"
+    );
+    assert_eq!(turn("required=true&force=true").await.status, 200);
+    assert_eq!(door.get(config).await.status, 403);
+    let state = door.get(&format!("{switch}?accessToken={admin}")).await;
+    assert!(state.body.contains(r#""required":true"#), "{state:?}");
+    assert_eq!(turn("required=false").await.status, 200);
+    assert_eq!(door.get(config).await.status, 404);
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn it_is_told_what_a_user_may_do_and_who_has_logged_in() {
+    let door = guarded().await;
+    let admin = token(&door, "nacos").await;
+    user(&door, &admin, "reader", "dev:*:*", "r").await;
+    let ask = async |query: &str| {
+        let path = format!("/nacos/v3/console/rnacos/access/{query}accessToken={admin}");
+        let answer = door.get(&path).await;
+        serde_json::from_str::<Value>(&answer.body).expect("an answer")["data"].clone()
+    };
+    let about = "type=config&namespaceId=dev&groupName=g&name=a";
+    let reader = ask(&format!("effective?username=reader&{about}&")).await;
+    assert_eq!(reader["roles"], serde_json::json!(["of-reader"]));
+    assert_eq!(reader["decision"]["read"]["resource"], "dev:*:*");
+    assert!(reader["decision"]["write"].is_null());
+    assert_eq!(
+        ask(&format!("effective?username=nacos&{about}&")).await["decision"]["write"]["role"],
+        "ROLE_ADMIN"
+    );
+
+    door.post("/nacos/v1/auth/login", "username=nacos&password=wrong")
+        .await;
+    let logins = ask("logins?").await["logins"].as_array().expect("logins").clone();
+    let told: Vec<_> = logins
+        .iter()
+        .map(|row| (row["event"].as_str(), row["user"].as_str()))
+        .collect();
+    assert_eq!(
+        told,
+        [
+            (Some("refused"), Some("nacos")),
+            (Some("loggedIn"), Some("reader")),
+            (Some("loggedIn"), Some("nacos"))
+        ]
+    );
+    door.close().await;
+}
+
+/// A new member receives all data, including secrets. So once there are users, joining requires the cluster token.
+#[tokio::test(flavor = "multi_thread")]
+async fn who_has_users_lets_nobody_join_without_a_token() {
+    let door = guarded().await;
+    let address = door.grpc_address().to_string();
+    let folder = tempfile::tempdir().expect("a folder");
+    let dir = folder.path().join("deep").join("db");
+    let settings = Settings::with(&[
+        ("RNACOS_DATA_DIR", &*dir.display().to_string()),
+        ("RNACOS_SDK_HOST", "127.0.0.1"),
+        ("RNACOS_HTTP_PORT", "0"),
+        ("RNACOS_RAFT_NODE_ID", "2"),
+        ("RNACOS_RAFT_JOIN_ADDR", &address),
+    ]);
+    let joined = Box::pin(Server::start(settings.expect("settings"))).await;
+    let Err(refusal) = joined.map(drop) else {
+        panic!("it has joined");
+    };
+    let refusal = refusal.to_string();
+    assert!(refusal.contains("RNACOS_CLUSTER_TOKEN"), "{refusal}");
+    #[cfg(unix)]
+    {
+        use std::os::unix::fs::PermissionsExt as _;
+        let mode = std::fs::metadata(&dir).expect("a folder").permissions().mode();
+        assert_eq!(mode & 0o777, 0o700, "nobody else reads the data");
+    }
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn it_is_told_who_changed_what() {
+    let door = guarded().await;
+    let admin = token(&door, "nacos").await;
+    let namespace = "customNamespaceId=dev&namespaceName=dev&namespaceDesc=";
+    let made = post(&door, "/nacos/v1/console/namespaces", namespace, &admin).await;
+    assert_eq!(made.body, "true");
+    let writer = user(&door, &admin, "writer", "*:*:*", "rw").await;
+    let config = "dataId=a&group=g&tenant=dev&content=1";
+    assert_eq!(
+        post(&door, "/nacos/v1/cs/configs", config, &writer).await.body,
+        "true"
+    );
+
+    let audit = "/nacos/v3/console/rnacos/audit";
+    assert_eq!(
+        door.get(&format!("{audit}?accessToken={writer}")).await.status,
+        403
+    );
+    let page = async |query: &str| {
+        let answer = door.get(&format!("{audit}?{query}&accessToken={admin}")).await;
+        let body: Value = serde_json::from_str(&answer.body).expect("a page");
+        let items = body["data"]["items"].as_array().expect("items").clone();
+        let told = |item: &Value| format!("{} {} {}", item["user"], item["action"], item["target"]);
+        let told: Vec<_> = items.iter().map(|item| told(item).replace('"', "")).collect();
+        (told, body["data"]["next"].as_u64())
+    };
+    let (newest, next) = page("pageSize=2").await;
+    assert_eq!(
+        newest,
+        [
+            "writer config.publish dev:g:config/a",
+            "nacos permission.grant of-writer *:*:* rw"
+        ]
+    );
+    let (older, _) = page(&format!("below={}", next.expect("more"))).await;
+    assert_eq!(
+        older,
+        [
+            "nacos role.bind of-writer writer",
+            "nacos user.create writer",
+            "nacos namespace.create dev",
+            " user.create nacos (the first administrator)"
+        ]
+    );
+    assert_eq!(page("user=writer").await.0, newest[..1]);
+    assert_eq!(page("action=namespace&target=dev").await.0.len(), 1);
+
+    let export = door.get(&format!("{audit}/export?accessToken={admin}")).await;
+    let lines: Vec<Value> = export
+        .body
+        .lines()
+        .map(|line| serde_json::from_str(line).expect("a row"))
+        .collect();
+    assert_eq!(lines.len(), 6);
+    assert_eq!(lines[0]["address"], "127.0.0.1");
+    assert!(
+        !export.body.contains(PASSWORD) && !export.body.contains("$2"),
+        "{}",
+        export.body
+    );
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn users_are_managed_on_the_machine_of_a_node() {
+    use domain::access::PasswordHash;
+    use engine::errand::{Errand, ErrandAnswer as Came};
+    let folder = Arc::new(tempfile::tempdir().expect("a folder"));
+    let door = guarded_in(Arc::clone(&folder)).await;
+    let before = token(&door, "nacos").await;
+    let ask = async |errand: Errand| {
+        errand.leave(folder.path()).expect("the errand is written");
+        loop {
+            if let Some(answer) = Came::take(folder.path()).expect("the answer is read") {
+                return answer;
+            }
+            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+        }
+    };
+    let hash = || {
+        let hash = PasswordHash::of("battery staple").expect("a hash");
+        hash.expose().to_owned()
+    };
+    let reset = |user: &str| Errand::ResetPassword {
+        user: user.to_owned(),
+        hash: hash(),
+    };
+    let refusal = "there is no user nobody; administrators: nacos";
+    assert_eq!(ask(reset("nobody")).await, Came::Refused(refusal.to_owned()));
+    assert!(matches!(ask(reset("nacos")).await, Came::Done(_)));
+    let user = "ann".to_owned();
+    let added = Errand::AddUser {
+        user: user.clone(),
+        hash: hash(),
+    };
+    assert!(matches!(ask(added).await, Came::Done(_)));
+    let role = "readers".to_owned();
+    let bound = Errand::Bind {
+        role: role.clone(),
+        user,
+    };
+    assert!(matches!(ask(bound).await, Came::Done(_)));
+    let grant = Errand::Grant {
+        role,
+        resource: "dev:*:*".to_owned(),
+        actions: "r".to_owned(),
+    };
+    assert!(matches!(ask(grant).await, Came::Done(_)));
+    let lines = |lines: &[&str]| Came::Done(lines.iter().map(|line| (*line).to_owned()).collect());
+    assert_eq!(ask(Errand::Users).await, lines(&["ann", "nacos"]));
+    assert_eq!(ask(Errand::Permissions).await, lines(&["readers dev:*:* r"]));
+    let answer = door.post("/nacos/v1/auth/login", &login("nacos")).await;
+    assert_eq!(answer.status, 403, "the old password has ended");
+    let new = "username=nacos&password=battery staple".replace(' ', "%20");
+    assert_eq!(door.post("/nacos/v1/auth/login", &new).await.status, 200);
+    let users = format!("/nacos/v1/auth/users?pageNo=1&pageSize=9&accessToken={before}");
+    assert_eq!(door.get(&users).await.status, 403, "its tokens have ended");
+}
+
+/// Lists which user may use which route. The table is in a file, so that reviewers see changes of it. `REWRITE=1
+/// cargo test --test server access` updates the file.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_matrix_of_rights_is_the_one_that_was_reviewed() {
+    let door = guarded().await;
+    let admin = token(&door, "nacos").await;
+    let who = [
+        ("nobody", String::new()),
+        ("reader", user(&door, &admin, "reader", "dev:*:*", "r").await),
+        ("writer", user(&door, &admin, "writer", "dev:*:*", "rw").await),
+        ("group", user(&door, &admin, "group", "dev:other:*", "rw").await),
+        ("other", user(&door, &admin, "other", "test:*:*", "rw").await),
+        ("admin", admin),
+    ];
+    let mut table =
+        String::from("Who may ask what of namespace dev, group g, when every area needs a login.\n\n");
+    let names: Vec<_> = who.iter().map(|(name, _)| *name).collect();
+    writeln!(table, "{:<54} {}", "", names.join(" ")).expect("a text");
+    let about = "tenant=dev&namespaceId=dev&group=g&groupName=g&dataId=a&serviceName=s";
+    for route in ROUTES.iter() {
+        let path = route.path.replace("{key}", "dev%23%23g%40%40s");
+        let mut line = format!("{:<7}{:<47}", route.verb.as_str(), route.path);
+        for (name, token) in &who {
+            let request = format!(
+                "{} /nacos{path}?{about}&accessToken={token} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n",
+                route.verb.as_str()
+            );
+            let answer = door.raw(request).await;
+            let may = if answer.status == 403 { "-" } else { "yes" };
+            write!(line, " {may:<width$}", width = name.len()).expect("a text");
+        }
+        writeln!(table, "{}", line.trim_end()).expect("a text");
+    }
+    is_reviewed("rights.txt", &table);
+    door.close().await;
+}

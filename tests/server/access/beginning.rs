@@ -1,0 +1,46 @@
+//! What needs a login before the first administrator exists.
+
+use rnacos::http::routes::{Access, Route};
+use rnacos::http::table::ROUTES;
+
+use support::accounts::PASSWORD;
+use support::door::Door;
+
+fn is_administration(route: &Route) -> bool {
+    let by_class = matches!(
+        route.access,
+        Access::NamespaceRead | Access::NamespaceWrite | Access::Operator | Access::OperatorWrite
+    );
+    by_class || route.access != Access::Open && route.path.starts_with("/v3/admin/")
+}
+
+/// At feature level 1 there can be no users, so the server stays in the state that others only have in their first
+/// second.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_password_in_the_settings_closes_administration_from_the_first_request_on() {
+    let settings = [
+        ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
+        ("RNACOS_FEATURE_LEVEL_MAX", "1"),
+    ];
+    let door = Door::open(&settings).await;
+    let about = "namespaceId=dev&customNamespaceId=dev&namespaceName=dev&groupName=g&dataId=a&serviceName=s&content=1";
+    let mut open = Vec::new();
+    for route in ROUTES.iter().filter(|route| is_administration(route)) {
+        let (verb, path) = (
+            route.verb.as_str(),
+            route.path.replace("{key}", "dev%23%23g%40%40s"),
+        );
+        let request = format!("{verb} /nacos{path}?{about} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
+        let answer = door.raw(request).await;
+        if answer.status != 503 || !answer.body.contains("does not know the users yet") {
+            open.push(format!("{verb} {path}: {} {}", answer.status, answer.body));
+        }
+    }
+    assert!(open.is_empty(), "{open:#?}");
+    // Applications go on without a login.
+    let config = door
+        .post("/nacos/v1/cs/configs", "dataId=a&group=g&content=1")
+        .await;
+    assert_eq!(config.body, "true");
+    door.close().await;
+}

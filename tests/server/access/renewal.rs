@@ -1,0 +1,181 @@
+//! Logins to the web console are renewed while they are used.
+
+use std::sync::Arc;
+
+use domain::access::{Claims, TokenKeys};
+use serde_json::Value;
+
+use support::accounts::{PASSWORD, guarded, login, token, user};
+use support::door::{Answer, Door};
+
+/// Secret of the tokens, base64.
+const SECRET: &str = "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=";
+const SESSION: &str = "/nacos/v3/console/rnacos/session";
+
+/// Sends a request as the console does.
+async fn ask(door: &Door, request: &str, cookie: &str, form: &str) -> Answer {
+    let length = form.len();
+    door.raw(format!(
+        "{request} HTTP/1.1\r\nhost: x\r\nx-rnacos-console: 1\r\ncookie: {cookie}\r\n\
+         content-type: application/x-www-form-urlencoded\r\ncontent-length: {length}\r\n\r\n{form}"
+    ))
+    .await
+}
+
+/// The cookie that an answer sets, as `name=token`.
+fn cookie(answer: &Answer) -> Option<String> {
+    let cookie = answer.header("set-cookie")?;
+    cookie.split(';').next().map(str::to_owned)
+}
+
+/// Logs in, and returns a cookie of this login that expires in a minute.
+async fn old_login(door: &Door) -> String {
+    let answer = ask(door, "POST /nacos/v3/auth/user/login", "", &login("nacos")).await;
+    let new = cookie(&answer).expect("a cookie");
+    let (name, token) = new.split_once('=').expect("a name");
+    let keys = TokenKeys::parse(SECRET).expect("a secret");
+    let now_s = std::time::UNIX_EPOCH.elapsed().expect("a date").as_secs();
+    let claims = keys.read(token, now_s).expect("a token");
+    let old = keys.sign(&Claims {
+        expires_s: now_s + 60,
+        ..claims
+    });
+    format!("{name}={old}")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_login_to_the_console_lasts_while_it_is_used() {
+    let settings = [
+        ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
+        ("RNACOS_TOKEN_SECRET_KEY", SECRET),
+    ];
+    let door = Door::open(&settings).await;
+    while door.post("/nacos/v1/auth/login", &login("nacos")).await.status != 200 {
+        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+    }
+    let (used, open) = (format!("GET {SESSION}?active=true"), format!("GET {SESSION}"));
+    let old = old_login(&door).await;
+    assert_eq!(cookie(&ask(&door, &open, &old, "").await), None, "nobody uses it");
+    let answer = ask(&door, &used, &old, "").await;
+    let new = cookie(&answer).expect("a new cookie");
+    assert!(answer.body.contains(r#""user":"nacos""#), "{answer:?}");
+    let answer = ask(&door, &used, &new, "").await;
+    assert!(answer.body.contains(r#""user":"nacos""#), "{answer:?}");
+    assert_eq!(cookie(&answer), None, "it is new");
+
+    ask(&door, &format!("DELETE {SESSION}"), &new, "").await;
+    assert_eq!(cookie(&ask(&door, &used, &old, "").await), None, "logged out");
+
+    let (old, admin) = (old_login(&door).await, token(&door, "nacos").await);
+    let change = "username=nacos&newPassword=battery%20staple&keepTokens=true";
+    let request = format!("PUT /nacos/v3/auth/user?{change}&accessToken={admin}");
+    assert_eq!(ask(&door, &request, "", "").await.status, 200);
+    let answer = ask(&door, &used, &old, "").await;
+    assert!(answer.body.contains(r#""user":"nacos""#), "{answer:?}");
+    assert_eq!(cookie(&answer), None, "the password is another one");
+    door.close().await;
+}
+
+/// Somebody who finds an open page must not be able to take the account over. Scripts show that they know the password or
+/// have a token.
+#[tokio::test(flavor = "multi_thread")]
+async fn in_the_console_a_new_password_needs_the_old_one() {
+    let door = guarded().await;
+    let answer = ask(&door, "POST /nacos/v3/auth/user/login", "", &login("nacos")).await;
+    let session = cookie(&answer).expect("a cookie");
+    let change = async |old: &str| {
+        let form = format!("username=nacos&newPassword=battery%20staple&keepTokens=true{old}");
+        let answer = ask(&door, "PUT /nacos/v3/auth/user", &session, &form).await;
+        (answer.status, answer.body)
+    };
+    let (status, body) = change("").await;
+    assert!(status == 400 && body.contains("oldPassword"), "{body}");
+    let (status, body) = change("&oldPassword=wrong").await;
+    assert!(
+        status == 400 && body.contains("the present password is wrong"),
+        "{body}"
+    );
+    let right = format!("&oldPassword={}", PASSWORD.replace(' ', "%20"));
+    assert_eq!(change(&right).await.0, 200);
+
+    let user = "username=nacos&password=battery%20staple";
+    let answer = door.post("/nacos/v1/auth/login", user).await;
+    let body: serde_json::Value = serde_json::from_str(&answer.body).expect("a welcome");
+    let token = body["accessToken"].as_str().expect("a token");
+    let back =
+        format!("PUT /nacos/v3/auth/user?username=nacos&newPassword=correct%20horse&accessToken={token}");
+    assert_eq!(ask(&door, &back, "", "").await.status, 200, "a script");
+    door.close().await;
+}
+
+/// Browsers come to any node through a load balancer.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_login_that_was_ended_is_renewed_by_no_node() {
+    let settings = [
+        ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
+        ("RNACOS_TOKEN_SECRET_KEY", SECRET),
+    ];
+    let first = Door::open(&settings).await;
+    let address = first.grpc_address().to_string();
+    let joining = [
+        ("RNACOS_RAFT_NODE_ID", "2"),
+        ("RNACOS_RAFT_JOIN_ADDR", address.as_str()),
+    ];
+    let folder = Arc::new(tempfile::tempdir().expect("a folder"));
+    let settings = [&settings[..], &joining].concat();
+    let second = Door::open_in(Arc::clone(&folder), &settings).await;
+    let used = format!("GET {SESSION}?active=true");
+    let is_renewed = async |door: &Door, session: &str| {
+        let answer = ask(door, &used, session, "").await;
+        assert!(answer.body.contains(r#""user":"nacos""#), "{answer:?}");
+        cookie(&answer).is_some()
+    };
+    let is_known = async |door: &Door| {
+        while door.post("/nacos/v1/auth/login", &login("nacos")).await.status != 200 {
+            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+        }
+    };
+    is_known(&first).await;
+    is_known(&second).await;
+    let session = old_login(&first).await;
+    assert!(is_renewed(&first, &session).await && is_renewed(&second, &session).await);
+    ask(&second, &format!("DELETE {SESSION}"), &session, "").await;
+    assert!(!is_renewed(&second, &session).await && !is_renewed(&first, &session).await);
+
+    // A node that was restarted learns of it from the others.
+    second.close().await;
+    let second = Door::open_in(folder, &settings).await;
+    is_known(&second).await;
+    let within = std::time::Duration::from_secs(30);
+    tokio::time::timeout(within, async {
+        while is_renewed(&second, &session).await {
+            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+        }
+    })
+    .await
+    .expect("it learns of the end");
+    second.close().await;
+    first.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_session_tells_what_a_user_may_do() {
+    let door = guarded().await;
+    let admin = token(&door, "nacos").await;
+    user(&door, &admin, "reader", "dev:*:*", "r").await;
+    let session = async |name: &str| {
+        let answer = ask(&door, "POST /nacos/v3/auth/user/login", "", &login(name)).await;
+        let cookie = cookie(&answer).expect("a cookie");
+        let answer = ask(&door, &format!("GET {SESSION}"), &cookie, "").await;
+        let body: Value = serde_json::from_str(&answer.body).expect("JSON");
+        body["data"].clone()
+    };
+    let reader = session("reader").await;
+    assert_eq!(reader["isAdministrator"], false);
+    let may = serde_json::json!([{"role": "of-reader", "resource": "dev:*:*", "action": "r"}]);
+    assert_eq!(reader["permissions"], may);
+    let admin = session("nacos").await;
+    assert_eq!(admin["permissions"], Value::Null, "everything");
+    assert_eq!(admin["healthChecks"], "off");
+    door.close().await;
+}

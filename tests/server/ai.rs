@@ -1,0 +1,657 @@
+//! The AI registry: MCP servers, agents, prompts and skills over gRPC and HTTP.
+
+use std::io::Write as _;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use form_urlencoded::Serializer;
+use serde_json::{Value, json};
+use support::accounts::{guarded, token, user};
+use support::door::{Answer, Door};
+use support::grpc_node::Client;
+
+const MCP: &str = "/nacos/v3/admin/ai/mcp";
+const AGENTS: &str = "/nacos/v3/admin/ai/a2a";
+const PROMPTS: &str = "/nacos/v3/admin/ai/prompt";
+const SKILLS: &str = "/nacos/v3/admin/ai/skills";
+
+/// A form with these fields.
+fn form(fields: &[(&str, &str)]) -> String {
+    Serializer::new(String::new()).extend_pairs(fields).finish()
+}
+
+/// `data` of a successful answer.
+fn data(answer: &Answer) -> Value {
+    assert_eq!(answer.status, 200, "{answer:?}");
+    let mut body: Value = serde_json::from_str(&answer.body).expect("JSON");
+    assert_eq!(body["code"], 0, "{body}");
+    body["data"].take()
+}
+
+async fn get(door: &Door, path: &str, fields: &[(&str, &str)]) -> Value {
+    data(&door.get(&format!("{path}?{}", form(fields))).await)
+}
+
+/// Sends a request with a query.
+async fn send(door: &Door, verb: &str, path: &str, fields: &[(&str, &str)]) -> Answer {
+    let query = form(fields);
+    let request = format!("{verb} {path}?{query} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
+    door.raw(request).await
+}
+
+fn server(version: &str) -> Value {
+    json!({
+        "name": "weather", "protocol": "mcp-streamable", "frontProtocol": "mcp-streamable",
+        "description": format!("Weather, version {version}"), "versionDetail": {"version": version},
+        "remoteServerConfig": {"exportPath": "/mcp"},
+    })
+}
+
+fn tools(count: usize) -> Value {
+    let tools = (0..count).map(|number| {
+        json!({"name": format!("tool-{number}"), "description": "one of many", "inputSchema": {"type": "object"}})
+    });
+    json!({"tools": tools.collect::<Vec<_>>(), "toolsMeta": {}})
+}
+
+/// Releases a version over gRPC, with the service that its programs register at.
+async fn release(client: &mut Client, version: &str, tools: &Value) -> Value {
+    let body = json!({
+        "namespaceId": "public", "mcpName": "weather", "serverSpecification": server(version),
+        "toolSpecification": tools,
+        "endpointSpecification": {"type": "REF", "data": {
+            "namespaceId": "public", "groupName": "mcp-endpoints", "serviceName": "weather",
+        }},
+    });
+    ask(client, "ReleaseMcpServerRequest", &body).await
+}
+
+async fn ask(client: &mut Client, type_name: &str, body: &Value) -> Value {
+    client.ask_as(type_name, body.to_string().as_bytes()).await.body
+}
+
+async fn query_mcp(client: &mut Client) -> Value {
+    let body = json!({"namespaceId": "public", "mcpName": "weather"});
+    let mut answer = ask(client, "QueryMcpServerRequest", &body).await;
+    assert_eq!(answer["resultCode"], 200, "{answer}");
+    answer["mcpServerDetailInfo"].take()
+}
+
+/// Waits until a question has the expected answer.
+async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
+    let begun = Instant::now();
+    while !is_so().await {
+        assert!(begun.elapsed().as_secs() < 30, "it never came: {what}");
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_with_200_tools_is_one_entry_and_its_addresses_end_with_their_connection() {
+    let door = Door::open(&[]).await;
+    let mut client = Client::at(door.grpc_address()).await;
+    let before = door.applied();
+    let released = release(&mut client, "1.0.0", &tools(200)).await;
+    assert_eq!(released["resultCode"], 200, "{released}");
+    assert_eq!(door.applied() - before, 1, "a release is one entry of the log");
+
+    let found = query_mcp(&mut client).await;
+    assert_eq!(found["id"], released["mcpId"]);
+    assert_eq!(found["versionDetail"]["version"], "1.0.0");
+    assert_eq!(found["toolSpec"]["tools"].as_array().map(Vec::len), Some(200));
+    assert_eq!(found["backendEndpoints"], json!([]));
+
+    let mut program = Client::at(door.grpc_address()).await;
+    let address = json!({
+        "namespaceId": "public", "mcpName": "weather", "address": "10.0.0.7", "port": 8080,
+        "type": "registerEndpoint",
+    });
+    let registered = ask(&mut program, "McpServerEndpointRequest", &address).await;
+    assert_eq!(registered["type"], "registerEndpoint", "{registered}");
+    let found = query_mcp(&mut client).await;
+    assert_eq!(found["backendEndpoints"][0]["address"], "10.0.0.7", "{found}");
+    // Clients compare whole answers to learn of a change.
+    assert_eq!(found, query_mcp(&mut client).await);
+    drop(program);
+    until("the address of a lost program is gone", async || {
+        query_mcp(&mut client).await["backendEndpoints"] == json!([])
+    })
+    .await;
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn operators_release_read_list_and_delete_servers_over_http() {
+    let door = Door::open(&[]).await;
+    let specification = server("1.0.0").to_string();
+    let endpoint = json!({"type": "DIRECT", "data": {"address": "10.0.0.8", "port": "9000"}}).to_string();
+    let (tools, fields) = (tools(2).to_string(), "serverSpecification");
+    let made = door
+        .post(
+            MCP,
+            &form(&[
+                (fields, &specification),
+                ("toolSpecification", &tools),
+                ("endpointSpecification", &endpoint),
+            ]),
+        )
+        .await;
+    let id = data(&made);
+    let found = get(&door, MCP, &[("mcpName", "weather")]).await;
+    assert_eq!((&found["id"], &found["name"]), (&id, &json!("weather")));
+    until("the address is there", async || {
+        let found = get(&door, MCP, &[("mcpName", "weather")]).await;
+        found["backendEndpoints"][0]["address"] == "10.0.0.8"
+    })
+    .await;
+
+    // What gateways do: find the summaries, then read the version.
+    let configs = "/nacos/v1/cs/configs";
+    let search = form(&[
+        ("search", "blur"),
+        ("dataId", "*mcp-versions.json"),
+        ("group", "mcp-server-versions"),
+        ("pageNo", "1"),
+        ("pageSize", "10"),
+    ]);
+    let page: Value =
+        serde_json::from_str(&door.get(&format!("{configs}?{search}")).await.body).expect("a page");
+    assert_eq!(page["totalCount"], 1, "{page}");
+    let summary: Value =
+        serde_json::from_str(page["pageItems"][0]["content"].as_str().expect("a content")).expect("JSON");
+    assert_eq!(summary["latestPublishedVersion"], "1.0.0");
+    let id = id.as_str().expect("an id");
+    let version = format!("{configs}?dataId={id}-1.0.0-mcp-server.json&group=mcp-server");
+    assert_eq!(door.get(&version).await.status, 200);
+
+    let registry: Value = serde_json::from_str(&door.get("/v0.1/servers").await.body).expect("JSON");
+    assert_eq!(registry["metadata"]["count"], 1, "{registry}");
+    let shown = &registry["servers"][0]["server"];
+    assert_eq!(
+        shown["remotes"][0]["url"], "http://10.0.0.8:9000/mcp",
+        "{registry}"
+    );
+
+    assert_eq!(get(&door, &format!("{MCP}/list"), &[]).await["totalCount"], 1);
+    let gone = send(&door, "DELETE", MCP, &[("mcpName", "weather")]).await;
+    assert_eq!(data(&gone), "ok");
+    assert_eq!(get(&door, &format!("{MCP}/list"), &[]).await["totalCount"], 0);
+    assert_eq!(door.get(&version).await.status, 404);
+    assert_eq!(door.get(&format!("{MCP}?mcpName=weather")).await.status, 404);
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn agents_are_found_with_both_forms_of_a_card() {
+    let door = Door::open(&[]).await;
+    let mut client = Client::at(door.grpc_address()).await;
+    let old = json!({
+        "name": "Travel agent", "version": "1.0.0", "description": "Books trips", "protocolVersion": "0.3.0",
+        "url": "http://10.0.0.9:8000/", "preferredTransport": "JSONRPC", "capabilities": {"streaming": true},
+        "skills": [], "defaultInputModes": ["text"], "defaultOutputModes": ["text"],
+    });
+    let new = json!({
+        "name": "Flight agent", "version": "2.0.0", "description": "Books flights",
+        "supportedInterfaces": [{"url": "http://10.0.0.9:8001/", "protocolBinding": "JSONRPC", "protocolVersion": "1.0"}],
+        "capabilities": {}, "skills": [], "defaultInputModes": ["text"], "defaultOutputModes": ["text"],
+    });
+    for card in [&old, &new] {
+        let body = json!({
+            "namespaceId": "public", "agentName": card["name"], "agentCard": card, "registrationType": "URL",
+            "setAsLatest": true,
+        });
+        let released = ask(&mut client, "ReleaseAgentCardRequest", &body).await;
+        assert_eq!(released["resultCode"], 200, "{released}");
+        let query = json!({"namespaceId": "public", "agentName": card["name"]});
+        let found = ask(&mut client, "QueryAgentCardRequest", &query).await;
+        let found = &found["agentCardDetailInfo"];
+        // Whatever form was released, clients of either generation find an address.
+        assert!(found["url"].is_string(), "{found}");
+        assert!(found["supportedInterfaces"][0]["url"].is_string(), "{found}");
+        assert_eq!(found["version"], card["version"]);
+    }
+    let all = get(&door, &format!("{AGENTS}/list"), &[]).await;
+    assert_eq!(all["totalCount"], 2);
+    let name = [("agentName", "Travel agent")];
+    assert_eq!(data(&send(&door, "DELETE", AGENTS, &name).await), "ok");
+    assert_eq!(get(&door, &format!("{AGENTS}/list"), &[]).await["totalCount"], 1);
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn prompts_are_published_and_read_once_until_they_change() {
+    let door = Door::open(&[]).await;
+    let key = ("promptKey", "greeting");
+    let draft = form(&[key, ("template", "Hello {{name}}"), ("commitMsg", "first")]);
+    let version = data(&door.post(&format!("{PROMPTS}/draft"), &draft).await);
+    let client = "/nacos/v3/client/ai/prompt?promptKey=greeting";
+    assert_eq!(
+        door.get(client).await.status,
+        404,
+        "a draft is no published version"
+    );
+    data(&door.post(&format!("{PROMPTS}/submit"), &form(&[key])).await);
+    let version = version.as_str().expect("a version");
+    let published = door
+        .post(&format!("{PROMPTS}/publish"), &form(&[key, ("version", version)]))
+        .await;
+    data(&published);
+    let found = data(&door.get(client).await);
+    assert_eq!(found["template"], "Hello {{name}}");
+    let md5 = found["md5"].as_str().expect("an MD5");
+    assert_eq!(door.get(&format!("{client}&md5={md5}")).await.status, 304);
+    let mut grpc = Client::at(door.grpc_address()).await;
+    let query = json!({"namespaceId": "public", "promptKey": "greeting", "md5": md5});
+    let same = ask(&mut grpc, "QueryPromptRequest", &query).await;
+    assert_eq!(same["errorCode"], 304, "{same}");
+    door.close().await;
+}
+
+/// A zip file with these files.
+fn zip(files: &[(&str, &[u8])]) -> Vec<u8> {
+    let mut writer = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
+    for (name, content) in files {
+        let options = zip::write::SimpleFileOptions::default();
+        writer.start_file(*name, options).expect("a file");
+        writer.write_all(content).expect("its content");
+    }
+    writer.finish().expect("a zip file").into_inner()
+}
+
+async fn upload(door: &Door, file: &[u8]) -> Answer {
+    send_file(door, &format!("{SKILLS}/upload"), file).await
+}
+
+async fn send_file(door: &Door, path: &str, file: &[u8]) -> Answer {
+    let mut body =
+        b"--b\r\ncontent-disposition: form-data; name=\"file\"; filename=\"s.zip\"\r\n\r\n".to_vec();
+    body.extend_from_slice(file);
+    body.extend_from_slice(b"\r\n--b--\r\n");
+    let mut request = format!(
+        "POST {path} HTTP/1.1\r\nhost: x\r\ncontent-type: multipart/form-data; boundary=b\r\n\
+         content-length: {}\r\n\r\n",
+        body.len()
+    )
+    .into_bytes();
+    request.extend_from_slice(&body);
+    door.raw(request).await
+}
+
+const SKILL: &[u8] = b"---\nname: tidy-up\ndescription: Tidies a folder\n---\nMove files.\n";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn skills_are_uploaded_published_and_installed() {
+    let door = Door::open(&[]).await;
+    let file = zip(&[("tidy-up/SKILL.md", SKILL), ("tidy-up/scripts/run.sh", b"ls\n")]);
+    assert_eq!(data(&upload(&door, &file).await), "tidy-up");
+    let name = ("skillName", "tidy-up");
+    let version = data(&door.post(&format!("{SKILLS}/submit"), &form(&[name])).await);
+    let version = version.as_str().expect("a version");
+    data(
+        &door
+            .post(&format!("{SKILLS}/publish"), &form(&[name, ("version", version)]))
+            .await,
+    );
+    let found = door.get("/nacos/v3/client/ai/skills?name=tidy-up").await;
+    assert_eq!(
+        (found.status, found.header("content-type")),
+        (200, Some("application/zip"))
+    );
+    assert_eq!(found.header("x-nacos-skill-resolved-version"), Some(version));
+
+    let place = "/registry/public/.well-known/agent-skills";
+    let index: Value =
+        serde_json::from_str(&door.get(&format!("{place}/index.json")).await.body).expect("JSON");
+    assert_eq!(index["skills"][0]["name"], "tidy-up", "{index}");
+    let text = door.get(&format!("{place}/tidy-up/SKILL.md")).await;
+    assert!(text.body.ends_with("\n---\nMove files.\n"), "{text:?}");
+    assert_eq!(door.get(&format!("{place}/tidy-up.zip")).await.status, 200);
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn hostile_uploads_are_refused_quickly() {
+    let door = Door::open(&[]).await;
+    let main = ("a/SKILL.md", SKILL);
+    let names: Vec<String> = (0..100_000).map(|number| format!("a/{number}")).collect();
+    let mut many = vec![main];
+    many.extend(names.iter().map(|name| (name.as_str(), &b""[..])));
+    let big = vec![0; 64 << 20];
+    for (what, file) in [
+        ("a path out of the folder", zip(&[main, ("a/../../x", b"x")])),
+        ("an absolute path", zip(&[main, ("/etc/x", b"x")])),
+        ("100,000 files", zip(&many)),
+        ("64 MiB of zeros", zip(&[main, ("a/zeros", &big)])),
+        ("no zip file", b"PK\x03\x04 nonsense".to_vec()),
+    ] {
+        let begun = Instant::now();
+        let refused = upload(&door, &file).await;
+        assert!(matches!(refused.status, 400 | 413), "{what}: {refused:?}");
+        assert!(
+            begun.elapsed() < Duration::from_secs(5),
+            "{what} took {:?}",
+            begun.elapsed()
+        );
+    }
+    assert_eq!(get(&door, &format!("{SKILLS}/list"), &[]).await["totalCount"], 0);
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn users_see_and_change_what_they_may() {
+    let door = guarded().await;
+    let admin = token(&door, "nacos").await;
+    let reader = user(&door, &admin, "reader", "public:*:ai/weather", "r").await;
+    let specification = server("1.0.0").to_string();
+    let endpoint = json!({"type": "DIRECT", "data": {"address": "10.0.0.8", "port": "9000"}}).to_string();
+    let fields = |token: &str| {
+        form(&[
+            ("serverSpecification", &specification),
+            ("endpointSpecification", &endpoint),
+            ("accessToken", token),
+        ])
+    };
+    assert_eq!(door.post(MCP, &fields(&reader)).await.status, 403);
+    data(&door.post(MCP, &fields(&admin)).await);
+    let mine = [("mcpName", "weather"), ("accessToken", reader.as_str())];
+    assert_eq!(get(&door, MCP, &mine).await["name"], "weather");
+    let stranger = door.get(&format!("{MCP}?mcpName=weather")).await;
+    assert_eq!(stranger.status, 403, "{stranger:?}");
+    let shown = |answer: &Answer| {
+        serde_json::from_str::<Value>(&answer.body).expect("JSON")["metadata"]["count"].clone()
+    };
+    assert_eq!(door.get("/v0.1/servers").await.status, 403);
+    assert_eq!(
+        shown(&door.get(&format!("/v0.1/servers?accessToken={reader}")).await),
+        1
+    );
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn everything_is_there_after_a_restart() {
+    let folder = Arc::new(tempfile::tempdir().expect("a folder"));
+    let door = Door::open_in(Arc::clone(&folder), &[]).await;
+    until("the level for the registry", async || {
+        let made = form(&[("promptKey", "p"), ("version", "1.0.0"), ("template", "t")]);
+        door.post(PROMPTS, &made).await.status == 200
+    })
+    .await;
+    door.close().await;
+    let door = Door::open_in(folder, &[]).await;
+    until("the prompt is there", async || {
+        let found = door.get("/nacos/v3/client/ai/prompt?promptKey=p").await;
+        found.status == 200 && data(&found)["template"] == "t"
+    })
+    .await;
+    door.close().await;
+}
+
+/// The files of an export of Nacos 3 with an MCP server, in its order. Its export leaves out the tags of configs.
+fn nacos_export() -> Vec<u8> {
+    let id = "1f0d2a35-3b69-4f7f-9a53-0c8d5b1e7a42";
+    let summary = json!({
+        "id": id, "name": "orders", "protocol": "mcp-sse", "frontProtocol": "mcp-sse", "description": "Finds orders",
+        "repository": null, "versionDetail": null, "version": null, "enabled": true, "capabilities": ["TOOL"],
+        "latestPublishedVersion": "1.0.0",
+        "versionDetails": [{"version": "1.0.0", "release_date": "2025-11-22T10:10:48Z", "is_latest": null}],
+    });
+    let server = json!({
+        "id": id, "name": "orders", "protocol": "mcp-sse", "frontProtocol": "mcp-sse", "description": "Finds orders",
+        "versionDetail": {"version": "1.0.0", "release_date": "2025-11-22T10:10:48Z", "is_latest": true},
+        "remoteServerConfig": {"exportPath": "/sse", "frontEndpointConfigList": [], "serviceRef": {
+            "namespaceId": "public", "groupName": "mcp-endpoints", "serviceName": "orders::1.0.0",
+        }},
+        "toolsDescriptionRef": format!("{id}-1.0.0-mcp-tools.json"), "enabled": true,
+    });
+    let tools = json!({"tools": [{"name": "find", "description": "Finds an order", "inputSchema": {}}]});
+    let files = [
+        (
+            "mcp-server-versions",
+            format!("{id}-mcp-versions.json"),
+            summary.to_string(),
+        ),
+        (
+            "mcp-server",
+            format!("{id}-1.0.0-mcp-server.json"),
+            server.to_string(),
+        ),
+        (
+            "mcp-tools",
+            format!("{id}-1.0.0-mcp-tools.json"),
+            tools.to_string(),
+        ),
+    ];
+    let mut metadata = "metadata:\n".to_owned();
+    for (group, data_id, _) in &files {
+        metadata += &format!("- appName: orders\n  dataId: {data_id}\n  group: {group}\n  type: json\n");
+    }
+    let mut entries: Vec<_> = files
+        .iter()
+        .map(|(group, data_id, content)| (format!("{group}/{data_id}"), content.clone()))
+        .collect();
+    entries.push((".metadata.yml".to_owned(), metadata));
+    let entries: Vec<_> = entries
+        .iter()
+        .map(|(path, content)| (path.as_str(), content.as_bytes()))
+        .collect();
+    zip(&entries)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn servers_in_an_export_of_nacos_are_found_by_name() {
+    let door = Door::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let import = "/nacos/v3/console/cs/config/import?namespaceId=public&policy=ABORT";
+    let imported = send_file(&door, import, &nacos_export()).await;
+    assert_eq!(data(&imported)["succCount"], 3, "{imported:?}");
+    let mut client = Client::at(door.grpc_address()).await;
+    let query = json!({"namespaceId": "public", "mcpName": "orders"});
+    let found = ask(&mut client, "QueryMcpServerRequest", &query).await;
+    let found = &found["mcpServerDetailInfo"];
+    assert_eq!(found["toolSpec"]["tools"][0]["name"], "find", "{found}");
+    assert_eq!(found["allVersions"][0]["is_latest"], true);
+    // It can be changed like any other.
+    let next = json!({"name": "orders", "protocol": "mcp-sse", "versionDetail": {"version": "1.1.0"}});
+    let body = json!({"namespaceId": "public", "mcpName": "orders", "serverSpecification": next});
+    let released = ask(&mut client, "ReleaseMcpServerRequest", &body).await;
+    assert_eq!(released["mcpId"], found["id"], "{released}");
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_draft_is_seen_by_operators_until_it_is_submitted() {
+    let door = Door::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let name = ("mcpName", "weather");
+    let client = "/nacos/v3/client/ai/mcp?mcpName=weather";
+    let specification = json!({"protocol": "stdio", "description": "Weather"}).to_string();
+    let draft = form(&[name, ("serverSpecification", &specification)]);
+    let made = data(&door.post(&format!("{MCP}/draft"), &draft).await);
+    assert_eq!(
+        (&made["name"], &made["version"]),
+        (&json!("weather"), &json!("0.0.1"))
+    );
+    assert_eq!(door.get(client).await.status, 404, "clients do not get a draft");
+    let again = door.post(&format!("{MCP}/draft"), &draft).await;
+    assert_eq!(again.status, 409, "there is one draft at a time: {again:?}");
+    let publish = form(&[name, ("version", "0.0.1")]);
+    assert_eq!(door.post(&format!("{MCP}/publish"), &publish).await.status, 400);
+
+    let submitted = data(&door.post(&format!("{MCP}/submit"), &form(&[name])).await);
+    assert_eq!(
+        (&submitted["status"], &submitted["latest"]),
+        (&json!("online"), &json!(true))
+    );
+    assert_eq!(data(&door.get(client).await)["version"], "0.0.1");
+    let offline = data(&door.post(&format!("{MCP}/offline"), &publish).await);
+    assert_eq!(offline["status"], "offline");
+    assert_eq!(door.get(client).await.status, 404);
+    // Web consoles have the same routes below a path of their own.
+    let console = "/nacos/v3/console/ai/mcp";
+    data(&door.post(&format!("{console}/online"), &publish).await);
+    assert_eq!(data(&door.get(client).await)["version"], "0.0.1");
+    let versions = get(&door, &format!("{console}/versions"), &[name]).await;
+    assert_eq!(versions["pageItems"][0]["status"], "online", "{versions}");
+    door.close().await;
+}
+
+/// Sends a request of a program that has no gRPC connection.
+async fn as_program(door: &Door, verb: &str, path: &str, fields: &[(&str, &str)]) -> Answer {
+    let query = form(fields);
+    let request = format!(
+        "{verb} /nacos/v3/client/ai/mcp/endpoints{path}?{query} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\
+         x-nacos-client-id: program-1\r\nrequest-module: ai\r\n\r\n"
+    );
+    door.raw(request).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_program_without_a_connection_keeps_its_addresses_by_heartbeats() {
+    let door = Door::open(&[]).await;
+    let mut client = Client::at(door.grpc_address()).await;
+    release(&mut client, "1.0.0", &tools(1)).await;
+    let unknown = as_program(&door, "PUT", "/heartbeat", &[]).await;
+    assert_eq!(unknown.status, 404);
+    assert!(unknown.body.contains("50404"), "it registers again: {unknown:?}");
+    let address = [
+        ("mcpName", "weather"),
+        ("address", "10.0.0.7"),
+        ("port", "8080"),
+        ("version", "1.0.0"),
+    ];
+    let times = data(&as_program(&door, "POST", "", &address).await);
+    assert_eq!(times["heartbeatIntervalMillis"], 5_000, "{times}");
+    assert_eq!(
+        query_mcp(&mut client).await["backendEndpoints"][0]["address"],
+        "10.0.0.7"
+    );
+    assert_eq!(data(&as_program(&door, "PUT", "/heartbeat", &[]).await), times);
+    // It names no version when it leaves.
+    data(&as_program(&door, "DELETE", "", &address[..3]).await);
+    assert_eq!(query_mcp(&mut client).await["backendEndpoints"], json!([]));
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_address_can_leave_when_another_version_is_the_latest() {
+    let door = Door::open(&[]).await;
+    let mut client = Client::at(door.grpc_address()).await;
+    let released = async |client: &mut Client, version: &str| {
+        let mut server = server(version);
+        server["versionDetail"]["is_latest"] = true.into();
+        let body = json!({"namespaceId": "public", "mcpName": "weather", "serverSpecification": server});
+        let released = ask(client, "ReleaseMcpServerRequest", &body).await;
+        assert_eq!(released["resultCode"], 200, "{released}");
+    };
+    released(&mut client, "1.0.0").await;
+    let mut address = json!({
+        "namespaceId": "public", "mcpName": "weather", "address": "10.0.0.7", "port": 8080, "version": "1.0.0",
+        "type": "registerEndpoint",
+    });
+    ask(&mut client, "McpServerEndpointRequest", &address).await;
+    released(&mut client, "1.1.0").await;
+    address["type"] = "deregisterEndpoint".into();
+    address["version"] = Value::Null;
+    let left = ask(&mut client, "McpServerEndpointRequest", &address).await;
+    assert_eq!(left["resultCode"], 200, "{left}");
+    let first = get(&door, MCP, &[("mcpName", "weather"), ("version", "1.0.0")]).await;
+    assert_eq!(first["backendEndpoints"], json!([]), "{first}");
+    door.close().await;
+}
+
+/// A router reads a server, changes its tools and sends everything back.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_that_is_sent_back_as_it_was_read_stays_the_same() {
+    let door = Door::open(&[]).await;
+    let mut client = Client::at(door.grpc_address()).await;
+    release(&mut client, "1.0.0", &tools(2)).await;
+    let read = get(&door, MCP, &[("mcpName", "weather")]).await;
+    let endpoint = json!({"type": "REF", "data": read["remoteServerConfig"]["serviceRef"]}).to_string();
+    let (server, fewer) = (read.to_string(), tools(1).to_string());
+    let fields = [
+        ("mcpName", "weather"),
+        ("serverSpecification", server.as_str()),
+        ("toolSpecification", fewer.as_str()),
+        ("endpointSpecification", endpoint.as_str()),
+        ("latest", "True"),
+    ];
+    assert_eq!(data(&send(&door, "PUT", MCP, &fields).await), "ok");
+    let answer = door.get(&format!("{MCP}?mcpName=weather")).await.body;
+    assert_eq!(answer.matches("\"toolSpec\"").count(), 1, "{answer}");
+    let found = get(&door, MCP, &[("mcpName", "weather")]).await;
+    assert_eq!(found["toolSpec"], tools(1));
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn credentials_of_tools_are_not_found_by_a_search() {
+    let door = Door::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let mut client = Client::at(door.grpc_address()).await;
+    let mut tools = tools(1);
+    tools["securitySchemes"] = json!([{"id": "key", "type": "apiKey", "defaultCredential": "sesame-7"}]);
+    release(&mut client, "1.0.0", &tools).await;
+    assert_eq!(query_mcp(&mut client).await["toolSpec"], tools);
+    for search in [
+        "/nacos/v1/cs/configs?search=blur&dataId=&group=&pageNo=1&pageSize=10&config_detail=sesame",
+        "/nacos/v3/admin/cs/config/list?pageNo=1&pageSize=10&configDetail=*sesame*&search=blur",
+        "/nacos/v3/console/rnacos/configs?content=sesame",
+    ] {
+        let found = door.get(search).await;
+        assert_eq!(found.status, 200, "{found:?}");
+        assert!(!found.body.contains("mcp-tools"), "{search}: {found:?}");
+    }
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn skills_are_found_by_words() {
+    let door = Door::open(&[]).await;
+    data(&upload(&door, &zip(&[("tidy-up/SKILL.md", SKILL)])).await);
+    data(
+        &door
+            .post(&format!("{SKILLS}/submit"), &form(&[("skillName", "tidy-up")]))
+            .await,
+    );
+    let search = async |words: &str| -> Value {
+        let query = form(&[("q", words)]);
+        let found = door.get(&format!("/registry/public/api/search?{query}")).await;
+        serde_json::from_str(&found.body).expect("JSON")
+    };
+    let found = search("Folder tidies").await;
+    assert_eq!(found["skills"][0]["name"], "tidy-up", "{found}");
+    assert_eq!(found["skills"][0]["source"], "http://x/registry/public");
+    assert_eq!(search("tidy cars").await["skills"], json!([]));
+    door.close().await;
+}
+
+/// VS Code puts the cursor into the address as it is, and repeats the searched text for no other page than the first.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_registry_client_reads_one_page_after_the_other() {
+    let door = Door::open(&[]).await;
+    for name in ["a & b", "a/c", "a#d", "other"] {
+        let server =
+            json!({"name": name, "protocol": "stdio", "versionDetail": {"version": "1.0.0"}}).to_string();
+        data(&door.post(MCP, &form(&[("serverSpecification", &server)])).await);
+    }
+    let (mut names, mut cursor) = (Vec::new(), String::new());
+    for _ in 0..4 {
+        let rest = if cursor.is_empty() {
+            "search=a".to_owned()
+        } else {
+            format!("cursor={cursor}")
+        };
+        let answer = door
+            .get(&format!("/v0.1/servers?limit=1&version=latest&{rest}"))
+            .await;
+        let page: Value = serde_json::from_str(&answer.body).expect("JSON");
+        let server = &page["servers"][0]["server"];
+        assert_eq!(server["description"], server["name"], "{page}");
+        names.push(server["name"].as_str().expect("a name").to_owned());
+        match page["metadata"]["nextCursor"].as_str() {
+            Some(next) => next.clone_into(&mut cursor),
+            None => break,
+        }
+    }
+    assert_eq!(names, ["a & b", "a#d", "a/c"]);
+    assert_eq!(door.get("/v0.1/servers/a%2Fc/versions/latest").await.status, 200);
+    door.close().await;
+}

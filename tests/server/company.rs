@@ -1,0 +1,310 @@
+//! Logins with accounts of the company, beside those with a password here.
+
+use serde_json::Value;
+
+use proto::nacos::config::ConfigQueryRequest;
+use support::accounts::{PASSWORD, login, post, token};
+use support::directory::{self, BASE, MockDirectory, MockEntry};
+use support::door::{Answer, Door};
+use support::grpc_node::Client;
+
+const LOGIN: &str = "/nacos/v1/auth/login";
+const CONFIG: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
+const USERS: &str = "/nacos/v3/console/rnacos/access/users";
+
+/// An account of the directory, with its password and group.
+pub(crate) fn person(uid: &str, password: &str, group: &str) -> MockEntry {
+    let group = format!("cn={group},ou=groups,{BASE}");
+    let attributes = [
+        ("uid", uid),
+        ("entryUUID", uid),
+        ("cn", "Somebody"),
+        ("memberOf", &group),
+    ];
+    MockEntry::new(&format!("uid={uid},{BASE}"), password, &attributes)
+}
+
+/// A server that requires logins everywhere and asks this directory.
+async fn server(directory: &MockDirectory) -> Door {
+    server_with(directory, &[]).await
+}
+
+pub(crate) async fn server_with(directory: &MockDirectory, more: &[(&str, &str)]) -> Door {
+    let url = format!("ldap://{}", directory.address);
+    let settings = [
+        ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
+        ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
+        ("RNACOS_LOGIN_FAILURES_PER_MINUTE", "50"),
+        ("RNACOS_LDAP_URL", url.as_str()),
+        ("RNACOS_LDAP_BIND_DN", directory::ACCOUNT),
+        ("RNACOS_LDAP_BIND_PASSWORD", directory::PASSWORD),
+        ("RNACOS_LDAP_USER_BASE_DN", BASE),
+        ("RNACOS_LDAP_GROUP_BASE_DN", "ou=groups,dc=example,dc=com"),
+        ("RNACOS_LDAP_ROLES", "ROLE_ADMIN=ops;shop=shop"),
+    ];
+    let door = Door::open(&[&settings[..], more].concat()).await;
+    while door.post(LOGIN, &login("nacos")).await.status != 200 {
+        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+    }
+    door
+}
+
+async fn log_in(door: &Door, user: &str, password: &str) -> Answer {
+    door.post(LOGIN, &format!("username={user}&password={password}"))
+        .await
+}
+
+pub(crate) async fn token_of(door: &Door, user: &str, password: &str) -> String {
+    let answer = log_in(door, user, password).await;
+    assert_eq!(answer.status, 200, "{answer:?}");
+    let body: Value = serde_json::from_str(&answer.body).expect("a welcome");
+    body["accessToken"].as_str().expect("a token").to_owned()
+}
+
+async fn get(door: &Door, path: &str, token: &str) -> Answer {
+    let sign = if path.contains('?') { '&' } else { '?' };
+    door.get(&format!("{path}{sign}accessToken={token}")).await
+}
+
+async fn data(door: &Door, path: &str, token: &str) -> Value {
+    let answer = get(door, path, token).await;
+    assert_eq!(answer.status, 200, "{answer:?}");
+    let body: Value = serde_json::from_str(&answer.body).expect("JSON");
+    body["data"].clone()
+}
+
+async fn put(door: &Door, path: &str, form: &str, token: &str) -> Answer {
+    let request = format!("PUT {path}?{form}&accessToken={token} HTTP/1.1\r\nhost: x\r\n\r\n");
+    door.raw(request).await
+}
+
+async fn users(door: &Door, admin: &str) -> Vec<Value> {
+    let page = data(door, &format!("{USERS}?pageNo=1&pageSize=50"), admin).await;
+    page["pageItems"].as_array().expect("users").clone()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn groups_there_give_roles_and_roles_here_give_rights() {
+    let directory = MockDirectory::with(&[person("Ann", "one", "shop")]).await;
+    let door = server(&directory).await;
+    let admin = token(&door, "nacos").await;
+    // Nobody has the role yet. The settings name it.
+    let grant = "role=shop&resource=public:*:*&action=r";
+    let granted = post(&door, "/nacos/v1/auth/permissions", grant, &admin).await;
+    assert_eq!(granted.status, 200, "{granted:?}");
+    let unknown = "role=other&resource=public:*:*&action=r";
+    let refused = post(&door, "/nacos/v1/auth/permissions", unknown, &admin).await;
+    assert!(refused.body.contains("role other not found!"), "{refused:?}");
+
+    let first = token_of(&door, "ann", "one").await;
+    assert_eq!(get(&door, CONFIG, &first).await.status, 404, "she may read");
+    let written = post(
+        &door,
+        "/nacos/v1/cs/configs",
+        "dataId=a&group=g&content=1",
+        &first,
+    )
+    .await;
+    assert_eq!(written.status, 403);
+    assert_eq!(
+        get(&door, &format!("{USERS}?pageNo=1&pageSize=9"), &first)
+            .await
+            .status,
+        403
+    );
+    let mut client = Client::at(door.grpc_address()).await;
+    let query = ConfigQueryRequest {
+        data_id: "a".into(),
+        group: "g".into(),
+        ..ConfigQueryRequest::default()
+    };
+    let by_password = client
+        .ask_with(&query, &[("username", "ann"), ("password", "one")])
+        .await;
+    assert_ne!(by_password.body["errorCode"], 403, "{by_password:?}");
+
+    // With the next login, the roles are those of the groups that she has then.
+    directory.change(|entries| entries[1] = person("Ann", "two", "ops"));
+    let second = token_of(&door, "ANN", "two").await;
+    let written = post(
+        &door,
+        "/nacos/v1/cs/configs",
+        "dataId=a&group=g&content=1",
+        &second,
+    )
+    .await;
+    assert_eq!(written.body, "true", "{written:?}");
+    directory.change(|entries| entries[1] = person("Ann", "three", "none"));
+    token_of(&door, "ann", "three").await;
+    for token in [&first, &second] {
+        assert_eq!(
+            get(&door, CONFIG, token).await.status,
+            403,
+            "older tokens have the same rights"
+        );
+    }
+
+    let listed = users(&door, &admin).await;
+    let ann = listed.iter().find(|user| user["username"] == "ann").expect("ann");
+    assert_eq!(
+        (&ann["source"], &ann["companyName"]),
+        (&"ldap".into(), &"Somebody".into())
+    );
+    assert_eq!(
+        (&ann["roles"], &ann["mappedRoles"]),
+        (&serde_json::json!([]), &serde_json::json!([]))
+    );
+    assert!(
+        ann["lastLoginMs"].as_i64().is_some_and(|at_ms| at_ms > 0),
+        "{ann}"
+    );
+    let audit = data(&door, "/nacos/v3/console/rnacos/audit?user=ann", &admin).await;
+    let rows = audit["items"].as_array().expect("rows");
+    let actions: Vec<_> = rows
+        .iter()
+        .map(|row| row["action"].as_str().unwrap_or_default())
+        .collect();
+    assert_eq!(
+        actions,
+        ["user.login", "config.publish", "user.login", "user.login"]
+    );
+    assert!(rows.iter().all(|row| row["source"] == "ldap"), "{audit}");
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_name_with_a_password_here_is_only_checked_here() {
+    // The directory has accounts with the names of local users.
+    let entries = [person("nacos", "theirs", "ops"), person("ann", "theirs", "ops")];
+    let directory = MockDirectory::with(&entries).await;
+    let door = server(&directory).await;
+    let admin = token(&door, "nacos").await;
+    let asked = directory.asked();
+    assert_eq!(log_in(&door, "nacos", "theirs").await.status, 403);
+    let created = post(&door, "/nacos/v1/auth/users", &login("Ann"), &admin).await;
+    assert_eq!(created.status, 200);
+    assert_eq!(log_in(&door, "Ann", "theirs").await.status, 403);
+    assert_eq!(directory.asked(), asked, "their passwords never leave the server");
+
+    // `ann` is another name, but nobody may be taken for `Ann`.
+    let refused = log_in(&door, "ann", "theirs").await;
+    assert!(
+        refused.status == 403 && refused.body.contains("another user has the name"),
+        "{refused:?}"
+    );
+    assert_eq!(users(&door, &admin).await.len(), 2);
+    let strangers = data(&door, &format!("{USERS}/strangers"), &admin).await;
+    assert_eq!(
+        (&strangers[0]["id"], strangers.as_array().map(Vec::len)),
+        (&"ann".into(), Some(1))
+    );
+
+    // An administrator says that they are the same person.
+    let link = put(
+        &door,
+        &format!("{USERS}/link"),
+        "username=Ann&source=ldap&id=ann",
+        &admin,
+    )
+    .await;
+    assert_eq!(link.status, 200, "{link:?}");
+    token_of(&door, "ann", "theirs").await;
+    assert_eq!(log_in(&door, "Ann", "correct%20horse").await.status, 403);
+    assert_eq!(
+        data(&door, &format!("{USERS}/strangers"), &admin).await,
+        serde_json::json!([])
+    );
+    let last = put(
+        &door,
+        &format!("{USERS}/link"),
+        "username=nacos&source=ldap&id=nacos",
+        &admin,
+    )
+    .await;
+    assert!(last.body.contains("the last administrator stays"), "{last:?}");
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unknown_and_locked_people_stay_outside() {
+    let directory = MockDirectory::with(&[person("ann", "one", "ops")]).await;
+    let door = server(&directory).await;
+    let admin = token(&door, "nacos").await;
+    for (user, password) in [("ann", "wrong"), ("eve", "one"), ("*", "one"), ("ann", "%20")] {
+        assert_eq!(log_in(&door, user, password).await.status, 403, "{user}");
+    }
+    assert_eq!(users(&door, &admin).await.len(), 1);
+    let ann = token_of(&door, "ann", "one").await;
+    // She is an administrator by her group, and yet not the last one.
+    let lock = |locked: bool| format!("username=ann&locked={locked}");
+    let locked = put(&door, &format!("{USERS}/lock"), &lock(true), &admin).await;
+    assert_eq!(locked.status, 200, "{locked:?}");
+    assert_eq!(
+        get(&door, CONFIG, &ann).await.status,
+        403,
+        "her token ends at once"
+    );
+    let refused = log_in(&door, "ann", "one").await;
+    assert!(
+        refused.status == 403 && refused.body.contains("is locked"),
+        "{refused:?}"
+    );
+    put(&door, &format!("{USERS}/lock"), &lock(false), &admin).await;
+    assert_eq!(get(&door, CONFIG, &ann).await.status, 403);
+    let ann = token_of(&door, "ann", "one").await;
+    // A password here would outlast the account of the company.
+    let own = put(
+        &door,
+        "/nacos/v1/auth/users",
+        "username=ann&newPassword=long-enough",
+        &ann,
+    )
+    .await;
+    assert!(
+        own.status == 400 && own.body.contains("change the password there"),
+        "{own:?}"
+    );
+    let delete =
+        format!("DELETE /nacos/v1/auth/users?username=ann&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n");
+    assert_eq!(door.raw(delete).await.status, 200, "mapped roles keep nobody");
+    assert_eq!(get(&door, CONFIG, &ann).await.status, 403);
+    token_of(&door, "ann", "one").await;
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn while_the_directory_is_away_nobody_is_locked_out() {
+    let directory = MockDirectory::with(&[person("ann", "one", "ops"), person("bob", "two", "ops")]).await;
+    let door = server(&directory).await;
+    let ann = token_of(&door, "ann", "one").await;
+    directory.stop().await;
+    assert_eq!(get(&door, CONFIG, &ann).await.status, 404);
+    token_of(&door, "ann", "one").await;
+    for _ in 0..60 {
+        let answer = log_in(&door, "bob", "two").await;
+        assert_eq!(answer.status, 503, "it is no wrong password: {answer:?}");
+    }
+    token(&door, "nacos").await;
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_first_administrator_has_a_password_here() {
+    let directory = MockDirectory::with(&[person("ann", "one", "ops")]).await;
+    let url = format!("ldap://{}", directory.address);
+    let settings = [
+        ("RNACOS_LDAP_URL", url.as_str()),
+        ("RNACOS_LDAP_BIND_DN", directory::ACCOUNT),
+        ("RNACOS_LDAP_BIND_PASSWORD", directory::PASSWORD),
+        ("RNACOS_LDAP_USER_BASE_DN", BASE),
+        ("RNACOS_LDAP_GROUP_BASE_DN", "ou=groups,dc=example,dc=com"),
+        ("RNACOS_LDAP_ROLES", "ROLE_ADMIN=ops"),
+    ];
+    let door = Door::open(&settings).await;
+    let answer = log_in(&door, "ann", "one").await;
+    assert!(answer.body.contains("AUTH_DISABLED"), "{answer:?}");
+    assert_eq!(directory.asked(), (0, 0));
+    let users = door.get(&format!("{USERS}?pageNo=1&pageSize=9")).await;
+    assert_eq!(users.status, 403);
+    door.close().await;
+}

@@ -1,0 +1,264 @@
+//! Sends the requests that were recorded with Java Nacos to servers in this process, and compares the answers.
+//!
+//! Goal: an SDK or tool that works with Nacos works with this server. Method: every recorded request of a suite is
+//! sent in the recorded order. *Lenient* agreement covers everything that a client would notice. It is required for
+//! all cases except those in [`KNOWN`]. The cases in that list must really differ, since docs/api.md is generated
+//! from it. Strict agreement is counted per suite.
+//!
+//! `REPLAY=v1.config cargo test --test server conformance -- --nocapture` prints the strict differences of a group.
+
+mod diff;
+mod known;
+mod newest;
+mod replay;
+
+use serde_json::Value;
+
+use self::diff::{Recorded, Rigour, diff};
+use self::known::{ADDED, KNOWN, SUPERSEDED};
+use self::replay::{Case, Pass};
+
+/// Recorded requests with their answers.
+struct Suite {
+    name: &'static str,
+    /// Context path of the requests. The console of Nacos 3 has none.
+    context: &'static str,
+    cases: &'static str,
+    answers: &'static str,
+}
+
+macro_rules! suite {
+    ($name:literal, $context:literal) => {
+        Suite {
+            name: $name,
+            context: $context,
+            cases: include_str!(concat!("../suites/oracle/cases_", $name, ".json")),
+            answers: include_str!(concat!("../suites/oracle/oracle_", $name, ".json")),
+        }
+    };
+}
+
+/// Minimum percentages of the scored cases that must agree.
+const LENIENT_MIN: usize = 97;
+const STRICT_MIN: usize = 90;
+
+/// The same settings as for the recorded Nacos, except for health checks, since the recorded instances do not exist.
+const SETTINGS: &[(&str, &str)] = &[
+    ("RNACOS_SDK_HOST", "127.0.0.1"),
+    ("RNACOS_HTTP_PORT", "0"),
+    ("RNACOS_NAMING_HEALTH_CHECKS", "tcp"),
+    ("RNACOS_NAMING_HEALTH_CHECK_PORTS", "1"),
+    ("RNACOS_PASSWORD_POLICY", "none"),
+    ("RNACOS_INIT_ADMIN_PASSWORD", "nacos"),
+    ("RNACOS_LOGIN_FAILURES_PER_MINUTE", "100000"),
+];
+
+/// Settings that decide which groups of routes require a login.
+fn guarded(is_guarded: &'static str) -> [(&'static str, &'static str); 3] {
+    [
+        "RNACOS_ENABLE_OPEN_API_AUTH",
+        "RNACOS_ENABLE_ADMIN_AUTH",
+        "RNACOS_ENABLE_CONSOLE_AUTH",
+    ]
+    .map(|name| (name, is_guarded))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn answers_of_v1_and_v2_agree() {
+    compare(&[suite!("base", "/nacos")], &guarded("false")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn answers_of_v3_agree() {
+    compare(&[suite!("v3", "/nacos")], &guarded("false")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn answers_of_the_console_agree() {
+    compare(&[suite!("v3console", "")], &guarded("false")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn answers_agree_when_a_login_is_needed() {
+    let identity = [
+        ("RNACOS_SERVER_IDENTITY_KEY", "serverIdentity"),
+        ("RNACOS_SERVER_IDENTITY_VALUE", "security"),
+    ];
+    let settings: Vec<_> = guarded("true").into_iter().chain(identity).collect();
+    compare(&[suite!("auth", "/nacos"), suite!("v3auth", "/nacos")], &settings).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn answers_of_v3_follow_newer_versions() {
+    for (list, is_guarded) in [("open", "false"), ("logins", "true")] {
+        let node = Node::start(&guarded(is_guarded)).await;
+        let mut pass = Pass::new(node.server.http_address(), "/nacos", "newest");
+        pass.until_logged_in("nacos", "nacos").await;
+        let found = newest::differences(list, &mut pass).await;
+        assert!(found.is_empty(), "{}", found.join("\n"));
+        node.stop().await;
+    }
+}
+
+/// A server with its data folder.
+struct Node {
+    server: rnacos::server::Server,
+    _folder: tempfile::TempDir,
+}
+
+impl Node {
+    async fn start(settings: &[(&str, &str)]) -> Node {
+        let folder = tempfile::tempdir().expect("a folder");
+        let dir = folder.path().display().to_string();
+        let all: Vec<_> = SETTINGS
+            .iter()
+            .chain(settings)
+            .copied()
+            .chain([("RNACOS_DATA_DIR", dir.as_str())])
+            .collect();
+        let settings = engine::settings::Settings::with(&all).expect("settings");
+        let server = rnacos::server::Server::start(settings).await.expect("a server");
+        Node {
+            server,
+            _folder: folder,
+        }
+    }
+
+    async fn stop(self) {
+        assert!(self.server.stop().await, "the server stops in order");
+    }
+}
+
+/// Number of cases that agree.
+#[derive(Default)]
+struct Score {
+    scored: usize,
+    lenient: usize,
+    strict: usize,
+}
+
+async fn compare(suites: &[Suite], settings: &[(&str, &str)]) {
+    let (mut score, mut failures) = (Score::default(), Vec::new());
+    for suite in suites {
+        replay_suite(suite, settings, &mut score, &mut failures).await;
+    }
+    let share = |agreed: usize| agreed * 100 / score.scored.max(1);
+    eprintln!(
+        "{}: of {} cases {} agree leniently ({} %), {} strictly ({} %)",
+        suites
+            .iter()
+            .map(|suite| suite.name)
+            .collect::<Vec<_>>()
+            .join(", "),
+        score.scored,
+        score.lenient,
+        share(score.lenient),
+        score.strict,
+        share(score.strict)
+    );
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+    assert!(
+        score.lenient * 100 >= score.scored * LENIENT_MIN,
+        "too few agree leniently"
+    );
+    assert!(
+        score.strict * 100 >= score.scored * STRICT_MIN,
+        "too few agree strictly"
+    );
+}
+
+async fn replay_suite(
+    suite: &Suite,
+    settings: &[(&str, &str)],
+    score: &mut Score,
+    failures: &mut Vec<String>,
+) {
+    let node = Node::start(settings).await;
+    let run = format!("q{:07x}", rand::random::<u32>() & 0x0fff_ffff);
+    eprintln!("names of this pass contain {run}");
+    let mut pass = Pass::new(node.server.http_address(), suite.context, &run);
+    pass.until_logged_in("nacos", "nacos").await;
+
+    let cases: Vec<Value> = serde_json::from_str(suite.cases).expect("cases");
+    let recording: Value = serde_json::from_str(suite.answers).expect("answers");
+    let shown = std::env::var("REPLAY").ok();
+    for case in cases.into_iter().map(Case) {
+        let recorded = &recording["answers"][case.name()];
+        let recorded = (!recorded.is_null()).then_some(Recorded(recorded));
+        let agrees = |answer: &replay::Answer| {
+            recorded
+                .as_ref()
+                .is_none_or(|recorded| diff(&case, recorded, answer, Rigour::Strict).is_empty())
+        };
+        let answer = pass.send(&case, agrees).await;
+        let is_scored = |recorded: &&Recorded<'_>| case.is_scored() && !recorded.is_gone();
+        let Some(recorded) = recorded.as_ref().filter(is_scored) else {
+            continue;
+        };
+        let mut strict = diff(&case, recorded, &answer, Rigour::Strict);
+        strict.retain(|difference| !is_added(&case, difference));
+        if shown.as_deref() == Some(case.group()) && !strict.is_empty() {
+            eprintln!("{}: {}", case.name(), strict.join("; "));
+        }
+        let lenient = diff(&case, recorded, &answer, Rigour::Lenient);
+        let is_known = KNOWN.iter().any(|(name, _)| *name == case.name());
+        if case.is_anonymous_list() {
+            continue;
+        }
+        if SUPERSEDED.iter().any(|(_, names)| names.contains(&case.name())) {
+            if strict.is_empty() {
+                failures.push(format!("{} is as recorded: take it from the list", case.name()));
+            }
+            continue;
+        }
+        score.scored += 1;
+        score.strict += usize::from(strict.is_empty());
+        score.lenient += usize::from(lenient.is_empty());
+        match (lenient.is_empty(), is_known) {
+            (false, false) => failures.push(format!("{}: {}", case.name(), lenient.join("; "))),
+            (true, true) => failures.push(format!("{} agrees now: take it from the list", case.name())),
+            (true, false) | (false, true) => {}
+        }
+    }
+    node.stop().await;
+}
+
+/// True if the difference is a field that newer versions of Nacos have.
+fn is_added(case: &Case, difference: &str) -> bool {
+    let is_v3 = case.0["path"]
+        .as_str()
+        .is_some_and(|path| path.starts_with("/v3/"));
+    let field = difference
+        .strip_suffix(" is extra")
+        .and_then(|path| path.rsplit('/').next());
+    is_v3 && field.is_some_and(|field| ADDED.iter().any(|(name, _)| *name == field))
+}
+
+/// docs/api.md must list the accepted differences with their reasons.
+#[test]
+fn accepted_differences_stand_in_the_docs() {
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/api.md");
+    let page = std::fs::read_to_string(file).unwrap_or_default();
+    let (begin, end) = ("<!-- differences -->\n", "<!-- end of differences -->");
+    let mut table = String::from("| Recorded case | Here |\n|---|---|\n");
+    for (name, reason) in KNOWN {
+        table.push_str(&format!("| `{name}` | {reason} |\n"));
+    }
+    for (name, version) in ADDED {
+        table.push_str(&format!("| field `{name}` below `/v3` | {version} |\n"));
+    }
+    for (reason, names) in SUPERSEDED {
+        let names: Vec<_> = names.iter().map(|name| format!("`{name}`")).collect();
+        table.push_str(&format!("| {} | as Nacos 3.2: {reason} |\n", names.join(", ")));
+    }
+    let (before, rest) = page
+        .split_once(begin)
+        .expect("the page has a place for the table");
+    let (_, after) = rest.split_once(end).expect("the page has a place for the table");
+    let expected = format!("{before}{begin}{table}{end}{after}");
+    if std::env::var_os("REWRITE").is_some() {
+        std::fs::write(file, &expected).expect("write the page");
+    }
+    let page = std::fs::read_to_string(file).unwrap_or_default();
+    assert_eq!(page, expected, "run with REWRITE=1 and read the difference");
+}

@@ -1,0 +1,391 @@
+//! Sends the recorded requests, like the corresponding part of `tests/suites/oracle/replay.py`.
+
+use std::collections::{BTreeMap, HashMap};
+use std::io::{Cursor, Read, Write};
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use http_body_util::{BodyExt, Full};
+use hyper::client::conn::http1;
+use hyper_util::rt::TokioIo;
+use serde_json::Value;
+use tokio::net::TcpStream;
+
+/// A case of `cases_base.json` or another suite.
+#[derive(Clone, Debug)]
+pub(crate) struct Case(pub Value);
+
+impl Case {
+    /// Name, which is also the key of the recorded answer.
+    pub(crate) fn name(&self) -> &str {
+        self.0["name"].as_str().unwrap_or_default()
+    }
+
+    /// Its group.
+    pub(crate) fn group(&self) -> &str {
+        self.0["group"].as_str().unwrap_or_default()
+    }
+
+    /// True if the answer is not compared.
+    pub(crate) fn is_setup(&self) -> bool {
+        self.0["setup"].as_bool() == Some(true)
+    }
+
+    /// True if the answer counts. Set-up requests do not count, nor does accidental behaviour of the Java server, nor
+    /// features that this server deliberately lacks: the registry of AI tools, and SQL over HTTP.
+    pub(crate) fn is_scored(&self) -> bool {
+        let path = self.0["path"].as_str().unwrap_or_default();
+        let is_lacking = self.group().ends_with(".mcp") || path.contains("derby");
+        !self.is_setup() && !self.0["quirk"].is_string() && !is_lacking
+    }
+
+    /// True for lists of namespaces without a login. Nacos allows them; this server does not (docs/operations.md).
+    /// They are not counted.
+    pub(crate) fn is_anonymous_list(&self) -> bool {
+        [
+            "auth-open-namespaces-no-token",
+            "auth-open-v2-namespace-list-no-token",
+        ]
+        .contains(&self.name())
+    }
+}
+
+/// Variables of one pass: a unique part for all names, and values saved from earlier answers.
+#[derive(Debug)]
+pub(crate) struct Pass {
+    /// Address of the server.
+    pub address: SocketAddr,
+    context: &'static str,
+    /// Part of every name in this pass.
+    pub run: String,
+    saved: HashMap<String, String>,
+}
+
+/// An answer in which the unique part of names is masked.
+#[derive(Clone, Debug)]
+pub(crate) struct Answer {
+    /// Status.
+    pub status: u16,
+    /// Media type without its parameters.
+    pub media: String,
+    /// Headers by their names in lower case.
+    pub headers: BTreeMap<String, String>,
+    /// Body.
+    pub body: Body,
+    /// Time until the answer.
+    pub ms: u64,
+    raw: String,
+}
+
+/// A body, by its type.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Body {
+    /// An empty body.
+    Empty,
+    /// JSON, recognised by the content type or the text itself.
+    Json(Value),
+    /// A zip file, as an object with its entries.
+    Zip(Value),
+    /// Any other body. Long ones are given by length and MD5.
+    Text(String),
+}
+
+impl Body {
+    /// Name of the type in the recordings.
+    pub(crate) fn kind(&self) -> &'static str {
+        match self {
+            Body::Empty => "empty",
+            Body::Json(_) => "json",
+            Body::Zip(_) => "zip",
+            Body::Text(_) => "text",
+        }
+    }
+}
+
+impl Pass {
+    /// Begins a pass with a server.
+    pub(crate) fn new(address: SocketAddr, context: &'static str, run: &str) -> Pass {
+        let saved = HashMap::from([("RUN".to_owned(), run.to_owned())]);
+        Pass {
+            address,
+            context,
+            run: run.to_owned(),
+            saved,
+        }
+    }
+
+    /// Waits until the administrator from the settings can log in.
+    pub(crate) async fn until_logged_in(&self, user: &str, password: &str) {
+        let target = format!("/v3/auth/user/login?username={user}&password={password}");
+        for _ in 0..200 {
+            let request = http::Request::post(&target)
+                .header("host", "x")
+                .body(Full::default());
+            let answer = exchange(self.address, request.expect("a request")).await;
+            if String::from_utf8_lossy(answer.body()).contains("\"globalAdmin\":true") {
+                return;
+            }
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        panic!("there is no administrator after ten seconds");
+    }
+
+    /// Sends a case, and its `background` request at the same time. A read is repeated until `good` returns true, or
+    /// until its time limit. The Java server needs this because it applies writes asynchronously; this server must
+    /// give the right answer at once.
+    pub(crate) async fn send(&mut self, case: &Case, good: impl Fn(&Answer) -> bool) -> Answer {
+        let has_wish = ["expect", "has", "lacks"]
+            .iter()
+            .any(|wish| !case.0[*wish].is_null());
+        let settle = if case.0["method"] == "GET" && has_wish {
+            Duration::from_secs(1)
+        } else {
+            Duration::ZERO
+        };
+        let started = Instant::now();
+        loop {
+            let answer = self.send_once(case).await;
+            if good(&answer) || started.elapsed() >= settle {
+                self.save(case, &answer);
+                return answer;
+            }
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    }
+
+    async fn send_once(&self, case: &Case) -> Answer {
+        let request = self.build(&case.0);
+        let background = case.0.get("background").map(|background| {
+            let after = background["after"].as_f64().unwrap_or(1.0);
+            (after, self.build(background))
+        });
+        let beside = async {
+            if let Some((after, request)) = background {
+                tokio::time::sleep(Duration::from_secs_f64(after)).await;
+                drop(exchange(self.address, request).await);
+            }
+        };
+        let started = Instant::now();
+        let main = async {
+            let answer = exchange(self.address, request).await;
+            (answer, started.elapsed())
+        };
+        let ((answer, took), ()) = tokio::join!(main, beside);
+        self.normalise(answer, took)
+    }
+
+    fn build(&self, case: &Value) -> http::Request<Full<Bytes>> {
+        let method = case["method"].as_str().unwrap_or("GET");
+        let mut target = format!(
+            "{}{}",
+            self.context,
+            self.fill(case["path"].as_str().unwrap_or_default())
+        );
+        let query = self.form(&case["q"]);
+        if !query.is_empty() {
+            target = format!("{target}?{query}");
+        }
+        let form = "application/x-www-form-urlencoded";
+        let file = match (&case["zip"], case["file"].as_str()) {
+            (Value::Object(entries), _) => Some(self.zip(entries)),
+            (_, Some(text)) => Some(self.fill(text).into_bytes()),
+            _ => None,
+        };
+        let (body, kind) = if let Some(file) = file {
+            let (body, kind) = self.with_file(&case["fields"], &file);
+            (body, Some(kind))
+        } else if case["form"].is_object() {
+            (self.form(&case["form"]).into_bytes(), Some(form.to_owned()))
+        } else if let Some(json) = case.get("json").filter(|json| !json.is_null()) {
+            let json = self.fill(&json.to_string());
+            (json.into_bytes(), Some("application/json".to_owned()))
+        } else if let Some(raw) = case["raw"].as_str() {
+            (
+                self.fill(raw).into_bytes(),
+                Some(case["raw_type"].as_str().unwrap_or("text/plain").to_owned()),
+            )
+        } else if ["POST", "PUT", "PATCH"].contains(&method) {
+            (Vec::new(), Some(form.to_owned()))
+        } else {
+            (Vec::new(), None)
+        };
+        let mut request = http::Request::builder().method(method).uri(target);
+        request = request
+            .header("host", self.address.to_string())
+            .header("user-agent", "curl/7.88.1");
+        if let Some(kind) = kind {
+            request = request.header("content-type", kind);
+        }
+        if let Some(headers) = case["headers"].as_object() {
+            for (name, value) in headers {
+                request = request.header(name, self.fill(value.as_str().unwrap_or_default()));
+            }
+        }
+        request.body(Full::from(body)).expect("a request")
+    }
+
+    fn zip(&self, entries: &serde_json::Map<String, Value>) -> Vec<u8> {
+        let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
+        for (name, content) in entries {
+            let options = zip::write::SimpleFileOptions::default();
+            zip.start_file(self.fill(name), options).expect("an entry");
+            let content = self.fill(content.as_str().unwrap_or_default());
+            zip.write_all(content.as_bytes()).expect("a content");
+        }
+        zip.finish().expect("a file").into_inner()
+    }
+
+    /// Encodes a multipart form with a file.
+    fn with_file(&self, fields: &Value, file: &[u8]) -> (Vec<u8>, String) {
+        let mut body = Vec::new();
+        for (name, value) in fields.as_object().into_iter().flatten() {
+            let value = self.fill(value.as_str().unwrap_or_default());
+            let part = format!("--b\r\nContent-Disposition: form-data; name=\"{name}\"\r\n\r\n{value}\r\n");
+            body.extend_from_slice(part.as_bytes());
+        }
+        let disposition = "Content-Disposition: form-data; name=\"file\"; filename=\"cfg.zip\"";
+        body.extend_from_slice(format!("--b\r\n{disposition}\r\n\r\n").as_bytes());
+        body.extend_from_slice(file);
+        body.extend_from_slice(b"\r\n--b--\r\n");
+        (body, "multipart/form-data; boundary=b".to_owned())
+    }
+
+    fn form(&self, fields: &Value) -> String {
+        let encode = |text: &str| -> String {
+            let plain = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_.~".contains(byte);
+            text.bytes()
+                .map(|byte| {
+                    if plain(&byte) {
+                        char::from(byte).to_string()
+                    } else {
+                        format!("%{byte:02X}")
+                    }
+                })
+                .collect()
+        };
+        let pairs = fields.as_object().into_iter().flatten().map(|(name, value)| {
+            format!(
+                "{}={}",
+                encode(name),
+                encode(&self.fill(value.as_str().unwrap_or_default()))
+            )
+        });
+        pairs.collect::<Vec<_>>().join("&")
+    }
+
+    /// Replaces `${name}` by the saved value, and `BIG:n` by n letters.
+    fn fill(&self, text: &str) -> String {
+        if let Some(length) = text.strip_prefix("BIG:") {
+            return "x".repeat(length.parse().expect("a length"));
+        }
+        let mut filled = String::new();
+        let mut rest = text;
+        while let Some((before, after)) = rest.split_once("${") {
+            let (name, after) = after.split_once('}').expect("a closed variable");
+            filled.push_str(before);
+            filled.push_str(self.saved.get(name).map_or("0", String::as_str));
+            rest = after;
+        }
+        filled + rest
+    }
+
+    fn save(&mut self, case: &Case, answer: &Answer) {
+        for (name, path) in case.0["save"].as_object().into_iter().flatten() {
+            let header = path.as_str().and_then(|path| path.strip_prefix("header:"));
+            if let Some(value) = header.and_then(|header| answer.headers.get(&header.to_lowercase())) {
+                self.saved.insert(name.clone(), value.clone());
+                continue;
+            }
+            let json: Value = serde_json::from_str(&answer.raw).unwrap_or_default();
+            let value = path
+                .as_str()
+                .unwrap_or_default()
+                .split('.')
+                .fold(&json, |value, step| match step.parse::<usize>() {
+                    Ok(position) => &value[position],
+                    Err(_) => &value[step],
+                });
+            if !value.is_null() {
+                self.saved.insert(
+                    name.clone(),
+                    value.as_str().map_or_else(|| value.to_string(), str::to_owned),
+                );
+            }
+        }
+    }
+
+    fn normalise(&self, answer: http::Response<Bytes>, took: Duration) -> Answer {
+        let mask = |text: &str| {
+            text.replace(&self.run, "$RUN")
+                .replace(&self.run.to_uppercase(), "$RUN")
+                .replace(&format!("127.0.0.1:{}", self.address.port()), "127.0.0.1:$PORT")
+        };
+        let headers: BTreeMap<String, String> = answer
+            .headers()
+            .iter()
+            .map(|(name, value)| (name.to_string(), mask(&String::from_utf8_lossy(value.as_bytes()))))
+            .collect();
+        let media = headers
+            .get("content-type")
+            .map(|kind| kind.split(';').next().unwrap_or_default().trim().to_lowercase());
+        let media = media.unwrap_or_default();
+        let bytes = answer.body();
+        let raw = String::from_utf8_lossy(bytes).into_owned();
+        let text = mask(&raw);
+        let looks_like_json =
+            text.starts_with(['{', '[']) || text == "true" || text == "false" || media == "application/json";
+        let body = match serde_json::from_str(&text) {
+            _ if bytes.is_empty() => Body::Empty,
+            _ if bytes.starts_with(b"PK") => Body::Zip(entries(bytes, mask)),
+            _ if text.len() > 65_536 => Body::Text(long(bytes)),
+            Ok(json) if looks_like_json => Body::Json(json),
+            _ => Body::Text(text),
+        };
+        let ms = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
+        Answer {
+            status: answer.status().as_u16(),
+            media,
+            headers,
+            body,
+            ms,
+            raw,
+        }
+    }
+}
+
+/// Reads the texts in a zip file by their names.
+fn entries(bytes: &Bytes, mask: impl Fn(&str) -> String) -> Value {
+    let mut zip = zip::ZipArchive::new(Cursor::new(bytes)).expect("a zip file");
+    let mut entries = serde_json::Map::new();
+    for place in 0..zip.len() {
+        let mut entry = zip.by_index(place).expect("an entry");
+        let (name, mut text) = (entry.name().expect("a name").into_owned(), String::new());
+        entry.read_to_string(&mut text).expect("a text");
+        entries.insert(mask(&name), mask(&text).into());
+    }
+    Value::Object(entries)
+}
+
+fn long(bytes: &[u8]) -> String {
+    format!(
+        "<{} bytes, md5 {}>",
+        bytes.len(),
+        domain::model::Md5::of(bytes).hex()
+    )
+}
+
+/// Sends one request on a new connection.
+async fn exchange(address: SocketAddr, request: http::Request<Full<Bytes>>) -> http::Response<Bytes> {
+    let socket = TcpStream::connect(address).await.expect("the server accepts");
+    let (mut sender, connection) = http1::handshake(TokioIo::new(socket))
+        .await
+        .expect("a connection");
+    let connection = tokio::spawn(connection);
+    let answer = sender.send_request(request).await.expect("an answer");
+    let (head, body) = answer.into_parts();
+    let body = body.collect().await.expect("a whole body").to_bytes();
+    drop(sender);
+    drop(connection.await);
+    http::Response::from_parts(head, body)
+}

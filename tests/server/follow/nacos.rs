@@ -1,0 +1,336 @@
+//! A small Nacos 2 with API v1. Two habits of its registry matter to a follower:
+//!
+//! * Each client has one instance of a service: a second registration replaces the first. An HTTP client is an address
+//!   and a port.
+//! * Clients know nothing of each other. If two of them register the same address, it is listed twice.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{Ipv4Addr, TcpListener, TcpStream};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::{Duration, Instant};
+
+use domain::model::Md5;
+use serde_json::{Value, json};
+
+/// HTTP clients that send no beats for this time are gone. In Nacos it is 30 s.
+const EXPIRES: Duration = Duration::from_secs(20);
+
+/// An instance of a client.
+#[derive(Clone, Debug)]
+pub(crate) struct Registered {
+    pub(crate) ip: String,
+    pub(crate) port: u16,
+    pub(crate) weight: f64,
+    pub(crate) metadata: Value,
+    pub(crate) is_ephemeral: bool,
+}
+
+#[derive(Default)]
+pub(crate) struct State {
+    /// Contents by tenant, group and data id.
+    pub(crate) configs: BTreeMap<[String; 3], String>,
+    /// Instances by client and service.
+    pub(crate) clients: BTreeMap<(String, String), Registered>,
+    beaten: BTreeMap<String, Instant>,
+    /// Addresses that are listed twice, and since when.
+    doubled: BTreeMap<(String, String, u16), Instant>,
+    /// The longest time for which one was.
+    pub(crate) doubled_for: Duration,
+    /// Answers all requests with 403.
+    pub(crate) is_closed: bool,
+    /// Number of requests that were answered so.
+    pub(crate) refused: u32,
+    /// Number of beats that kept an instance alive, by ip and port.
+    beats: BTreeMap<String, u32>,
+}
+
+/// A running server. It ends with the test's process.
+#[derive(Clone)]
+pub(crate) struct Nacos {
+    pub(crate) url: String,
+    state: Arc<Mutex<State>>,
+}
+
+type Params = BTreeMap<String, String>;
+
+impl Nacos {
+    pub(crate) fn start() -> Nacos {
+        let (listener, grpc) = ports();
+        // A follower also tries the gRPC port, which must not belong to another server.
+        std::thread::spawn(move || grpc.incoming().for_each(drop));
+        let url = format!("http://{}", listener.local_addr().expect("an address"));
+        let nacos = Nacos {
+            url,
+            state: Arc::default(),
+        };
+        let server = nacos.clone();
+        std::thread::spawn(move || {
+            for socket in listener.incoming().flatten() {
+                let server = server.clone();
+                std::thread::spawn(move || server.serve(&socket));
+            }
+        });
+        nacos
+    }
+
+    pub(crate) fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().expect("no panic")
+    }
+
+    pub(crate) fn publish(&self, group: &str, data_id: &str, content: &str) {
+        let key = ["", group, data_id].map(str::to_owned);
+        self.state().configs.insert(key, content.to_owned());
+    }
+
+    pub(crate) fn config(&self, group: &str, data_id: &str) -> Option<String> {
+        let key = ["", group, data_id].map(str::to_owned);
+        self.state().configs.get(&key).cloned()
+    }
+
+    /// An application registers over gRPC. It stays until it is removed.
+    pub(crate) fn connect(&self, service: &str, ip: &str, port: u16) {
+        let registered = Registered {
+            ip: ip.to_owned(),
+            port,
+            weight: 1.0,
+            metadata: json!({"by": "application"}),
+            is_ephemeral: true,
+        };
+        let client = (format!("grpc {ip}:{port}"), format!("DEFAULT_GROUP@@{service}"));
+        let mut state = self.state();
+        state.clients.insert(client, registered);
+        state.note_doubled();
+    }
+
+    pub(crate) fn disconnect(&self, ip: &str, port: u16) {
+        let id = format!("grpc {ip}:{port}");
+        let mut state = self.state();
+        state.clients.retain(|(client, _), _| *client != id);
+        state.note_doubled();
+    }
+
+    /// An operator changes the weight of an instance.
+    pub(crate) fn weigh(&self, port: u16, weight: f64) {
+        let mut state = self.state();
+        let mut all = state.clients.values_mut();
+        all.find(|it| it.port == port).expect("it is registered").weight = weight;
+    }
+
+    /// Number of beats that have kept an instance alive.
+    pub(crate) fn beats(&self, address: &str) -> u32 {
+        self.state().beats.get(address).copied().unwrap_or_default()
+    }
+
+    /// Address and weight of everything that is listed for a service.
+    pub(crate) fn listed(&self, service: &str) -> Vec<(String, f64)> {
+        let grouped = format!("DEFAULT_GROUP@@{service}");
+        let mut state = self.state();
+        state.expire();
+        let clients = state.clients.iter().filter(|((_, name), _)| *name == grouped);
+        clients
+            .map(|(_, it)| (format!("{}:{}", it.ip, it.port), it.weight))
+            .collect()
+    }
+
+    fn serve(&self, socket: &TcpStream) -> Option<()> {
+        let mut reader = BufReader::new(socket);
+        loop {
+            let (verb, path, params) = read(&mut reader)?;
+            let (status, body) = {
+                let mut state = self.state();
+                let answer = state.answer(&verb, &path, &params);
+                state.note_doubled();
+                answer
+            };
+            let length = body.len();
+            let answer = format!("HTTP/1.1 {status} X\r\ncontent-length: {length}\r\n\r\n{body}");
+            let mut socket = socket;
+            socket.write_all(answer.as_bytes()).ok()?;
+        }
+    }
+}
+
+/// Listens on a pair of ports: for HTTP, and 1,000 above it for gRPC.
+fn ports() -> (TcpListener, TcpListener) {
+    loop {
+        let http = support::ports::free();
+        let listen = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
+        if let (Ok(http), Ok(grpc)) = (listen(http), listen(http + 1_000)) {
+            return (http, grpc);
+        }
+    }
+}
+
+fn read(reader: &mut BufReader<&TcpStream>) -> Option<(String, String, Params)> {
+    let mut line = String::new();
+    reader.read_line(&mut line).ok().filter(|read| *read > 0)?;
+    let mut words = line.split(' ');
+    let (verb, target) = (words.next()?.to_owned(), words.next()?.to_owned());
+    let mut length = 0;
+    loop {
+        let mut line = String::new();
+        reader.read_line(&mut line).ok()?;
+        let Some((name, value)) = line.trim_end().split_once(": ") else {
+            break;
+        };
+        if name.eq_ignore_ascii_case("content-length") {
+            length = value.parse().expect("a number");
+        }
+    }
+    let mut body = vec![0; length];
+    reader.read_exact(&mut body).ok()?;
+    let (path, query) = target.split_once('?').unwrap_or((&target, ""));
+    let query = form_urlencoded::parse(query.as_bytes()).into_owned();
+    let params = query.chain(form_urlencoded::parse(&body).into_owned());
+    let path = path.strip_prefix("/nacos").unwrap_or(path).to_owned();
+    Some((verb, path, params.collect()))
+}
+
+impl State {
+    fn note_doubled(&mut self) {
+        let mut seen = BTreeMap::new();
+        for ((_, service), it) in &self.clients {
+            *seen.entry((service.clone(), it.ip.clone(), it.port)).or_insert(0) += 1;
+        }
+        let now = Instant::now();
+        self.doubled.retain(|address, _| seen.contains_key(address));
+        for (address, times) in seen {
+            if times > 1 {
+                let since = *self.doubled.entry(address).or_insert(now);
+                self.doubled_for = self.doubled_for.max(now - since);
+            } else if let Some(since) = self.doubled.remove(&address) {
+                self.doubled_for = self.doubled_for.max(now - since);
+            }
+        }
+    }
+
+    fn expire(&mut self) {
+        let beaten = &self.beaten;
+        self.clients
+            .retain(|(client, _), _| beaten.get(client).is_none_or(|beaten| beaten.elapsed() < EXPIRES));
+    }
+
+    fn answer(&mut self, verb: &str, path: &str, params: &Params) -> (u16, String) {
+        self.expire();
+        if self.is_closed {
+            self.refused += 1;
+            return (403, "closed".to_owned());
+        }
+        let text = |name: &str| params.get(name).map(String::as_str).unwrap_or_default();
+        let key = ["tenant", "group", "dataId"].map(|name| text(name).to_owned());
+        let is_ephemeral = text("ephemeral") != "false";
+        let client = (
+            format!("{}:{}#{is_ephemeral}", text("ip"), text("port")),
+            text("serviceName").to_owned(),
+        );
+        let json = |value: Value| (200, value.to_string());
+        match (verb, path) {
+            ("GET", "/v1/console/server/state") => json(json!({"version": "2.4.3"})),
+            ("GET", "/v1/console/namespaces") => json(json!({"code": 200, "data": [
+                {"namespace": "", "namespaceShowName": "public", "configCount": 0}
+            ]})),
+            ("GET", "/v1/cs/configs") if !text("search").is_empty() => {
+                json(self.list_configs(text("pageNo")))
+            }
+            ("GET", "/v1/cs/configs") => match self.configs.get(&key) {
+                None => (200, String::new()),
+                Some(content) => json(json!({
+                    "dataId": key[2], "group": key[1], "content": content, "type": "text",
+                    "md5": Md5::of(content.as_bytes()).to_string(),
+                })),
+            },
+            ("POST", "/v1/cs/configs") => {
+                self.configs.insert(key, text("content").to_owned());
+                (200, "true".to_owned())
+            }
+            ("DELETE", "/v1/cs/configs") => {
+                self.configs.remove(&key);
+                (200, "true".to_owned())
+            }
+            ("GET", "/v1/ns/catalog/services") if text("withInstances") == "true" => {
+                json(self.list_services())
+            }
+            ("GET", "/v1/ns/catalog/services") => json(self.list_names()),
+            ("GET", "/v1/ns/catalog/instances") if text("clusterName").is_empty() => {
+                (404, "cluster  is not found!".to_owned())
+            }
+            ("GET", "/v1/ns/catalog/instances") => {
+                let mut all = self.clients.iter();
+                let one = all.find(|((_, service), _)| *service == client.1);
+                let is_ephemeral = one.is_none_or(|(_, it)| it.is_ephemeral);
+                json(json!({"count": 1, "list": [{"ephemeral": is_ephemeral}]}))
+            }
+            ("GET", "/v1/ns/service/subscribers") => json(json!({"count": 0, "subscribers": []})),
+            ("POST", "/v1/ns/instance") => {
+                self.register(client, params, is_ephemeral);
+                (200, "ok".to_owned())
+            }
+            ("DELETE", "/v1/ns/instance") => {
+                self.clients.remove(&client);
+                (200, "ok".to_owned())
+            }
+            ("PUT", "/v1/ns/instance/beat") => {
+                let is_known = self.clients.contains_key(&client);
+                let address = format!("{}:{}", text("ip"), text("port"));
+                *self.beats.entry(address).or_default() += u32::from(is_known);
+                self.beaten.insert(client.0, Instant::now());
+                let code = if is_known { 10_200 } else { 20_404 };
+                json(json!({"code": code, "clientBeatInterval": 5_000, "lightBeatEnabled": true}))
+            }
+            _ => (
+                404,
+                json!({"status": 404, "error": "Not Found", "path": path}).to_string(),
+            ),
+        }
+    }
+
+    fn register(&mut self, client: (String, String), params: &Params, is_ephemeral: bool) {
+        let text = |name: &str| params.get(name).map(String::as_str).unwrap_or_default();
+        let registered = Registered {
+            ip: text("ip").to_owned(),
+            port: text("port").parse().expect("a port"),
+            weight: text("weight").parse().expect("a weight"),
+            metadata: serde_json::from_str(text("metadata")).expect("metadata"),
+            is_ephemeral,
+        };
+        if is_ephemeral {
+            self.beaten.insert(client.0.clone(), Instant::now());
+        }
+        self.clients.insert(client, registered);
+    }
+
+    fn list_configs(&self, page: &str) -> Value {
+        let rows = self.configs.iter().map(|(key, content)| {
+            json!({"tenant": key[0], "group": key[1], "dataId": key[2], "content": content, "type": "text"})
+        });
+        let rows: Vec<_> = rows.collect();
+        let count = rows.len();
+        json!({"totalCount": count, "pageItems": if page == "1" { rows } else { Vec::new() }})
+    }
+
+    /// The names of all services.
+    fn list_names(&self) -> Value {
+        let names: BTreeSet<&str> = self.clients.keys().map(|(_, service)| &**service).collect();
+        let rows = names.iter().map(|grouped| {
+            let (group, name) = grouped.split_once("@@").expect("a group");
+            json!({"name": name, "groupName": group, "ipCount": 1, "healthyInstanceCount": 1})
+        });
+        json!({"count": names.len(), "serviceList": Value::from_iter(rows)})
+    }
+
+    /// Each service with all instances, as `CatalogController` lists them with `withInstances=true`.
+    fn list_services(&self) -> Value {
+        let mut services: BTreeMap<&str, Vec<Value>> = BTreeMap::new();
+        for ((_, service), it) in &self.clients {
+            services.entry(service).or_default().push(json!({
+                "valid": true, "ip": it.ip, "port": it.port, "weight": it.weight, "enabled": true, "metadata": it.metadata,
+            }));
+        }
+        let rows = services.into_iter().map(|(grouped, hosts)| {
+            let (group, name) = grouped.split_once("@@").expect("a group");
+            json!({"serviceName": name, "groupName": group, "clusterMap": {"DEFAULT": {"hosts": hosts}}, "metadata": {}})
+        });
+        Value::Array(rows.collect())
+    }
+}

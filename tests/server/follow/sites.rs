@@ -1,0 +1,247 @@
+//! Two sites: a cluster of three nodes with read-only copies of a namespace of another cluster.
+
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+
+use proto::nacos::config::ConfigPublishRequest;
+use proto::nacos::naming::{Instance, PersistentInstanceRequest};
+use rnacos::server::Tuning;
+use serde_json::Value;
+use tokio::io::AsyncWriteExt as _;
+use tokio::net::TcpStream;
+
+use super::{ROUTE, open, request, until};
+use support::cluster::Cluster;
+use support::door::{Answer, Door, read_answer};
+use support::grpc_node::Client;
+use support::ports;
+
+async fn ask(at: SocketAddr, verb: &str, target: &str) -> Answer {
+    let mut socket = TcpStream::connect(at).await.expect("a connection");
+    let request = format!("{verb} {target} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
+    socket.write_all(request.as_bytes()).await.expect("it takes it");
+    read_answer(&mut socket).await
+}
+
+async fn data(at: SocketAddr, target: &str) -> Value {
+    let body: Value = serde_json::from_str(&ask(at, "GET", target).await.body).unwrap_or_default();
+    body["data"].clone()
+}
+
+const CONFIG: &str = "/nacos/v1/cs/configs?tenant=dev&group=g&dataId";
+const PERSISTENT: &str =
+    "/nacos/v1/ns/instance?namespaceId=dev&ephemeral=false&serviceName=db&ip=10.0.0.1&port";
+const LISTED: &str =
+    "/nacos/v3/console/ns/instance/list?namespaceId=dev&groupName=DEFAULT_GROUP&pageNo=1&pageSize=9";
+
+/// A site with a namespace, a config, and an instance of each kind.
+async fn first_site() -> Door {
+    let ports = std::iter::repeat_with(ports::free);
+    // A follower looks for gRPC 1,000 ports above HTTP, as SDKs do.
+    let mut pairs = ports.filter(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port + 1_000)).is_ok());
+    let port = pairs.next().expect("a pair of ports").to_string();
+    let first = Door::open(&[
+        ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
+        ("RNACOS_HTTP_PORT", port.as_str()),
+    ])
+    .await;
+    let namespace = "/nacos/v1/console/namespaces?customNamespaceId=dev&namespaceName=dev";
+    request(&first, "POST", namespace).await;
+    request(&first, "POST", &format!("{CONFIG}=a&content=1")).await;
+    request(&first, "POST", &format!("{PERSISTENT}=1")).await;
+    request(&first, "POST", &instance(1)).await;
+    first
+}
+
+/// The request that registers an ephemeral instance.
+fn instance(port: u16) -> String {
+    format!("/nacos/v1/ns/instance?namespaceId=dev&serviceName=shop&ip=10.0.0.1&port={port}")
+}
+
+fn following(first: &Door, namespaces: &str) -> String {
+    let url = first.address();
+    format!("{ROUTE}?readOnly=true&url=http://{url}&namespaces={namespaces}")
+}
+
+/// Ports of the instances of `shop`, and the site of each.
+async fn shop(at: SocketAddr) -> Vec<(u64, Option<String>)> {
+    let page = data(at, &format!("{LISTED}&serviceName=shop")).await;
+    let rows = page["pageItems"].as_array().cloned().unwrap_or_default();
+    let rows = rows.iter().map(|row| {
+        let site = row["site"].as_str().map(str::to_owned);
+        (row["port"].as_u64().expect("a port"), site)
+    });
+    rows.collect()
+}
+
+/// Every way to change a config or a persistent instance of the namespace.
+async fn refuses_every_write(at: SocketAddr, grpc: SocketAddr, owner: &str) {
+    let v3 = "namespaceId=dev&groupName=g&dataId=a";
+    for (verb, target) in [
+        ("POST", format!("{CONFIG}=a&content=2")),
+        ("POST", format!("{CONFIG}=new&content=2")),
+        ("DELETE", format!("{CONFIG}=a")),
+        (
+            "POST",
+            "/nacos/v2/cs/config?namespaceId=dev&group=g&dataId=a&content=2".to_owned(),
+        ),
+        (
+            "DELETE",
+            "/nacos/v2/cs/config?namespaceId=dev&group=g&dataId=a".to_owned(),
+        ),
+        ("POST", format!("/nacos/v3/admin/cs/config?{v3}&content=2")),
+        ("POST", format!("/nacos/v3/console/cs/config?{v3}&content=2")),
+        ("DELETE", format!("/nacos/v3/console/cs/config?{v3}")),
+        ("POST", format!("{PERSISTENT}=2")),
+        ("PUT", format!("{PERSISTENT}=1&weight=7")),
+        ("DELETE", format!("{PERSISTENT}=1")),
+        (
+            "DELETE",
+            "/nacos/v1/console/namespaces?namespaceId=dev".to_owned(),
+        ),
+    ] {
+        let answer = ask(at, verb, &target).await;
+        let is_refused = answer.status != 200 && answer.body.contains(owner);
+        assert!(is_refused, "{verb} {target}: {} {}", answer.status, answer.body);
+    }
+    let mut client = Client::at(grpc).await;
+    let publish = ConfigPublishRequest {
+        tenant: "dev".into(),
+        group: "g".into(),
+        data_id: "a".into(),
+        content: "2".into(),
+        ..ConfigPublishRequest::default()
+    };
+    let refused = client.ask(&publish).await;
+    assert!(refused.body.to_string().contains(owner), "{:?}", refused.body);
+    let register = PersistentInstanceRequest {
+        namespace: "dev".into(),
+        group_name: "DEFAULT_GROUP".into(),
+        service_name: "db".into(),
+        kind: "registerInstance".into(),
+        instance: Instance {
+            ip: "10.0.0.1".into(),
+            port: 2,
+            ephemeral: false,
+            ..Instance::default()
+        },
+        ..PersistentInstanceRequest::default()
+    };
+    let refused = client.ask(&register).await;
+    assert!(refused.body.to_string().contains(owner), "{:?}", refused.body);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_second_site_has_read_only_copies() {
+    let first = first_site().await;
+    let owner = format!("http://{}", first.address());
+    let beat = |port| instance(port).replace("instance?", "instance/beat?");
+    let second = Cluster::of(3, Tuning::default()).await;
+    let nodes = second.http();
+    assert_eq!(ask(nodes[0], "POST", &following(&first, "")).await.status, 400);
+    until("it follows", async || {
+        ask(nodes[0], "POST", &following(&first, "dev")).await.status == 200
+    })
+    .await;
+    until("every node has the copies", async || {
+        request(&first, "PUT", &beat(1)).await;
+        let mut has_all = true;
+        for node in &nodes {
+            let config = ask(*node, "GET", &format!("{CONFIG}=a")).await;
+            let db = data(*node, &format!("{LISTED}&serviceName=db")).await;
+            has_all &= config.body == "1" && db["totalCount"] == 1;
+            has_all &= shop(*node).await == [(1, Some(owner.clone()))];
+        }
+        has_all
+    })
+    .await;
+    for id in 1..=3 {
+        let server = second.node(id).server();
+        refuses_every_write(server.http_address(), server.grpc_address(), &owner).await;
+    }
+    // Other namespaces are its own, and applications can register in all.
+    let own = "/nacos/v1/cs/configs?group=g&dataId=own&content=1";
+    assert_eq!(ask(nodes[1], "POST", own).await.status, 200);
+    assert_eq!(ask(nodes[1], "POST", &instance(2)).await.status, 200);
+    request(&first, "POST", &format!("{CONFIG}=a&content=2")).await;
+    until(
+        "a change arrives, and both sites' instances are listed",
+        async || {
+            request(&first, "PUT", &beat(1)).await;
+            ask(nodes[1], "PUT", &beat(2)).await;
+            let here = (2, None);
+            ask(nodes[2], "GET", &format!("{CONFIG}=a")).await.body == "2"
+                && shop(nodes[2]).await == [(1, Some(owner.clone())), here]
+        },
+    )
+    .await;
+    // Nothing has come back, and the second site cannot be copied in turn.
+    assert_eq!(shop(first.address()).await, [(1, None)]);
+    let listed = first
+        .get("/nacos/v1/cs/configs?search=blur&dataId=&group=&pageNo=1&pageSize=9")
+        .await;
+    assert!(listed.body.contains("\"totalCount\":0"), "{}", listed.body);
+    let back = format!("{ROUTE}?readOnly=true&namespaces=dev&url=http://{}", nodes[0]);
+    let refused = ask(first.address(), "POST", &back).await;
+    assert!(
+        refused.status == 400 && refused.body.contains("is a read-only copy"),
+        "{}",
+        refused.body
+    );
+
+    first.close().await;
+    until("the copies are stale", async || {
+        data(nodes[0], ROUTE).await["isStale"] == true
+    })
+    .await;
+    for node in &nodes {
+        assert_eq!(ask(*node, "GET", &format!("{CONFIG}=a")).await.body, "2");
+        assert!(shop(*node).await.contains(&(1, Some(owner.clone()))));
+    }
+    assert_eq!(ask(nodes[0], "DELETE", ROUTE).await.status, 200);
+    until("the namespace belongs to this site", async || {
+        ask(nodes[0], "POST", &format!("{CONFIG}=a&content=3"))
+            .await
+            .status
+            == 200
+    })
+    .await;
+    assert!(shop(nodes[0]).await.iter().all(|(port, _)| *port != 1));
+    second.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_was_here_before_is_not_lost() {
+    let first = first_site().await;
+    let second = open().await;
+    request(&second, "POST", &format!("{CONFIG}=a&content=other")).await;
+    request(&second, "POST", &format!("{CONFIG}=old&content=1")).await;
+    // Clients can use a namespace that nobody has created.
+    let elsewhere = "/nacos/v1/cs/configs?tenant=unnamed&group=g&dataId=a";
+    request(&first, "POST", &format!("{elsewhere}&content=1")).await;
+    until("it follows", async || {
+        ask(second.address(), "POST", &following(&first, "dev,unnamed"))
+            .await
+            .status
+            == 200
+    })
+    .await;
+    until("the configs are copied", async || {
+        second.get(&format!("{CONFIG}=a")).await.body == "1" && second.get(elsewhere).await.body == "1"
+    })
+    .await;
+    until("what exists only here is named", async || {
+        let failures = data(second.address(), ROUTE).await["failures"].to_string();
+        failures.contains("old") && failures.contains("only here")
+    })
+    .await;
+    let status = data(second.address(), ROUTE).await;
+    assert_eq!(status["lost"][0]["dataId"], "a", "{status}");
+    request(&first, "POST", &format!("{CONFIG}=later&content=1")).await;
+    until("another comparison", async || {
+        second.get(&format!("{CONFIG}=later")).await.body == "1"
+    })
+    .await;
+    assert_eq!(second.get(&format!("{CONFIG}=old")).await.body, "1");
+    first.close().await;
+    second.close().await;
+}

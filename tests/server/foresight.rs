@@ -1,0 +1,511 @@
+//! Queries by which the console and the command line show the effects of a change in advance, and changes of many
+//! instances at once.
+
+use std::time::Duration;
+use support::grpc_client::{Client, Stream, setup};
+
+use proto::nacos::naming::{Instance, InstanceRequest, SubscribeServiceRequest};
+use serde_json::{Value, json};
+use support::door::Door;
+
+/// Repeats a query until the new node's registry answers.
+async fn ask(door: &Door, target: &str) -> Value {
+    let mut answer = door.get(target).await;
+    while answer.status == 503 {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        answer = door.get(target).await;
+    }
+    assert_eq!(answer.status, 200, "{target}: {}", answer.body);
+    let body: Value = serde_json::from_str(&answer.body).expect("JSON");
+    body["data"].clone()
+}
+
+async fn open() -> Door {
+    // With these settings the routes of the console need no login.
+    let door = Door::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let made = door
+        .post(
+            "/nacos/v3/admin/core/namespace",
+            "customNamespaceId=prod&namespaceName=prod",
+        )
+        .await;
+    assert_eq!(made.status, 200, "{}", made.body);
+    door
+}
+
+async fn publish(door: &Door, namespace: &str, data_id: &str, content: &str) {
+    let form = format!("dataId={data_id}&groupName=g&namespaceId={namespace}&content={content}");
+    let answer = door.post("/nacos/v3/admin/cs/config", &form).await;
+    assert_eq!(answer.status, 200, "{}", answer.body);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn namespaces_are_compared_and_deleted_configs_listed() {
+    let door = open().await;
+    for (namespace, data_id, content) in [
+        ("public", "same", "1"),
+        ("prod", "same", "1"),
+        ("public", "changed", "2"),
+        ("prod", "changed", "1"),
+        ("public", "new", "1"),
+        ("prod", "old", "1"),
+    ] {
+        publish(&door, namespace, data_id, content).await;
+    }
+    let target = "/nacos/v3/console/rnacos/configs/compared?from=public&to=prod&pageNo=1&pageSize=9";
+    let found = ask(&door, target).await;
+    assert_eq!(
+        (&found["equal"], &found["differing"]["totalCount"]),
+        (&json!(1), &json!(3))
+    );
+    let items = found["differing"]["pageItems"].as_array().expect("a page");
+    let shown: Vec<_> = items
+        .iter()
+        .map(|it| {
+            (
+                it["dataId"].as_str().expect("a name"),
+                it["from"].is_null(),
+                it["to"].is_null(),
+            )
+        })
+        .collect();
+    assert_eq!(
+        shown,
+        [
+            ("changed", false, false),
+            ("new", false, true),
+            ("old", true, false)
+        ]
+    );
+
+    let deleted = "/nacos/v3/console/rnacos/configs/deleted?pageNo=1&pageSize=9";
+    assert_eq!(ask(&door, deleted).await["totalCount"], 0);
+    let remove = "DELETE /nacos/v3/admin/cs/config?dataId=old&groupName=g&namespaceId=prod HTTP/1.1\r\nhost: x\r\n\r\n";
+    assert_eq!(door.raw(remove).await.status, 200);
+    let page = ask(&door, deleted).await;
+    assert_eq!(page["totalCount"], 1);
+    assert_eq!(page["pageItems"][0]["dataId"], "old");
+    assert_eq!(page["pageItems"][0]["namespaceId"], "prod");
+    publish(&door, "prod", "old", "2").await;
+    assert_eq!(ask(&door, deleted).await["totalCount"], 0, "it is there again");
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn all_stages_of_a_config_stand_side_by_side() {
+    let door = open().await;
+    for (namespace, data_id, content) in [
+        ("public", "same", "1"),
+        ("prod", "same", "1"),
+        ("public", "changed", "2"),
+        ("prod", "changed", "1"),
+        ("prod", "old", "1"),
+    ] {
+        publish(&door, namespace, data_id, content).await;
+    }
+    let stages = async |more: &str| {
+        let target = format!("/nacos/v3/console/rnacos/configs/stages?namespaces=public,prod{more}");
+        ask(&door, &target).await
+    };
+    let all = stages("").await;
+    assert_eq!(all["namespaces"], json!(["public", "prod"]));
+    assert_eq!(
+        [&all["same"], &all["differing"], &all["missing"]],
+        [&json!(1), &json!(1), &json!(1)]
+    );
+    let items = all["configs"]["pageItems"].as_array().expect("a page");
+    let shown: Vec<_> = items
+        .iter()
+        .map(|it| {
+            (
+                it["dataId"].clone(),
+                it["state"].clone(),
+                it["cells"][0].is_null(),
+            )
+        })
+        .collect();
+    assert_eq!(
+        shown,
+        [
+            (json!("changed"), json!("differs"), false),
+            (json!("old"), json!("missing"), true),
+            (json!("same"), json!("same"), false)
+        ]
+    );
+    let some = stages("&state=differs&withText=true&pageSize=1").await;
+    assert_eq!(some["configs"]["totalCount"], 1);
+    let cells = &some["configs"]["pageItems"][0]["cells"];
+    assert_eq!(
+        (&cells[0]["content"], &cells[1]["content"]),
+        (&json!("2"), &json!("1"))
+    );
+    assert_eq!(stages("&name=OLD").await["configs"]["totalCount"], 1);
+    door.close().await;
+}
+
+/// Connects an application like an SDK. It offers one service and calls another one.
+async fn application(door: &Door, ip: &str, offered: &str, called: &str) -> (Client, Stream) {
+    let (mut client, stream) = Client::introduced(door.grpc_address(), &setup(), ip).await;
+    let instance = Instance {
+        ip: ip.to_owned().into(),
+        port: 80,
+        ..Instance::default()
+    };
+    let register = InstanceRequest {
+        group_name: "g".into(),
+        service_name: offered.to_owned().into(),
+        kind: "registerInstance".into(),
+        instance,
+        ..InstanceRequest::default()
+    };
+    assert_eq!(client.call(&register).await.codes(), (200, 0));
+    let subscribe = SubscribeServiceRequest {
+        group_name: "g".into(),
+        service_name: called.to_owned().into(),
+        subscribe: true,
+        ..SubscribeServiceRequest::default()
+    };
+    assert_eq!(client.call(&subscribe).await.codes(), (200, 0));
+    (client, stream)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_service_knows_its_callers_and_what_it_calls() {
+    let door = open().await;
+    let order = application(&door, "10.0.0.1", "order", "payment").await;
+    let payment = application(&door, "10.0.0.2", "payment", "bank").await;
+    let target = "/nacos/v3/console/rnacos/services/neighbours?groupName=g&serviceName=payment";
+    let found = ask(&door, target).await;
+    assert_eq!(
+        (&found["callerCount"], &found["isCertain"]),
+        (&json!(1), &json!(true))
+    );
+    let caller = &found["callers"][0];
+    assert_eq!(
+        (&caller["services"][0]["name"], &caller["addresses"]),
+        (&json!("order"), &json!(["10.0.0.1"]))
+    );
+    let called =
+        json!({"namespaceId": "public", "groupName": "g", "name": "bank", "instances": 0, "healthy": 0});
+    assert_eq!(found["called"], json!([called]));
+    let processes = ask(&door, "/nacos/v3/console/rnacos/clients/processes?part=10.0.0.2").await;
+    assert_eq!(
+        (&processes["totalCount"], &processes["processes"][0]["count"]),
+        (&json!(1), &json!(1))
+    );
+    drop((order, payment));
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_description_changes_and_the_content_stays() {
+    let door = open().await;
+    publish(&door, "public", "a", "content").await;
+    let put = "PUT /nacos/v3/admin/cs/config/metadata?dataId=a&groupName=g&desc=why&configTags=x,y HTTP/1.1\r\n\
+               host: x\r\n\r\n";
+    let answer = door.raw(put).await;
+    assert_eq!(answer.status, 200, "{}", answer.body);
+    let found = ask(&door, "/nacos/v3/admin/cs/config?dataId=a&groupName=g").await;
+    assert_eq!(
+        (&found["content"], &found["desc"], &found["configTags"]),
+        (&json!("content"), &json!("why"), &json!("x,y"))
+    );
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_variant_tells_beforehand_whom_it_reaches() {
+    let door = open().await;
+    publish(&door, "public", "a", "content").await;
+    let md5 = "9a0364b9e99bb480dd25e1f0284c8555";
+    let listening = format!("a%02g%02{md5}%01");
+    let poll = format!(
+        "POST /nacos/v1/cs/configs/listener HTTP/1.1\r\nhost: x\r\nLong-Pulling-Timeout: 3000\r\nVipserver-Tag: canary\r\n\
+         content-type: application/x-www-form-urlencoded\r\ncontent-length: {}\r\n\r\nListening-Configs={listening}",
+        "Listening-Configs=".len() + listening.len()
+    );
+    let reach = async |rule: &str| {
+        let target = format!("/nacos/v3/console/rnacos/configs/reach?dataId=a&groupName=g&{rule}");
+        let found = ask(&door, &target).await;
+        (found["listening"].clone(), found["reached"].clone())
+    };
+    let (_, ()) = tokio::join!(door.raw(poll), async {
+        // The poll of the client needs a moment until it listens.
+        let listens = async {
+            while reach("grayType=tag&grayRuleExp=canary").await.0 != 1 {
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+        };
+        let within = Duration::from_secs(8);
+        tokio::time::timeout(within, listens).await.expect("it listens");
+        assert_eq!(
+            reach("grayType=tag&grayRuleExp=canary").await,
+            (json!(1), json!(1))
+        );
+        assert_eq!(reach("grayType=tag&grayRuleExp=blue").await, (json!(1), json!(0)));
+        assert_eq!(
+            reach("grayType=beta&grayRuleExp=127.0.0.1").await,
+            (json!(1), json!(1))
+        );
+    });
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_machine_is_taken_out_for_a_time_and_comes_back_by_itself() {
+    let door = open().await;
+    for service in ["cart", "stock"] {
+        let form = format!("serviceName={service}&ip=10.0.0.7&port=80&ephemeral=false");
+        assert_eq!(door.post("/nacos/v1/ns/instance", &form).await.status, 200);
+    }
+    let machine = "/nacos/v3/console/rnacos/machines?address=10.0.0.7";
+    let found = ask(&door, machine).await;
+    let put = format!(
+        "PUT /nacos/v3/console/rnacos/instances?{} HTTP/1.1\r\nhost: x\r\n\r\n",
+        {
+            let mut query = form_urlencoded::Serializer::new(String::new());
+            query.append_pair("instances", &found.to_string());
+            query
+                .append_pair("enabled", "false")
+                .append_pair("seconds", "3")
+                .finish()
+        }
+    );
+    // A new node is at the first feature level for a moment, and refuses this change until then.
+    let mut answer = door.raw(&put).await;
+    while answer.status == 503 {
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        answer = door.raw(&put).await;
+    }
+    assert_eq!(answer.status, 200, "{}", answer.body);
+    let found = ask(&door, machine).await;
+    let found = found.as_array().expect("instances");
+    assert!(
+        found.len() == 2
+            && found
+                .iter()
+                .all(|it| it["enabled"] == false && it["untilMs"].is_i64())
+    );
+    let of_service =
+        "/nacos/v3/console/ns/instance/list?groupName=DEFAULT_GROUP&serviceName=cart&pageNo=1&pageSize=10";
+    let of_service = ask(&door, of_service).await;
+    assert_eq!(of_service["pageItems"][0]["untilMs"], found[0]["untilMs"]);
+    let is_back = async || {
+        let found = ask(&door, machine).await;
+        let mut found = found.as_array().expect("instances").iter();
+        found.all(|it| it["enabled"] == true && it["untilMs"].is_null())
+    };
+    tokio::time::timeout(Duration::from_secs(20), async {
+        while !is_back().await {
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+    })
+    .await
+    .expect("back in traffic");
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn services_with_problems_come_first_and_what_is_taken_out_is_found() {
+    let door = open().await;
+    for (service, ip, healthy) in [
+        ("a-fine", "10.0.0.1", true),
+        ("b-out", "10.0.0.1", true),
+        ("b-out", "10.0.0.2", true),
+        ("c-failing", "10.0.0.1", true),
+        ("c-failing", "10.0.0.2", false),
+        ("d-down", "10.0.0.2", false),
+    ] {
+        let form = format!("serviceName={service}&ip={ip}&port=80&ephemeral=false&healthy={healthy}");
+        assert_eq!(door.post("/nacos/v1/ns/instance", &form).await.status, 200);
+    }
+    let out = "serviceName=b-out&ip=10.0.0.2&port=80&ephemeral=false&enabled=false";
+    let put = format!("PUT /nacos/v1/ns/instance?{out} HTTP/1.1\r\nhost: x\r\n\r\n");
+    assert_eq!(door.raw(put).await.status, 200);
+
+    let found = ask(&door, "/nacos/v3/console/rnacos/services").await;
+    let rows = found["pageItems"].as_array().expect("a page").iter();
+    let number = |row: &Value, name: &str| row[name].as_u64().expect("a number");
+    let rows: Vec<_> = rows
+        .map(|row| {
+            let name = row["name"].as_str().expect("a name");
+            (
+                name,
+                number(row, "healthy"),
+                number(row, "failing"),
+                number(row, "out"),
+            )
+        })
+        .collect();
+    assert_eq!(
+        rows,
+        [
+            ("d-down", 0, 1, 0),
+            ("c-failing", 1, 1, 0),
+            ("a-fine", 1, 0, 0),
+            ("b-out", 1, 0, 1)
+        ]
+    );
+    let counts = ["troubled", "instances", "out"].map(|name| number(&found, name));
+    assert_eq!(counts, [2, 6, 1]);
+
+    let machines = "/nacos/v3/console/rnacos/machines?out=true";
+    let found = ask(&door, machines).await;
+    let found = found.as_array().expect("instances");
+    assert_eq!(found.len(), 1, "{found:?}");
+    assert_eq!(
+        (&found[0]["ip"], &found[0]["others"]),
+        (&json!("10.0.0.2"), &json!(1))
+    );
+    let elsewhere = ask(&door, &format!("{machines}&address=10.0.0.1")).await;
+    assert_eq!(elsewhere, json!([]));
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_service_whose_last_instance_dies_is_listed_until_somebody_dismisses_it() {
+    let door = open().await;
+    let register = async |service: &str, metadata: &str| {
+        let form = format!("serviceName={service}&ip=10.0.0.7&port=80&metadata={metadata}");
+        assert_eq!(door.post("/nacos/v1/ns/instance", &form).await.status, 200);
+    };
+    let delete = async |target: &str| {
+        let request = format!("DELETE {target} HTTP/1.1\r\nhost: x\r\n\r\n");
+        assert_eq!(door.raw(request).await.status, 200, "{target}");
+    };
+    register("stock", "").await;
+    delete("/nacos/v1/ns/instance?serviceName=stock&ip=10.0.0.7&port=80").await;
+    let dies_soon = "preserved.heart.beat.interval=500,preserved.heart.beat.timeout=1000,\
+                     preserved.ip.delete.timeout=1000";
+    register("cart", dies_soon).await;
+    let lost = async || {
+        let found = ask(&door, "/nacos/v3/console/rnacos/services").await;
+        assert!(found["pageItems"].is_array(), "{found}");
+        let lost = found["lost"].as_array().expect("a list");
+        lost.iter().map(|lost| lost["name"].clone()).collect::<Vec<_>>()
+    };
+    tokio::time::timeout(Duration::from_secs(90), async {
+        while lost().await.is_empty() {
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+    })
+    .await
+    .expect("the service is lost");
+    assert_eq!(lost().await, ["cart"], "the other one was deregistered");
+    delete("/nacos/v3/console/rnacos/services/lost?serviceName=cart").await;
+    assert!(lost().await.is_empty());
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failing_check_is_told_with_its_reason() {
+    let door = Door::open(&[
+        ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
+        ("RNACOS_NAMING_HEALTH_CHECKS", "tcp"),
+        ("RNACOS_NAMING_HEALTH_CHECK_NETWORKS", "127.0.0.0/8"),
+    ])
+    .await;
+    // Bound but not listening, so that no other process can use the port.
+    let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
+    let any = std::net::SocketAddr::from(([127, 0, 0, 1], 0));
+    socket.bind(any).expect("a port");
+    let port = socket.local_addr().expect("its address").port();
+    let form = format!("serviceName=s&ip=127.0.0.1&port={port}&ephemeral=false");
+    assert_eq!(door.post("/nacos/v1/ns/instance", &form).await.status, 200);
+    let list = "/nacos/v3/console/ns/instance/list?serviceName=s";
+    let failing = tokio::time::timeout(Duration::from_secs(60), async {
+        loop {
+            let found = ask(&door, list).await["pageItems"][0].clone();
+            if found["healthy"] == false {
+                return found;
+            }
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    });
+    let failing = failing.await.expect("it is checked");
+    assert_eq!(failing["check"]["error"], "connection refused", "{failing}");
+    assert!(failing["check"]["failures"].as_u64() >= Some(1), "{failing}");
+    let ms = |value: &Value| value.as_i64().expect("a time");
+    assert!(
+        ms(&failing["check"]["atMs"]) <= ms(&failing["sinceMs"]) + 5_000,
+        "{failing}"
+    );
+    assert!(failing.get("lastBeatMs").is_none(), "{failing}");
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn searches_that_people_type_do_not_distinguish_capitals() {
+    let door = open().await;
+    publish(&door, "public", "Gateway.yaml", "url:+jdbc:Oracle").await;
+    let form = "serviceName=Shop&ip=Host-1&port=80&ephemeral=false";
+    assert_eq!(door.post("/nacos/v1/ns/instance", form).await.status, 200);
+    let count = async |target: &str| {
+        let found = ask(&door, target).await;
+        let rows = found.as_array().map(Vec::len);
+        rows.map_or_else(|| found["totalCount"].clone(), |count| json!(count))
+    };
+    for (target, found) in [
+        ("/nacos/v3/console/rnacos/configs?name=GATEWAY", 1),
+        ("/nacos/v3/console/rnacos/configs?content=oracle", 1),
+        ("/nacos/v3/console/rnacos/configs?content=mysql", 0),
+        ("/nacos/v3/console/rnacos/services?name=sHOP", 1),
+        ("/nacos/v3/console/rnacos/services?instance=host-1:80", 1),
+        ("/nacos/v3/console/rnacos/machines?address=HOST", 1),
+        ("/nacos/v3/console/rnacos/machines?address=host-1&exact=true", 1),
+        (
+            "/nacos/v3/admin/ns/service/list?serviceNameParam=shop&ignoreCase=true",
+            1,
+        ),
+        // As in Nacos.
+        ("/nacos/v3/admin/ns/service/list?serviceNameParam=shop", 0),
+        ("/nacos/v3/admin/cs/config/list?search=blur&dataId=gateway*", 0),
+    ] {
+        assert_eq!(count(target).await, found, "{target}");
+    }
+    let names = "/nacos/v3/admin/cs/config/names?dataId=*gateway*";
+    assert_eq!(door.get(names).await.body, "");
+    let found = door.get(&format!("{names}&ignoreCase=true")).await.body;
+    assert!(found.contains("Gateway.yaml"), "{found}");
+    let changes = ask(
+        &door,
+        "/nacos/v3/console/rnacos/audit?target=GATEWAY&action=Config",
+    )
+    .await;
+    assert_eq!(changes["items"].as_array().map(Vec::len), Some(1), "{changes}");
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn thousands_of_configs_are_exported_by_a_form_and_rows_count_variants() {
+    let door = open().await;
+    publish(&door, "public", "a", "1").await;
+    let variant = "dataId=a&groupName=g&grayName=canary&grayRuleExp=env=canary&content=2";
+    let answer = door.post("/nacos/v3/console/cs/config/gray", variant).await;
+    assert_eq!(answer.status, 200, "{}", answer.body);
+    publish(&door, "public", "b", "1").await;
+    let found = ask(&door, "/nacos/v3/console/rnacos/configs?order=name").await;
+    let rows = found["pageItems"].as_array().expect("a page");
+    let variants: Vec<_> = rows.iter().map(|row| row["variants"].clone()).collect();
+    assert_eq!(variants, [1, 0]);
+    let id = rows[0]["id"].as_str().expect("an id");
+    // As long as for 10,000 configs.
+    let ids = format!("ids={id}{}", ",999999999".repeat(10_000));
+    let answer = door.post("/nacos/v3/console/cs/config/export2", &ids).await;
+    assert_eq!(answer.status, 200);
+    assert!(answer.body.starts_with("PK"), "a zip file");
+    // The file has no place for namespaces.
+    publish(&door, "prod", "a", "1").await;
+    let found = ask(&door, "/nacos/v3/console/rnacos/configs?name=a").await;
+    let rows = found["pageItems"].as_array().expect("a page").iter();
+    let ids: Vec<_> = rows.filter_map(|row| row["id"].as_str()).collect();
+    let answer = door
+        .post(
+            "/nacos/v3/console/cs/config/export2",
+            &format!("ids={}", ids.join(",")),
+        )
+        .await;
+    assert_eq!(answer.status, 400, "{}", answer.body);
+    assert!(answer.body.contains("in several namespaces"), "{}", answer.body);
+    door.close().await;
+}

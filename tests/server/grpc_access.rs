@@ -1,0 +1,259 @@
+//! Permissions of requests over gRPC, and what happens to listeners and subscriptions when permissions are revoked.
+
+use std::fmt::Write as _;
+
+use proto::nacos::ai::{McpServerEndpointRequest, QueryMcpServerRequest};
+use proto::nacos::config::{
+    ConfigBatchListenRequest, ConfigFuzzyWatchRequest, ConfigPublishRequest, ConfigQueryRequest,
+    ConfigRemoveRequest, ListenContext,
+};
+use proto::nacos::lock::{LockInstance, LockOperationRequest};
+use proto::nacos::naming::{
+    BatchInstanceRequest, Instance, InstanceRequest, NamingFuzzyWatchRequest, PersistentInstanceRequest,
+    ServiceListRequest, ServiceQueryRequest, SubscribeServiceRequest,
+};
+use proto::nacos::remote::HealthCheckRequest;
+use support::accounts::{guarded, is_reviewed, post, token, user};
+use support::grpc_node::Client;
+
+fn publish(content: &str) -> ConfigPublishRequest<'_> {
+    ConfigPublishRequest {
+        data_id: "a".into(),
+        group: "g".into(),
+        tenant: "dev".into(),
+        content: content.into(),
+        ..ConfigPublishRequest::default()
+    }
+}
+
+fn listen() -> ConfigBatchListenRequest<'static> {
+    ConfigBatchListenRequest {
+        listen: true,
+        config_listen_contexts: vec![ListenContext {
+            data_id: "a".into(),
+            group: "g".into(),
+            tenant: "dev".into(),
+            md5: "".into(),
+        }],
+        ..ConfigBatchListenRequest::default()
+    }
+}
+
+fn register(port: i32) -> InstanceRequest<'static> {
+    InstanceRequest {
+        namespace: "dev".into(),
+        group_name: "g".into(),
+        service_name: "s".into(),
+        kind: "registerInstance".into(),
+        instance: Instance {
+            ip: "10.0.0.1".into(),
+            port,
+            ..Instance::default()
+        },
+        ..InstanceRequest::default()
+    }
+}
+
+fn subscribe() -> SubscribeServiceRequest<'static> {
+    SubscribeServiceRequest {
+        namespace: "dev".into(),
+        group_name: "g".into(),
+        service_name: "s".into(),
+        subscribe: true,
+        ..SubscribeServiceRequest::default()
+    }
+}
+
+/// Writes a line for each type of request, with `yes` or `-` (refused) for each user.
+macro_rules! lines {
+    ($table:ident, $clients:ident, $($request:expr;)*) => {
+        $(
+            let request = $request;
+            let mut line = format!("{:<30}", name_of(&request));
+            for (name, client, token) in &mut $clients {
+                let answer = client.ask_with(&request, &[("accessToken", token)]).await;
+                let may = if answer.body["errorCode"] == 403 { "-" } else { "yes" };
+                write!(line, " {may:<width$}", width = name.len()).expect("a text");
+            }
+            writeln!($table, "{}", line.trim_end()).expect("a text");
+        )*
+    };
+}
+
+fn name_of<M: proto::nacos::Message>(_: &M) -> &'static str {
+    M::TYPE
+}
+
+/// The table is in a file, so that reviewers see changes of it. `REWRITE=1 cargo test --test server grpc_access` updates the
+/// file.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_matrix_of_rights_is_the_one_that_was_reviewed() {
+    let door = guarded().await;
+    let admin = token(&door, "nacos").await;
+    let mut clients = Vec::new();
+    for (name, resource, action) in [
+        ("nobody", "", ""),
+        ("reader", "dev:*:*", "r"),
+        ("writer", "dev:*:*", "rw"),
+        ("group", "dev:other:*", "rw"),
+        ("other", "test:*:*", "rw"),
+        ("admin", "", ""),
+    ] {
+        let token = match name {
+            "nobody" => String::new(),
+            "admin" => admin.clone(),
+            name => user(&door, &admin, name, resource, action).await,
+        };
+        clients.push((name, Client::at(door.grpc_address()).await, token));
+    }
+    let mut table = String::from(
+        "Who may ask what of namespace dev, group g over gRPC, when applications need a login.\n\n",
+    );
+    let names: Vec<_> = clients.iter().map(|(name, ..)| *name).collect();
+    writeln!(table, "{:<30} {}", "", names.join(" ")).expect("a text");
+    lines! { table, clients,
+        HealthCheckRequest::default();
+        ConfigQueryRequest { data_id: "a".into(), group: "g".into(), tenant: "dev".into(), ..ConfigQueryRequest::default() };
+        publish("1");
+        ConfigRemoveRequest { data_id: "a".into(), group: "g".into(), tenant: "dev".into(), ..ConfigRemoveRequest::default() };
+        listen();
+        ConfigFuzzyWatchRequest {
+            group_key_pattern: "dev>>g>>*".into(), watch_type: "WATCH".into(), ..ConfigFuzzyWatchRequest::default()
+        };
+        register(1);
+        BatchInstanceRequest {
+            namespace: "dev".into(), group_name: "g".into(), service_name: "s".into(),
+            kind: "batchRegisterInstance".into(), ..BatchInstanceRequest::default()
+        };
+        PersistentInstanceRequest {
+            namespace: "dev".into(), group_name: "g".into(), service_name: "p".into(),
+            kind: "registerInstance".into(),
+            instance: Instance { ip: "10.0.0.1".into(), port: 1, ..Instance::default() },
+            ..PersistentInstanceRequest::default()
+        };
+        ServiceQueryRequest {
+            namespace: "dev".into(), group_name: "g".into(), service_name: "s".into(), ..ServiceQueryRequest::default()
+        };
+        subscribe();
+        ServiceListRequest {
+            namespace: "dev".into(), group_name: "g".into(), page_no: 1, page_size: 9, ..ServiceListRequest::default()
+        };
+        LockOperationRequest {
+            operation: "RELEASE".into(),
+            instance: LockInstance { key: "k".into(), lock_type: "NACOS_LOCK".into(), ..LockInstance::default() },
+            ..LockOperationRequest::default()
+        };
+        NamingFuzzyWatchRequest {
+            group_key_pattern: "dev>>g>>*".into(), watch_type: "WATCH".into(), ..NamingFuzzyWatchRequest::default()
+        };
+        QueryMcpServerRequest { namespace: "dev".into(), name: "m".into(), ..QueryMcpServerRequest::default() };
+        McpServerEndpointRequest {
+            namespace: "dev".into(), name: "m".into(), address: "10.0.0.1".into(), port: 1,
+            kind: "registerEndpoint".into(), ..McpServerEndpointRequest::default()
+        };
+    }
+    is_reviewed("rights_grpc.txt", &table);
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rights_that_are_taken_end_what_they_were_for_and_nothing_else() {
+    let door = guarded().await;
+    let admin = token(&door, "nacos").await;
+    let reader = user(&door, &admin, "reader", "dev:*:*", "r").await;
+    let keeper = user(&door, &admin, "keeper", "dev:*:*", "rw").await;
+    let mut writer = Client::at(door.grpc_address()).await;
+    let (mut loses, mut keeps) = (
+        Client::at(door.grpc_address()).await,
+        Client::at(door.grpc_address()).await,
+    );
+    for (client, token) in [(&mut loses, &reader), (&mut keeps, &keeper)] {
+        let header = [("accessToken", token.as_str())];
+        assert_eq!(
+            client.ask_with(&subscribe(), &header).await.body["resultCode"],
+            200
+        );
+        assert_eq!(client.ask_with(&listen(), &header).await.body["resultCode"], 200);
+    }
+
+    let revoke = format!(
+        "DELETE /nacos/v1/auth/permissions?role=of-reader&resource=dev:*:*&action=r&accessToken={admin} HTTP/1.1\r\n\
+         host: x\r\n\r\n"
+    );
+    assert_eq!(door.raw(revoke).await.status, 200);
+    // A change of permissions takes effect within a second.
+    tokio::time::sleep(std::time::Duration::from_millis(1_200)).await;
+
+    let header = [("accessToken", admin.as_str())];
+    assert_eq!(
+        writer.ask_with(&register(80), &header).await.body["resultCode"],
+        200
+    );
+    assert_eq!(
+        writer.ask_with(&publish("1"), &header).await.body["resultCode"],
+        200
+    );
+    let mut told = vec![
+        keeps.pushed().await.type_name().to_owned(),
+        keeps.pushed().await.type_name().to_owned(),
+    ];
+    told.sort_unstable();
+    assert_eq!(told, ["ConfigChangeNotifyRequest", "NotifySubscriberRequest"]);
+    let waited = tokio::time::timeout(std::time::Duration::from_millis(500), loses.pushed()).await;
+    assert!(waited.is_err(), "told of {}", waited.expect("a push").type_name());
+
+    // A waiting poll is refused at the moment at which it would report a change.
+    let token = user(&door, &admin, "poller", "dev:*:*", "r").await;
+    let poll = format!(
+        "POST /nacos/v1/cs/configs/listener?accessToken={token} HTTP/1.1\r\nhost: x\r\nLong-Pulling-Timeout: 30000\r\n\
+         content-type: application/x-www-form-urlencoded\r\ncontent-length: 81\r\n\r\n\
+         Listening-Configs=a%02g%02c4ca4238a0b923820dcc509a6f75849b%02dev%01&ignored=aaaaa"
+    );
+    let (held, ()) = tokio::join!(door.raw(poll), async {
+        tokio::time::sleep(std::time::Duration::from_millis(300)).await;
+        let delete = "role=of-poller&username=poller";
+        let delete =
+            format!("DELETE /nacos/v1/auth/roles?{delete}&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n");
+        assert_eq!(door.raw(delete).await.status, 200);
+        let written = post(
+            &door,
+            "/nacos/v1/cs/configs",
+            "dataId=a&group=g&tenant=dev&content=2",
+            &admin,
+        );
+        assert_eq!(written.await.body, "true");
+    });
+    assert_eq!(held.status, 403, "{held:?}");
+    door.close().await;
+}
+
+/// At feature level 1 there are no users yet. Clients try another node, and keep their copies of configs.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_knows_no_users_refuses_like_a_starting_one() {
+    let settings = [
+        ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
+        ("RNACOS_INIT_ADMIN_PASSWORD", support::accounts::PASSWORD),
+        ("RNACOS_FEATURE_LEVEL_MAX", "1"),
+    ];
+    let door = support::door::Door::open(&settings).await;
+    let mut client = Client::at(door.grpc_address()).await;
+    let query = ConfigQueryRequest {
+        data_id: "a".into(),
+        group: "g".into(),
+        ..ConfigQueryRequest::default()
+    };
+    let refused = [
+        client.ask(&query).await,
+        client.ask(&publish("1")).await,
+        client.ask(&listen()).await,
+        client.ask(&register(1)).await,
+        client.ask(&subscribe()).await,
+    ];
+    for answer in refused {
+        assert_eq!(answer.body["errorCode"], 300, "{answer:?}");
+        // In an answer of its own type, 300 would say that there is no such config.
+        let is_about_configs = answer.type_name.starts_with("Config");
+        assert!(!is_about_configs, "{answer:?}");
+    }
+    door.close().await;
+}

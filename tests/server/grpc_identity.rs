@@ -1,0 +1,410 @@
+//! Who the client of a gRPC connection is, and what it is told of, while logins, rights and tokens change.
+//!
+//! SDKs that wait for changes send nothing but health checks, without a login. The tests send them between all steps.
+
+use std::time::Duration;
+use support::grpc_client as client;
+
+use domain::access::{Claims, TokenKeys};
+use proto::nacos::Payload;
+use proto::nacos::config::{
+    ConfigBatchListenRequest, ConfigFuzzyWatchRequest, ConfigQueryRequest, ListenContext,
+};
+use proto::nacos::naming::{Instance, InstanceRequest, SubscribeServiceRequest};
+use proto::nacos::remote::HealthCheckRequest;
+use serde_json::Value;
+use support::accounts::{PASSWORD, guarded, login, post, token, user};
+use support::door::Door;
+use support::grpc_node::{Answer, Client};
+
+/// Time limit that only a bug exceeds.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// `errorCode` for a config that does not exist.
+const NOT_FOUND: i32 = 300;
+
+/// A client that behaves like an SDK with this login.
+struct App {
+    client: Client,
+    token: String,
+}
+
+impl App {
+    async fn new(door: &Door, token: &str) -> App {
+        App {
+            client: Client::at(door.grpc_address()).await,
+            token: token.to_owned(),
+        }
+    }
+
+    async fn ask<M: proto::nacos::Message>(&mut self, request: &M) -> Answer {
+        let answer = self
+            .client
+            .ask_with(request, &[("accessToken", self.token.as_str())])
+            .await;
+        let health = self.client.ask(&HealthCheckRequest::default()).await;
+        assert_eq!(health.body["resultCode"], 200);
+        answer
+    }
+
+    /// Listens to configs of group `g`. Returns the names in the answer, or the error code.
+    async fn listen(&mut self, names: &[&str]) -> Result<Vec<String>, Value> {
+        let answer = self.ask(&listen(names)).await;
+        if answer.body["resultCode"] != 200 {
+            return Err(answer.body["errorCode"].clone());
+        }
+        let changed = answer.body["changedConfigs"].as_array().expect("configs").iter();
+        Ok(changed
+            .map(|config| config["dataId"].as_str().expect("a name").to_owned())
+            .collect())
+    }
+
+    async fn subscribe(&mut self) -> Answer {
+        self.ask(&SubscribeServiceRequest {
+            namespace: "dev".into(),
+            group_name: "g".into(),
+            service_name: "s".into(),
+            subscribe: true,
+            ..SubscribeServiceRequest::default()
+        })
+        .await
+    }
+
+    async fn read(&mut self, name: &str) -> Answer {
+        self.ask(&ConfigQueryRequest {
+            data_id: name.into(),
+            group: "g".into(),
+            tenant: "dev".into(),
+            ..ConfigQueryRequest::default()
+        })
+        .await
+    }
+
+    /// What the next push is about: the name of a config, or `service` with the number of its instances.
+    async fn told(&mut self) -> String {
+        let push = tokio::time::timeout(PATIENCE, self.client.pushed()).await;
+        let push = push.expect("a push arrives");
+        let text = subject(&push);
+        let answer = push.type_name().replace("Request", "Response");
+        self.client.acknowledge(&push, &answer).await;
+        text
+    }
+}
+
+fn listen(names: &[&str]) -> ConfigBatchListenRequest<'static> {
+    let context = |name: &&str| ListenContext {
+        data_id: (*name).to_owned().into(),
+        group: "g".into(),
+        tenant: "dev".into(),
+        md5: "".into(),
+    };
+    ConfigBatchListenRequest {
+        listen: true,
+        config_listen_contexts: names.iter().map(context).collect(),
+        ..ConfigBatchListenRequest::default()
+    }
+}
+
+fn subject(push: &Payload) -> String {
+    let body = client::json(push);
+    match push.type_name() {
+        "ConfigChangeNotifyRequest" => body["dataId"].as_str().expect("a name").to_owned(),
+        "NotifySubscriberRequest" => {
+            let hosts = body["serviceInfo"]["hosts"].as_array().expect("hosts");
+            format!("service {}", hosts.len())
+        }
+        other => other.to_owned(),
+    }
+}
+
+async fn publish(door: &Door, admin: &str, name: &str, content: &str) {
+    let form = format!("dataId={name}&group=g&tenant=dev&content={content}");
+    assert_eq!(
+        post(door, "/nacos/v1/cs/configs", &form, admin).await.body,
+        "true"
+    );
+}
+
+async fn grant(door: &Door, admin: &str, role: &str, resource: &str) {
+    let form = format!("role={role}&resource={resource}&action=r");
+    let granted = post(door, "/nacos/v1/auth/permissions", &form, admin).await;
+    assert_eq!(granted.status, 200, "{granted:?}");
+}
+
+async fn delete(door: &Door, admin: &str, target: &str) {
+    let request = format!("DELETE /nacos/v1/auth/{target}&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n");
+    assert_eq!(door.raw(request).await.status, 200);
+}
+
+/// Waits until the server has checked the permissions of all connected clients at least once after this call.
+async fn reviewed(door: &Door, admin: &str) {
+    static NUMBER: std::sync::atomic::AtomicUsize = std::sync::atomic::AtomicUsize::new(0);
+    let number = NUMBER.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+    // When the second client has lost its rights, the check in which the first one lost them is complete.
+    for part in ["first", "second"] {
+        let name = format!("{part}-{number}");
+        let mut witness = App::new(door, &user(door, admin, &name, "dev:*:*", "r").await).await;
+        assert_eq!(witness.listen(&[&name]).await, Ok(Vec::new()));
+        let listeners =
+            format!("/nacos/v1/cs/configs/listener?dataId={name}&group=g&tenant=dev&accessToken={admin}");
+        assert!(door.get(&listeners).await.body.contains("10.1.2.3"));
+        delete(door, admin, &format!("users?username={name}")).await;
+        while door.get(&listeners).await.body.contains("10.1.2.3") {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    }
+}
+
+async fn register(door: &Door, admin: &str) -> App {
+    let mut provider = App::new(door, admin).await;
+    let request = InstanceRequest {
+        namespace: "dev".into(),
+        group_name: "g".into(),
+        service_name: "s".into(),
+        kind: "registerInstance".into(),
+        instance: Instance {
+            ip: "10.0.0.1".into(),
+            port: 80,
+            ..Instance::default()
+        },
+        ..InstanceRequest::default()
+    };
+    assert_eq!(provider.ask(&request).await.body["resultCode"], 200);
+    provider
+}
+
+async fn told_of_both(app: &mut App) {
+    let mut told = [app.told().await, app.told().await];
+    told.sort_unstable();
+    assert_eq!(told, ["a", "service 1"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn requests_without_a_login_end_nothing() {
+    let door = guarded().await;
+    let admin = token(&door, "nacos").await;
+    let reader = user(&door, &admin, "reader", "dev:*:*", "r").await;
+    let mut app = App::new(&door, &reader).await;
+    assert_eq!(app.listen(&["a"]).await, Ok(Vec::new()));
+    assert_eq!(app.subscribe().await.body["resultCode"], 200);
+    // Neither a refused request without a login nor one with a wrong token says who the client is.
+    for other in ["", "nonsense"] {
+        let right = std::mem::replace(&mut app.token, other.to_owned());
+        assert_eq!(app.read("a").await.body["errorCode"], 403);
+        app.token = right;
+    }
+    reviewed(&door, &admin).await;
+    let _provider = register(&door, &admin).await;
+    publish(&door, &admin, "a", "1").await;
+    told_of_both(&mut app).await;
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn requiring_logins_ends_only_what_has_none() {
+    let door = Door::open(&[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]).await;
+    while !door
+        .post("/nacos/v1/auth/login", &login("nacos"))
+        .await
+        .body
+        .contains(r#""globalAdmin":true"#)
+    {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    let admin = token(&door, "nacos").await;
+    let reader = user(&door, &admin, "reader", "dev:*:*", "r").await;
+    let (mut app, mut anonymous) = (App::new(&door, &reader).await, App::new(&door, "").await);
+    for app in [&mut app, &mut anonymous] {
+        assert_eq!(app.listen(&["a"]).await, Ok(Vec::new()));
+        assert_eq!(app.subscribe().await.body["resultCode"], 200);
+    }
+    let observed = format!("/nacos/v3/console/rnacos/access/observed?accessToken={admin}");
+    let observed: Value = serde_json::from_str(&door.get(&observed).await.body).expect("a list");
+    let refused = observed["data"]["requests"].as_array().expect("requests");
+    assert!(!refused.is_empty(), "{observed}");
+    assert!(refused.iter().all(|row| row["user"] == ""), "{observed}");
+    let put = format!(
+        "PUT /nacos/v3/console/rnacos/access/required?required=true&force=true&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n"
+    );
+    assert_eq!(door.raw(put).await.status, 200);
+    reviewed(&door, &admin).await;
+    let _provider = register(&door, &admin).await;
+    publish(&door, &admin, "a", "1").await;
+    told_of_both(&mut app).await;
+    let waited = tokio::time::timeout(Duration::from_millis(500), anonymous.client.pushed()).await;
+    assert!(waited.is_err(), "a client without a login is told of changes");
+    // As soon as it has a login, it is told of what it has missed.
+    anonymous.token = reader;
+    anonymous.read("other").await;
+    told_of_both(&mut anonymous).await;
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_password_ends_older_logins_unless_they_are_kept() {
+    let door = guarded().await;
+    let admin = token(&door, "nacos").await;
+    let _provider = register(&door, &admin).await;
+    let reader = user(&door, &admin, "reader", "dev:*:*", "r").await;
+    let mut app = App::new(&door, &reader).await;
+    assert_eq!(app.listen(&["a"]).await, Ok(Vec::new()));
+    let change = async |more: &str| {
+        let password = PASSWORD.replace(' ', "+");
+        let form = format!("username=reader&newPassword={password}{more}&accessToken={admin}");
+        let put = format!("PUT /nacos/v1/auth/users?{form} HTTP/1.1\r\nhost: x\r\n\r\n");
+        assert_eq!(door.raw(put).await.status, 200);
+        reviewed(&door, &admin).await;
+    };
+    change("2&keepTokens=true").await;
+    publish(&door, &admin, "a", "1").await;
+    assert_eq!(app.told().await, "a");
+
+    change("").await;
+    publish(&door, &admin, "a", "2").await;
+    let waited = tokio::time::timeout(Duration::from_millis(500), app.client.pushed()).await;
+    assert!(
+        waited.is_err(),
+        "a login with the old password is told of changes"
+    );
+    app.token = token(&door, "reader").await;
+    app.read("other").await;
+    assert_eq!(app.told().await, "a");
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_forbidden_config_hides_no_other_and_is_told_once_it_is_allowed() {
+    let door = guarded().await;
+    let admin = token(&door, "nacos").await;
+    for name in ["a", "b"] {
+        publish(&door, &admin, name, "1").await;
+    }
+    let reader = user(&door, &admin, "reader", "dev:g:config/a", "r").await;
+    let mut app = App::new(&door, &reader).await;
+    // A forbidden config in the answer would be read, refused, and asked for again at once.
+    assert_eq!(app.listen(&["a", "b"]).await, Ok(vec!["a".to_owned()]));
+    assert_eq!(app.listen(&["b"]).await, Err(403.into()));
+    publish(&door, &admin, "b", "2").await;
+    publish(&door, &admin, "a", "2").await;
+    assert_eq!(app.told().await, "a");
+
+    // The client sends no new request.
+    grant(&door, &admin, "of-reader", "dev:g:config/b").await;
+    assert_eq!(app.told().await, "b");
+    delete(
+        &door,
+        &admin,
+        "permissions?role=of-reader&resource=dev:g:config/b&action=r",
+    )
+    .await;
+    reviewed(&door, &admin).await;
+    publish(&door, &admin, "b", "3").await;
+    publish(&door, &admin, "a", "3").await;
+    assert_eq!(app.told().await, "a");
+    grant(&door, &admin, "of-reader", "dev:g:config/b").await;
+    assert_eq!(app.told().await, "b");
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_refused_subscription_is_served_once_it_is_allowed() {
+    let door = guarded().await;
+    let admin = token(&door, "nacos").await;
+    let _provider = register(&door, &admin).await;
+    let reader = user(&door, &admin, "reader", "dev:other:*", "r").await;
+    let mut app = App::new(&door, &reader).await;
+    assert_eq!(app.subscribe().await.body["errorCode"], 403);
+    grant(&door, &admin, "of-reader", "dev:g:*").await;
+    assert_eq!(app.told().await, "service 1");
+    // A client whose token has ended subscribes, and another thread of the same SDK logs in again.
+    let mut late = App::new(&door, "ended").await;
+    assert_eq!(late.subscribe().await.body["errorCode"], 403);
+    late.token = reader;
+    late.read("any").await;
+    assert_eq!(late.told().await, "service 1");
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pattern_shows_the_names_that_the_client_may_read() {
+    let door = guarded().await;
+    let admin = token(&door, "nacos").await;
+    for name in ["a", "b"] {
+        publish(&door, &admin, name, "1").await;
+    }
+    let reader = user(&door, &admin, "reader", "dev:g:config/a", "r").await;
+    let mut app = App::new(&door, &reader).await;
+    let watch = ConfigFuzzyWatchRequest {
+        group_key_pattern: "dev>>g>>*".into(),
+        watch_type: "WATCH".into(),
+        ..ConfigFuzzyWatchRequest::default()
+    };
+    assert_eq!(app.ask(&watch).await.body["resultCode"], 200);
+    let push = app.client.pushed().await;
+    let contexts = client::json(&push)["contexts"].clone();
+    assert_eq!(contexts.as_array().map(Vec::len), Some(1), "{contexts}");
+    assert_eq!(contexts[0]["groupKey"], "a+g+dev");
+    app.client
+        .acknowledge(&push, "ConfigFuzzyWatchSyncResponse")
+        .await;
+    grant(&door, &admin, "of-reader", "dev:g:config/b").await;
+    let push = app.client.pushed().await;
+    assert_eq!(client::json(&push)["groupKey"], "b+g+dev");
+    door.close().await;
+}
+
+/// Secret of the tokens in the following test, base64.
+const SECRET: &str = "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=";
+
+/// The same login with a token that expires in a moment.
+fn short(token: &str) -> String {
+    let keys = TokenKeys::parse(SECRET).expect("a secret");
+    let now = std::time::UNIX_EPOCH.elapsed().expect("a date").as_secs();
+    let claims = keys.read(token, now).expect("a token");
+    keys.sign(&Claims {
+        expires_s: now + 3,
+        ..claims
+    })
+}
+
+/// Some clients never renew their token.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_expired_token_counts_on_the_connection_that_has_used_it() {
+    let settings = [
+        ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
+        ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
+        ("RNACOS_TOKEN_SECRET_KEY", SECRET),
+    ];
+    let door = Door::open(&settings).await;
+    while door.post("/nacos/v1/auth/login", &login("nacos")).await.status != 200 {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    let admin = token(&door, "nacos").await;
+    let (stays, changes) = (
+        user(&door, &admin, "stays", "dev:*:*", "r").await,
+        user(&door, &admin, "changes", "dev:*:*", "r").await,
+    );
+    let (stays, changes) = (short(&stays), short(&changes));
+    let (mut app, mut changed) = (App::new(&door, &stays).await, App::new(&door, &changes).await);
+    for app in [&mut app, &mut changed] {
+        assert_eq!(app.read("a").await.body["errorCode"], NOT_FOUND);
+    }
+    for token in [&stays, &changes] {
+        let read = format!("/nacos/v1/cs/configs?dataId=a&group=g&tenant=dev&accessToken={token}");
+        while !door.get(&read).await.body.contains("token expired!") {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    }
+    assert_eq!(app.read("a").await.body["errorCode"], NOT_FOUND);
+    let mut newcomer = App::new(&door, &stays).await;
+    assert_eq!(newcomer.read("a").await.body["errorCode"], 403);
+
+    // A login that an administrator has ended counts no more.
+    let form = "username=changes&newPassword=another+long+one";
+    let put = format!("PUT /nacos/v1/auth/users?{form}&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n");
+    assert_eq!(door.raw(put).await.status, 200);
+    assert_eq!(changed.read("a").await.body["errorCode"], 403);
+    delete(&door, &admin, "users?username=stays").await;
+    assert_eq!(app.read("a").await.body["errorCode"], 403);
+    door.close().await;
+}

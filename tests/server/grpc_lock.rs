@@ -1,0 +1,122 @@
+//! Distributed locks over gRPC, as used by clients of Nacos 3.0 and 3.3.
+
+use proto::nacos::lock::{LockInstance, LockOperationRequest};
+use serde_json::{Value, json};
+use support::grpc_client as client;
+use support::grpc_node::{Client, Node};
+
+fn operation<'a>(
+    operation: &'a str,
+    kind: &'a str,
+    owner: Option<&'a str>,
+    (lease_ms, wait_ms): (i64, i64),
+) -> LockOperationRequest<'a> {
+    LockOperationRequest {
+        operation: operation.into(),
+        instance: LockInstance {
+            key: "k1".into(),
+            lock_type: kind.into(),
+            expired_time: Some(lease_ms),
+            owner: owner.map(Into::into),
+            wait_time: Some(wait_ms),
+        },
+        ..LockOperationRequest::default()
+    }
+}
+
+/// `lockResult` of the answer, without the fencing token, whose value is not predictable.
+async fn asked(client: &mut Client, request: &LockOperationRequest<'_>) -> Value {
+    let mut answer = client.ask(request).await;
+    assert_eq!(answer.type_name, "LockOperationResponse");
+    assert_eq!(
+        (&answer.body["resultCode"], &answer.body["errorCode"]),
+        (&json!(200), &json!(0))
+    );
+    let mut told = answer.body["lockResult"].take();
+    assert_eq!(
+        answer.body["result"], told["success"],
+        "older clients read this one"
+    );
+    if let Some(told) = told.as_object_mut() {
+        told.remove("fencingToken");
+    }
+    told
+}
+
+fn held(count: i32) -> Value {
+    json!({"success": true, "reentrantCount": count, "waitPosition": -1, "waiting": false})
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_holder_goes_first_and_who_waits_is_told() {
+    let node = Node::start().await;
+    let (mut one, mut other) = (node.client().await, node.client().await);
+    let (a, b) = (Some("uuid:1"), Some("uuid:2"));
+    let reentrant = |what, owner, wait| operation(what, "REENTRANT", owner, (-1, wait));
+    // A new cluster reaches the feature level for locks shortly after its start.
+    while one.ask(&reentrant("RELEASE", a, 0)).await.body["resultCode"] != 200 {
+        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+    }
+    assert_eq!(asked(&mut one, &reentrant("ACQUIRE", a, 300_000)).await, held(1));
+    let waits = json!({"success": false, "reentrantCount": 0, "waitPosition": 0, "waiting": true});
+    assert_eq!(asked(&mut other, &reentrant("ACQUIRE", b, 300_000)).await, waits);
+    assert_eq!(asked(&mut one, &reentrant("ACQUIRE", a, 300_000)).await, held(2));
+    let renewed = one.ask(&reentrant("RENEW", a, 0)).await;
+    assert_eq!(
+        renewed.body,
+        json!({"resultCode": 200, "errorCode": 0, "success": true, "result": true})
+    );
+    assert_eq!(asked(&mut one, &reentrant("RELEASE", a, 0)).await, held(1));
+    assert_eq!(asked(&mut one, &reentrant("RELEASE", a, 0)).await, held(0));
+
+    let push = other.pushed().await;
+    assert_eq!(push.type_name(), "LockNotificationRequest");
+    let mut told = client::json(&push);
+    drop(told["requestId"].take());
+    assert_eq!(
+        told,
+        json!({"requestId": null, "module": "lock", "headers": {}, "lockKey": "k1", "lockType": "REENTRANT",
+            "owner": "uuid:2", "notificationType": "AVAILABLE"})
+    );
+    assert_eq!(
+        asked(&mut other, &reentrant("ACQUIRE", b, 300_000)).await,
+        held(1)
+    );
+    let refused = asked(&mut one, &reentrant("ACQUIRE", a, -1)).await;
+    assert_eq!(
+        (&refused["success"], &refused["waiting"]),
+        (&json!(false), &json!(false))
+    );
+    let wrong = one.ask(&operation("EXPIRE", "REENTRANT", a, (1, 1))).await.body;
+    assert_eq!(
+        (&wrong["resultCode"], &wrong["errorCode"], &wrong["result"]),
+        (&json!(500), &json!(0), &json!(false))
+    );
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn leases_end_and_so_do_plain_locks_with_their_connection() {
+    let node = Node::start().await;
+    let mut stays = node.client().await;
+    let plain = |what, lease| operation(what, "NACOS_LOCK", None, (lease, -1));
+    while stays.ask(&plain("RELEASE", 0)).await.body["resultCode"] != 200 {
+        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+    }
+    let mut goes = node.client().await;
+    assert_eq!(asked(&mut goes, &plain("ACQUIRE", -1)).await, held(1));
+    assert_eq!(asked(&mut stays, &plain("ACQUIRE", -1)).await["success"], false);
+    drop(goes);
+    let begun = std::time::Instant::now();
+    while asked(&mut stays, &plain("ACQUIRE", 700)).await["success"] == false {
+        assert!(begun.elapsed().as_secs() < 10, "30 s would be its lease");
+        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+    }
+    let (begun, mut next) = (std::time::Instant::now(), node.client().await);
+    while asked(&mut next, &plain("ACQUIRE", -1)).await["success"] == false {
+        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+    }
+    let lasted_ms = begun.elapsed().as_millis();
+    assert!((600..5_000).contains(&lasted_ms), "{lasted_ms} ms of 700");
+    node.stop().await;
+}

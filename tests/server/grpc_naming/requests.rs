@@ -1,0 +1,115 @@
+//! Requests to the registry.
+
+use proto::nacos::naming::{
+    BatchInstanceRequest, Instance, InstanceRequest, ServiceListRequest, ServiceQueryRequest,
+    SubscribeServiceRequest,
+};
+use serde_json::Value;
+
+use support::grpc_client as client;
+use support::grpc_node::Client;
+
+/// An instance with this port.
+pub(crate) fn at(port: i32) -> Instance<'static> {
+    Instance {
+        ip: "10.0.0.1".into(),
+        port,
+        metadata: [("zone".into(), "a".into())].into(),
+        ..Instance::default()
+    }
+}
+
+pub(crate) fn register(service: &str, port: i32) -> InstanceRequest<'_> {
+    InstanceRequest {
+        group_name: "g".into(),
+        service_name: service.into(),
+        kind: "registerInstance".into(),
+        instance: at(port),
+        ..InstanceRequest::default()
+    }
+}
+
+pub(crate) fn deregister(service: &str, port: i32) -> InstanceRequest<'_> {
+    InstanceRequest {
+        kind: "deregisterInstance".into(),
+        ..register(service, port)
+    }
+}
+
+pub(crate) fn batch<'a>(service: &'a str, ports: &[i32]) -> BatchInstanceRequest<'a> {
+    BatchInstanceRequest {
+        group_name: "g".into(),
+        service_name: service.into(),
+        kind: "batchRegisterInstance".into(),
+        instances: ports.iter().map(|port| at(*port)).collect(),
+        ..BatchInstanceRequest::default()
+    }
+}
+
+pub(crate) fn query(service: &str) -> ServiceQueryRequest<'_> {
+    ServiceQueryRequest {
+        group_name: "g".into(),
+        service_name: service.into(),
+        ..ServiceQueryRequest::default()
+    }
+}
+
+pub(crate) fn subscribe<'a>(service: &'a str, clusters: &'a str) -> SubscribeServiceRequest<'a> {
+    SubscribeServiceRequest {
+        group_name: "g".into(),
+        service_name: service.into(),
+        subscribe: true,
+        clusters: clusters.into(),
+        ..SubscribeServiceRequest::default()
+    }
+}
+
+/// A client that subscribes to services.
+pub(crate) trait Subscriber {
+    /// Waits for the next push, acknowledges it, and returns its contents.
+    async fn told(&mut self) -> Value;
+
+    /// Receives pushes until one has exactly these ports.
+    async fn told_of(&mut self, expected: &[i64]) -> Value;
+}
+
+impl Subscriber for Client {
+    async fn told(&mut self) -> Value {
+        let push = self.pushed().await;
+        assert_eq!(push.type_name(), "NotifySubscriberRequest");
+        self.acknowledge(&push, "NotifySubscriberResponse").await;
+        client::json(&push)
+    }
+
+    async fn told_of(&mut self, expected: &[i64]) -> Value {
+        loop {
+            let push = self.told().await;
+            if ports(&push) == expected {
+                return push;
+            }
+        }
+    }
+}
+
+pub(crate) fn list(page: i32, size: i32) -> ServiceListRequest<'static> {
+    ServiceListRequest {
+        group_name: "g".into(),
+        page_no: page,
+        page_size: size,
+        ..ServiceListRequest::default()
+    }
+}
+
+/// Stamp of the service in an answer or a push.
+pub(crate) fn stamp(body: &Value) -> i64 {
+    body["serviceInfo"]["lastRefTime"].as_i64().expect("a stamp")
+}
+
+/// Ports of the instances in an answer or a push.
+pub(crate) fn ports(body: &Value) -> Vec<i64> {
+    let hosts = body["serviceInfo"]["hosts"].as_array().expect("hosts");
+    hosts
+        .iter()
+        .map(|host| host["port"].as_i64().expect("a port"))
+        .collect()
+}

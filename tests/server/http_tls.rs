@@ -1,0 +1,281 @@
+//! Both ports accept TLS and plain text. If configured, they require certificates of clients. The end of a certificate is
+//! announced, and a renewed one is used without a restart.
+
+use std::io;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use engine::tls::Pair;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
+use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+
+use support::certificates::{Authority, Files, Order};
+use support::door::Door;
+
+fn fixture(name: &str) -> PathBuf {
+    [env!("CARGO_MANIFEST_DIR"), "tests/fixtures/tls", name]
+        .iter()
+        .collect()
+}
+
+fn certificate(name: &str) -> CertificateDer<'static> {
+    CertificateDer::from_pem_file(fixture(&format!("{name}.cert.pem"))).expect("a certificate")
+}
+
+/// Sends a request over TLS as a client that only trusts the first certificate. Returns the beginning of the answer.
+async fn ask(door: &Door, own: Option<&str>) -> io::Result<String> {
+    let mut stream = connect(door.address(), "localhost", certificate("first"), own).await?;
+    let request = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
+    stream.write_all(request).await?;
+    let mut answer = vec![0; 15];
+    stream.read_exact(&mut answer).await?;
+    Ok(String::from_utf8_lossy(&answer).into_owned())
+}
+
+/// Connects as a client that trusts one certificate.
+async fn connect(
+    address: SocketAddr,
+    name: &'static str,
+    trusted: CertificateDer<'static>,
+    own: Option<&str>,
+) -> io::Result<TlsStream<TcpStream>> {
+    let mut known = RootCertStore::empty();
+    known.add(trusted).expect("a certificate");
+    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .expect("versions")
+        .with_root_certificates(known);
+    let config = match own {
+        None => config.with_no_client_auth(),
+        Some(name) => {
+            let key = PrivateKeyDer::from_pem_file(fixture(&format!("{name}.key.pem"))).expect("a key");
+            let with_own = config.with_client_auth_cert(vec![certificate(name)], key);
+            with_own.expect("a certificate and its key")
+        }
+    };
+    let socket = TcpStream::connect(address).await?;
+    let name = ServerName::try_from(name).expect("a name");
+    TlsConnector::from(Arc::new(config)).connect(name, socket).await
+}
+
+async fn open(more: &[(&str, &str)]) -> Door {
+    let [chain, key] = ["first.cert.pem", "first.key.pem"].map(|name| fixture(name).display().to_string());
+    let files = [
+        ("RNACOS_GRPC_TLS_CERT_FILE", chain.as_str()),
+        ("RNACOS_GRPC_TLS_KEY_FILE", key.as_str()),
+    ];
+    Door::start(&[&files, more].concat()).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_port_speaks_tls_and_clear_text() {
+    let door = open(&[]).await;
+    assert_eq!(ask(&door, None).await.expect("an answer"), "HTTP/1.1 200 OK");
+    assert_eq!(door.get("/nacos/v1/console/health/liveness").await.status, 200);
+    let written = door
+        .post("/nacos/v1/cs/configs", "dataId=a&group=g&content=1")
+        .await;
+    assert_eq!(written.status, 200);
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn clients_show_a_certificate_if_it_is_asked_for() {
+    let authorities = fixture("second.cert.pem").display().to_string();
+    let door = open(&[("RNACOS_TLS_CLIENT_CA_FILE", &authorities)]).await;
+    assert_eq!(
+        ask(&door, Some("second")).await.expect("an answer"),
+        "HTTP/1.1 200 OK"
+    );
+    assert!(ask(&door, None).await.is_err(), "no certificate");
+    assert!(ask(&door, Some("first")).await.is_err(), "of another authority");
+    door.close().await;
+}
+
+/// Sends a request to the gRPC port that needs no registration, and returns the status of the answer.
+async fn call(stream: TlsStream<TcpStream>) -> Result<String, h2::Error> {
+    let (client, connection) = h2::client::handshake(stream).await?;
+    let connection = tokio::task::spawn(connection);
+    let mut client = client.ready().await?;
+    let request = http::Request::post("http://x/Request/request")
+        .body(())
+        .expect("a request");
+    let (response, mut body) = client.send_request(request, false)?;
+    // An empty message.
+    body.send_data(vec![0; 5].into(), true)?;
+    let response = response.await?;
+    let header = |name| {
+        response
+            .headers()
+            .get(name)
+            .and_then(|value| value.to_str().ok())
+            .unwrap_or("none")
+    };
+    let status = format!("{} {}", header("grpc-status"), header("grpc-message"));
+    drop(client);
+    connection.abort();
+    Ok(status)
+}
+
+/// Nodes need no certificate on the gRPC port. Clients that use their server name still do.
+#[tokio::test(flavor = "multi_thread")]
+async fn clients_need_their_certificate_on_the_grpc_port_under_any_name() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let files = Files::in_folder(folder.path(), "server");
+    files.renew_for("server", &["localhost", "rnacos"], Order::default());
+    let server = || CertificateDer::from_pem_file(&files.certificate).expect("a certificate");
+    let authorities = fixture("second.cert.pem").display().to_string();
+    let [certificate, key] = files.settings();
+    let door = Door::start(&[
+        (certificate.0, &certificate.1),
+        (key.0, &key.1),
+        ("RNACOS_TLS_CLIENT_CA_FILE", &authorities),
+    ])
+    .await;
+    for name in ["localhost", "rnacos"] {
+        for (own, is_accepted) in [(Some("second"), true), (Some("first"), false), (None, false)] {
+            let connected = connect(door.grpc_address(), name, server(), own).await;
+            let answer = match connected {
+                Ok(stream) => call(stream).await.map_err(|error| error.to_string()),
+                Err(error) => Err(error.to_string()),
+            };
+            match (is_accepted, name, &answer) {
+                (true, _, Ok(status)) => assert!(!status.contains("CA_FILE"), "{name}, {own:?}: {status}"),
+                (false, "rnacos", Ok(status)) => assert!(status.starts_with("16 "), "{own:?}: {status}"),
+                // The reason can be lost: a client may still be sending when the server closes the connection.
+                (false, _, Err(_refused)) => {}
+                _ => panic!("{name}, {own:?}: {answer:?}"),
+            }
+        }
+    }
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_end_of_each_certificate_is_announced() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (authority, files) = (
+        Authority::new("clients"),
+        Files::in_folder(folder.path(), "server"),
+    );
+    let ends_in = |days| Order {
+        ends_in_days: Some(days),
+        ..Order::default()
+    };
+    for (days, notices, gauge) in [(20, 0, false), (10, 1, true), (-1, 1, true)] {
+        files.renew("server", ends_in(days));
+        let [certificate, key] = files.settings();
+        let clients = authority.write(folder.path());
+        let door = Door::start(&[
+            (certificate.0, &certificate.1),
+            (key.0, &key.1),
+            ("RNACOS_TLS_CLIENT_CA_FILE", &clients),
+            ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
+        ])
+        .await;
+        let metrics = door.get("/metrics").await.body;
+        let value = |name: &str, port: &str, (kind, subject): (&str, &str)| {
+            let sample = format!(
+                "rnacos_certificate_{name}_timestamp_seconds{{port=\"{port}\",kind=\"{kind}\",subject=\"CN={subject}\",\
+                 place=\"1\"}} "
+            );
+            let value = metrics
+                .lines()
+                .find_map(|line| line.strip_prefix(&sample)?.parse::<f64>().ok());
+            value.unwrap_or_else(|| panic!("{sample}: {metrics}"))
+        };
+        let now = std::time::UNIX_EPOCH
+            .elapsed()
+            .expect("a time after 1970")
+            .as_secs_f64();
+        for port in ["grpc", "http"] {
+            let server = ("server", "server");
+            let expires = value("expires", port, server);
+            assert!((expires - now - days as f64 * 86_400.0).abs() < 60.0, "{expires}");
+            assert_eq!(value("notice", port, server) <= now, gauge, "{days}");
+            value("expires", port, ("client_authority", "clients"));
+        }
+        let mut members = door.get("/nacos/v3/console/rnacos/members").await;
+        while members.status != 200 {
+            members = door.get("/nacos/v3/console/rnacos/members").await;
+        }
+        let members = members.body;
+        assert_eq!(
+            members.matches("the certificate CN=server").count(),
+            notices,
+            "{members}"
+        );
+        assert_eq!(members.contains("has ended"), days < 0, "{members}");
+        door.close().await;
+    }
+}
+
+/// Sends a request on an open connection, and reads the whole answer.
+async fn live(open: &mut TlsStream<TcpStream>) {
+    let request = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\n\r\n";
+    open.write_all(request)
+        .await
+        .expect("the connection is still open");
+    let mut answer = Vec::new();
+    while !answer.ends_with(b"\r\n\r\nOK") {
+        answer.push(open.read_u8().await.expect("an answer"));
+    }
+    assert!(answer.starts_with(b"HTTP/1.1 200 OK"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_renewed_certificate_is_for_new_connections() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let files = Files::in_folder(folder.path(), "server");
+    files.renew("server", Order::default());
+    let old = CertificateDer::from_pem_file(&files.certificate).expect("a certificate");
+    let [certificate, key] = files.settings();
+    let door = Door::start(&[(certificate.0, &certificate.1), (key.0, &key.1)]).await;
+    let mut open = connect(door.address(), "localhost", old.clone(), None)
+        .await
+        .expect("a connection");
+    files.renew("server", Order::default());
+    let new = CertificateDer::from_pem_file(&files.certificate).expect("a certificate");
+    while connect(door.address(), "localhost", new.clone(), None)
+        .await
+        .is_err()
+    {
+        live(&mut open).await;
+        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+    }
+    assert!(connect(door.grpc_address(), "localhost", new, None).await.is_ok());
+    assert!(connect(door.address(), "localhost", old, None).await.is_err());
+    live(&mut open).await;
+    door.close().await;
+}
+
+#[test]
+fn files_of_no_use_are_explained() {
+    let protected = "protected by a password";
+    for (certificate, key, expected) in [
+        ("first.cert.pem", "protected.key.pem", protected),
+        ("first.cert.pem", "protected-old.key.pem", protected),
+        ("first.cert.pem", "second.key.pem", "do not belong together"),
+        ("first.key.pem", "first.cert.pem", "mixed up"),
+        (
+            "first.cert.pem",
+            "first.cert.pem",
+            "holds no private key but a certificate",
+        ),
+        ("first.cert.pem", "missing.pem", "No such file"),
+    ] {
+        let error = Pair::read(&fixture(certificate), &fixture(key)).expect_err("unusable files");
+        let error = error.to_string();
+        assert!(
+            error.contains(expected) && error.contains("tests/fixtures/tls/"),
+            "{error}"
+        );
+    }
+}

@@ -1,0 +1,256 @@
+//! Imports that the server carries out for the web console. The source is a second server of the test.
+
+use std::fs;
+use std::process::Command;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tokio::net::{TcpListener, TcpSocket};
+
+use support::accounts::{self, PASSWORD};
+use support::door::Door;
+
+const JOB: &str = "/nacos/v3/console/rnacos/import/job";
+
+/// Time limit that only a bug exceeds, even on a busy machine.
+const PATIENCE: Duration = Duration::from_secs(90);
+
+async fn target() -> Door {
+    Door::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await
+}
+
+async fn publish(door: &Door, place: &str, content: &str) {
+    let form = format!("{place}&content={content}");
+    let answer = door.post("/nacos/v1/cs/configs", &form).await;
+    assert_eq!(answer.status, 200, "{}", answer.body);
+}
+
+async fn content(door: &Door, place: &str) -> Option<String> {
+    let answer = door.get(&format!("/nacos/v1/cs/configs?{place}")).await;
+    (answer.status == 200).then_some(answer.body)
+}
+
+async fn job(door: &Door) -> Value {
+    let answer = door.get(JOB).await;
+    assert_eq!(answer.status, 200, "{}", answer.body);
+    let body: Value = serde_json::from_str(&answer.body).expect("JSON");
+    body["data"].clone()
+}
+
+async fn ended(door: &Door) -> Value {
+    let wait = async {
+        loop {
+            let job = job(door).await;
+            if job["state"] != "running" {
+                return job;
+            }
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, wait)
+        .await
+        .expect("the import ends")
+}
+
+/// Runs an import to its end.
+async fn import(door: &Door, form: &str) -> Value {
+    let begun = door.post(JOB, form).await;
+    assert_eq!(begun.status, 200, "{}", begun.body);
+    ended(door).await
+}
+
+/// The items with this outcome.
+fn with<'a>(job: &'a Value, outcome: &str) -> Vec<&'a str> {
+    let items = job["report"]["items"].as_array().expect("items").iter();
+    let items = items.filter(|item| item["outcome"] == outcome);
+    items.filter_map(|item| item["item"].as_str()).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_console_takes_over_what_another_registry_holds() {
+    let (source, door) = (accounts::guarded().await, target().await);
+    let admin = accounts::token(&source, "nacos").await;
+    let namespace = "customNamespaceId=dev&namespaceName=Development";
+    let created = accounts::post(&source, "/nacos/v1/console/namespaces", namespace, &admin).await;
+    assert_eq!(created.body, "true");
+    let shop = "dataId=shop.yaml&group=g";
+    for (place, text) in [
+        (shop, "size: 1"),
+        ("dataId=dev.yaml&group=g&tenant=dev", "size: 2"),
+    ] {
+        publish(&source, &format!("{place}&accessToken={admin}"), text).await;
+    }
+    let from = format!(
+        "from=nacos&url=http://{}&remoteUser=nacos&remotePassword={PASSWORD}",
+        source.address()
+    );
+    assert_eq!(job(&door).await, Value::Null);
+
+    let planned = import(
+        &door,
+        &format!("{from}&dryRun=true&namespaces=public&users=false"),
+    )
+    .await;
+    assert_eq!(
+        with(&planned, "created"),
+        ["config public/g/shop.yaml"],
+        "{planned:#}"
+    );
+    assert_eq!(planned["report"]["dryRun"], true);
+    assert_eq!(content(&door, shop).await, None, "a dry run writes");
+
+    let done = import(&door, &from).await;
+    let created = with(&done, "created");
+    for item in [
+        "config public/g/shop.yaml",
+        "config dev/g/dev.yaml",
+        "namespace dev",
+    ] {
+        assert!(created.contains(&item), "{item}: {done:#}");
+    }
+    assert_eq!(done["report"]["brokenOff"], Value::Null);
+    assert_eq!(
+        (&done["report"]["differing"], &done["configs"]),
+        (&json!([]), &json!(2))
+    );
+    assert_eq!(content(&door, shop).await.as_deref(), Some("size: 1"));
+
+    // What is equal is only counted. What was changed here stays, unless somebody wants it replaced.
+    publish(&door, shop, "size: 9").await;
+    let again = import(&door, &from).await;
+    assert_eq!(with(&again, "kept"), ["config public/g/shop.yaml"], "{again:#}");
+    assert_eq!(again["report"]["differing"], json!(["public/g/shop.yaml"]));
+    assert!(with(&again, "created").is_empty(), "{again:#}");
+    let replaced = import(&door, &format!("{from}&policy=OVERWRITE")).await;
+    assert_eq!(
+        with(&replaced, "changed"),
+        ["config public/g/shop.yaml"],
+        "{replaced:#}"
+    );
+    assert_eq!(content(&door, shop).await.as_deref(), Some("size: 1"));
+
+    let refused = import(&door, &format!("{from}x")).await;
+    let why = refused["report"]["brokenOff"].as_str().expect("a reason");
+    assert!(why.contains("the login of nacos failed"), "{why}");
+    source.close().await;
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_report_says_that_no_registry_answers() {
+    let door = target().await;
+    // The port is taken, but nobody listens there.
+    let taken = TcpSocket::new_v4().expect("a socket");
+    taken.bind(([127, 0, 0, 1], 0).into()).expect("a port");
+    let from = format!(
+        "from=nacos&url=http://{}",
+        taken.local_addr().expect("an address")
+    );
+    let silent = import(&door, &from).await;
+    let why = silent["report"]["brokenOff"].as_str().expect("a reason");
+    assert!(why.contains("no server answers at"), "{why}");
+    assert_eq!((&silent["taken"], &silent["state"]), (&json!(0), &json!("done")));
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_import_runs_at_a_time_and_can_be_cancelled() {
+    let door = target().await;
+    // It accepts connections and never answers.
+    let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let from = format!(
+        "from=nacos&url=http://{}",
+        silent.local_addr().expect("an address")
+    );
+    assert_eq!(door.post(JOB, &from).await.status, 200);
+    assert_eq!(job(&door).await["state"], "running");
+    let second = door.post(JOB, &from).await;
+    assert_eq!(second.status, 400);
+    assert!(
+        second.body.contains("an import is running already"),
+        "{}",
+        second.body
+    );
+    let cancelled = door
+        .raw(format!(
+            "DELETE {JOB} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
+        ))
+        .await;
+    assert_eq!(cancelled.status, 200, "{}", cancelled.body);
+    assert_eq!(ended(&door).await["state"], "cancelled");
+    // The next one may begin, and the server stops while it runs.
+    assert_eq!(door.post(JOB, &from).await.status, 200);
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_report_outlives_the_process() {
+    let folder = Arc::new(tempfile::tempdir().expect("a folder"));
+    let settings = [("RNACOS_ENABLE_CONSOLE_AUTH", "false")];
+    let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let from = format!(
+        "from=nacos&url=http://{}",
+        silent.local_addr().expect("an address")
+    );
+    let door = Door::open_in(Arc::clone(&folder), &settings).await;
+    assert_eq!(door.post(JOB, &from).await.status, 200);
+    let running = job(&door).await;
+    door.close().await;
+
+    let door = Door::open_in(Arc::clone(&folder), &settings).await;
+    let known = job(&door).await;
+    assert_eq!(known["state"], "cancelled", "{known:#}");
+    assert_eq!(known["startedMs"], running["startedMs"]);
+    door.close().await;
+    fs::write(folder.path().join("import"), "{").expect("a damaged file");
+    let door = Door::open_in(folder, &settings).await;
+    assert_eq!(job(&door).await, Value::Null);
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_transfer_file_is_uploaded() {
+    let door = target().await;
+    let folder = tempfile::tempdir().expect("a folder");
+    let samples = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/tests/fixtures/migration/samples.tar.gz"
+    );
+    let unpacked = Command::new("tar")
+        .args(["-xzf", samples, "-C"])
+        .arg(folder.path())
+        .status();
+    assert!(unpacked.expect("tar runs").success());
+    let file = fs::read(folder.path().join("rnacos-transfer.data")).expect("a transfer file");
+    let upload = async |file: &[u8]| {
+        let mut body =
+            b"--x\r\ncontent-disposition: form-data; name=\"file\"; filename=\"a\"\r\n\r\n".to_vec();
+        body.extend_from_slice(file);
+        body.extend_from_slice(b"\r\n--x--\r\n");
+        let mut request = format!(
+            "POST {JOB}?from=r-nacos HTTP/1.1\r\nhost: x\r\ncontent-type: multipart/form-data; boundary=x\r\n\
+             content-length: {}\r\n\r\n",
+            body.len()
+        )
+        .into_bytes();
+        request.extend(body);
+        let begun = door.raw(request).await;
+        assert_eq!(begun.status, 200, "{}", begun.body);
+        ended(&door).await
+    };
+    let done = upload(&file).await;
+    // No client of Nacos could ask for this name.
+    assert_eq!(
+        with(&done, "refused"),
+        ["config public/DEFAULT_GROUP/中文.yaml"],
+        "{done:#}"
+    );
+    assert!(with(&done, "created").contains(&"user ci_bot"), "{done:#}");
+    let other = upload(b"PK").await;
+    assert_eq!(
+        other["report"]["brokenOff"],
+        "this is no transfer file of r-nacos"
+    );
+    door.close().await;
+}

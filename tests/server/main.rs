@@ -1,0 +1,32 @@
+//! Tests of servers that run within the test program: each protocol, access, metrics, and nodes that work together.
+//!
+//! They share a program, because linking one takes longer than compiling most of the tests. What sets something for a
+//! whole process needs a program of its own in Cargo.toml.
+
+mod access;
+mod ai;
+mod approvals;
+mod at_provider;
+mod bad_input;
+mod company;
+mod conformance;
+mod copies;
+mod feature_level;
+mod follow;
+mod foresight;
+mod grpc_access;
+mod grpc_config;
+mod grpc_identity;
+mod grpc_lock;
+mod grpc_naming;
+mod http_door;
+mod http_naming;
+mod http_tls;
+mod importing;
+mod listener;
+mod metrics;
+mod naming_persistent;
+mod peer_tls;
+mod scaling;
+mod syntax;
+mod webhooks;

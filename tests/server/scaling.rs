@@ -1,0 +1,330 @@
+//! Nodes join, leave, are killed, lose their disks, change addresses, fall far behind and restart, while clients
+//! write. The clients record the outcome of every write. At the end every node must have all acknowledged writes. A
+//! refused write must not exist. A write with an unknown outcome may exist.
+//!
+//! The tests wait for states, never for fixed times. Only a bug exceeds the time limits.
+
+mod console;
+mod differing;
+mod naming;
+mod operators;
+mod starting;
+mod writers;
+
+use std::time::Duration;
+
+use cli::cluster::ClusterAction;
+use engine::consensus::NodeStatus;
+use rnacos::server::Tuning;
+
+use self::writers::Writers;
+use support::cluster::{Cluster, Node, PATIENCE, small};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_three_five_three_nodes_under_writes() {
+    let mut cluster = Cluster::of(1, Tuning::default()).await;
+    let writers = Writers::start(3, cluster.http());
+    writers.progress(5).await;
+    for id in 2..=5 {
+        cluster.join(id).await;
+        writers.reach(cluster.http());
+        writers.progress(5).await;
+    }
+    cluster.has_voters(&[1, 2, 3, 4, 5]).await;
+    for id in [5, 4] {
+        let out = cluster.done(ClusterAction::Remove { id }).await;
+        assert!(out.contains("no longer a member"), "{out}");
+        // Clients may still send requests to the removed node until it notices its removal. Its answers must be
+        // correct.
+        let gone = cluster.take(id);
+        let sentence = tokio::time::timeout(PATIENCE, gone.server().failed())
+            .await
+            .expect("it finds out");
+        assert!(sentence.contains("was removed from the cluster"), "{sentence}");
+        gone.stop().await;
+        writers.reach(cluster.http());
+        writers.progress(5).await;
+    }
+    cluster.has_voters(&[1, 2, 3]).await;
+    let record = writers.stop().await;
+    cluster.settle().await;
+    record.check(&cluster.http()).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_that_is_removed_hands_over_and_ends() {
+    let mut cluster = Cluster::of(3, Tuning::default()).await;
+    let writers = Writers::start(2, cluster.http());
+    writers.progress(3).await;
+    let leader = cluster.leader().await;
+    cluster.done(ClusterAction::Remove { id: leader }).await;
+    let gone = cluster.take(leader);
+    let sentence = tokio::time::timeout(PATIENCE, gone.server().failed())
+        .await
+        .expect("it finds out");
+    assert!(sentence.contains("was removed from the cluster"), "{sentence}");
+    gone.stop().await;
+    writers.reach(cluster.http());
+    writers.progress(3).await;
+    let next = cluster.leader().await;
+    assert_ne!(next, leader);
+    let record = writers.stop().await;
+    cluster.settle().await;
+    record.check(&cluster.http()).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dead_node_is_removed_and_comes_back_wiped() {
+    let mut cluster = Cluster::of(3, Tuning::default()).await;
+    let writers = Writers::start(2, cluster.http());
+    writers.progress(3).await;
+    let dead = cluster.take(3);
+    let port = dead.grpc_port();
+    dead.stop().await;
+    writers.reach(cluster.http());
+    writers.progress(3).await;
+
+    let view = cluster.view().await;
+    assert!(!view.is_well(), "{view}");
+    assert!(view.to_string().contains("rnacos cluster remove 3"), "{view}");
+    // Node 3 is down. If node 2 were removed as well, there would be no majority.
+    let refusal = cluster.refused(ClusterAction::Remove { id: 2 }).await;
+    assert!(refusal.contains("no majority"), "{refusal}");
+
+    // The id belongs to the lost data folder. So the new node is refused, with a message that says what to do.
+    let wiped = Node::fresh(3).at_port(port).joining(cluster.door());
+    let error = wiped.try_start().await.err().expect("the id is still a member's");
+    assert!(
+        format!("{error:#}").contains("rnacos cluster remove 3"),
+        "{error:#}"
+    );
+
+    cluster.done(ClusterAction::Remove { id: 3 }).await;
+    let again = cluster.refused(ClusterAction::Remove { id: 3 }).await;
+    assert!(again.contains("no member"), "{again}");
+    let back = wiped.try_start().await.expect("it joins after the removal");
+    cluster.add(back);
+    cluster.has_voters(&[1, 2, 3]).await;
+    writers.reach(cluster.http());
+    writers.progress(3).await;
+    let record = writers.stop().await;
+    cluster.settle().await;
+    record.check(&cluster.http()).await;
+    let view = cluster.view().await;
+    assert!(view.is_well(), "{view}");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nodes_that_come_back_at_other_addresses_are_found() {
+    let mut cluster = Cluster::of(3, Tuning::default()).await;
+    let writers = Writers::start(2, cluster.http());
+    writers.progress(3).await;
+    // First one node changes its address, then two at once. Two moved nodes are a majority that has to find each
+    // other.
+    for moving in [&[2_u64][..], &[2, 3]] {
+        let mut stopped = Vec::new();
+        for id in moving {
+            stopped.push(cluster.take(*id).halt().await);
+        }
+        if moving.len() == 2 {
+            // Without a leader the new addresses cannot be stored in the membership.
+            cluster
+                .node(1)
+                .wait("give up leading or following", |status| status.leader().is_none())
+                .await;
+        }
+        for node in stopped {
+            let before = node.grpc_port();
+            let node = node.anywhere().try_start().await.expect("it starts elsewhere");
+            assert_ne!(node.grpc_port(), before);
+            cluster.add(node);
+        }
+        cluster.has_addresses().await;
+        writers.reach(cluster.http());
+        writers.progress(3).await;
+    }
+    let record = writers.stop().await;
+    cluster.settle().await;
+    record.check(&cluster.http()).await;
+    cluster.stop().await;
+}
+
+/// The leader cannot reach the node at the wrong address, so the log of the node does not have the change to it.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_corrected_address_replaces_the_wrong_one() {
+    let mut cluster = Cluster::of(3, Tuning::default()).await;
+    let mut node = cluster.take(3).halt().await;
+    let wrong = support::ports::free();
+    node.wrong_port = Some(wrong);
+    let running = node.try_start().await.expect("it starts");
+    let is_wrong = |status: &NodeStatus| {
+        let members = &status.raft.configuration.members;
+        members
+            .values()
+            .any(|member| member.address.ends_with(&format!(":{wrong}")))
+    };
+    cluster.node(1).wait("learn the wrong address", is_wrong).await;
+    let mut node = running.halt().await;
+    node.wrong_port = None;
+    cluster.add(node.try_start().await.expect("it starts again"));
+    cluster.has_addresses().await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_far_behind_gets_a_snapshot_while_writes_go_on() {
+    let mut cluster = Cluster::of(3, small()).await;
+    let writers = Writers::start(2, cluster.http());
+    writers.progress(3).await;
+    let behind = cluster.take(3).halt().await;
+    writers.reach(cluster.http());
+    let end = behind.last();
+    // Afterwards the logs of both other nodes begin after the end of this node's log, so it needs a snapshot.
+    for id in [1, 2] {
+        cluster
+            .node(id)
+            .wait("cut its log", |status| status.raft.base > end)
+            .await;
+    }
+    let node = behind.try_start().await.expect("it starts");
+    node.wait("install a snapshot", |status| {
+        status.counts.snapshots_installed > 0
+    })
+    .await;
+    cluster.add(node);
+    writers.reach(cluster.http());
+    writers.progress(10).await;
+    let record = writers.stop().await;
+    cluster.settle().await;
+    record.check(&cluster.http()).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rolling_restart_loses_nothing_and_writes_go_on() {
+    let mut cluster = Cluster::of(3, Tuning::default()).await;
+    let writers = Writers::start(3, cluster.http());
+    for id in 1..=3 {
+        writers.progress(5).await;
+        let stopped = cluster.take(id).halt().await;
+        writers.reach(cluster.http());
+        writers.progress(5).await;
+        cluster.add(stopped.try_start().await.expect("it starts again"));
+        cluster.settle_at_least(id).await;
+        writers.reach(cluster.http());
+    }
+    writers.progress(5).await;
+    let record = writers.stop().await;
+    cluster.settle().await;
+    record.check(&cluster.http()).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_idle_leader_stops_at_once() {
+    let mut cluster = Cluster::of(3, Tuning::default()).await;
+    let leader = cluster.leader().await;
+    let began = std::time::Instant::now();
+    cluster.take(leader).stop().await;
+    let took = began.elapsed();
+    // Transferring leadership takes an election without its timeout, and nothing else takes time. A much longer stop
+    // would mean that something waits for a timeout (10 s for requests in progress).
+    assert!(took < Duration::from_secs(2), "stopping took {took:?}");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn leadership_goes_where_it_is_sent() {
+    let cluster = Cluster::of(3, Tuning::default()).await;
+    let leader = cluster.leader().await;
+    let to = (1..=3).find(|id| *id != leader).expect("another one");
+    let told = cluster.done(ClusterAction::Transfer { id: Some(to) }).await;
+    assert!(told.starts_with(&format!("node {to} leads now")), "{told}");
+    assert_eq!(cluster.leader().await, to);
+    let told = cluster.done(ClusterAction::Transfer { id: Some(to) }).await;
+    assert_eq!(told, format!("node {to} leads already"));
+    let told = cluster.done(ClusterAction::Transfer { id: None }).await;
+    assert!(told.contains("leads now"), "{told}");
+    assert_ne!(cluster.leader().await, to);
+    let told = cluster.refused(ClusterAction::Transfer { id: Some(9) }).await;
+    assert!(told.contains("node 9 is not a member"), "{told}");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn add_says_how_a_node_joins_and_does_not_invent_members() {
+    let cluster = Cluster::of(1, Tuning::default()).await;
+    let address = cluster.door();
+    let add = |id, address: &str| ClusterAction::Add {
+        id,
+        address: address.to_owned(),
+    };
+    let told = cluster.refused(add(2, "127.0.0.1:1")).await;
+    for word in [
+        "RNACOS_RAFT_NODE_ID=2",
+        &format!("RNACOS_RAFT_JOIN_ADDR={address}"),
+    ] {
+        assert!(told.contains(word), "{told}");
+    }
+    let told = cluster.done(add(1, &address)).await;
+    assert!(told.contains("already"), "{told}");
+    let told = cluster.refused(add(1, "127.0.0.1:1")).await;
+    assert!(told.contains("does not answer at 127.0.0.1:1"), "{told}");
+    let told = cluster.refused(ClusterAction::Remove { id: 1 }).await;
+    assert!(told.contains("last voter"), "{told}");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_command_tells_people_and_programs() {
+    let cluster = Cluster::of(3, Tuning::default()).await;
+    cluster.settle().await;
+    let door = cluster.door();
+    let (code, out, err) = command(&["cluster", "status", "--at", &door]).await;
+    assert_eq!((code, err.as_str()), (0, ""), "{out}");
+    assert!(out.contains("ID  ADDRESS"), "{out}");
+    assert_eq!(out.matches("ok\n").count(), 3, "{out}");
+    let (code, out, _) = command(&["cluster", "status", "--json", "--at", &door]).await;
+    assert_eq!(code, 0, "{out}");
+    let view: serde_json::Value = serde_json::from_str(&out).expect("JSON");
+    assert_eq!(view["members"].as_array().map(Vec::len), Some(3), "{out}");
+    assert_eq!(view["attention"].as_array().map(Vec::len), Some(0), "{out}");
+    let (code, _, err) = command(&["cluster", "remove", "7", "--at", &door]).await;
+    assert_eq!(code, 1, "{err}");
+    assert!(
+        err.contains("node 7 is no member of this cluster (members: 1, 2, 3)"),
+        "{err}"
+    );
+    let (code, out, _) = command(&["cluster", "transfer", "7", "--json", "--at", &door]).await;
+    assert_eq!(code, 1, "{out}");
+    assert!(out.starts_with(r#"{"outcome":"not-done","#), "{out}");
+    let (code, _, err) = command(&["cluster", "remove", "0", "--at", &door]).await;
+    assert_eq!(code, 2, "{err}");
+    cluster.stop().await;
+    let (code, _, err) = command(&["cluster", "status", "--at", &door]).await;
+    assert_eq!(code, 1, "{err}");
+    assert!(
+        err.contains("no member answers") && err.contains("--at HOST:PORT"),
+        "{err}"
+    );
+}
+
+/// Runs the binary. Returns exit code, standard output and standard error.
+async fn command(arguments: &[&str]) -> (i32, String, String) {
+    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_rnacos"));
+    command
+        .args(arguments)
+        .env_clear()
+        .current_dir(std::env::temp_dir());
+    let output = tokio::task::spawn_blocking(move || command.output()).await;
+    let output = output.expect("a thread").expect("the binary runs");
+    let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("text");
+    (
+        output.status.code().unwrap_or(-1),
+        text(output.stdout),
+        text(output.stderr),
+    )
+}

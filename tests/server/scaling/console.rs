@@ -1,0 +1,88 @@
+//! Queries and changes of the web console that concern what only one node knows. Every node answers them alike.
+
+use std::time::Duration;
+
+use proto::nacos::naming::SubscribeServiceRequest;
+use rnacos::server::Tuning;
+use serde_json::{Value, json};
+
+use super::operators::{becomes, connected, get};
+use super::writers::call;
+use support::cluster::Cluster;
+
+/// Beats of this instance are late after a second, and it is removed after eight.
+const DIES_SOON: &str = "metadata=preserved.heart.beat.interval%3D500%2Cpreserved.heart.beat.timeout%3D1000%2C\
+                         preserved.ip.delete.timeout%3D8000";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_node_tells_why_an_instance_fails_and_forgets_what_was_dismissed() {
+    let cluster = Cluster::of(2, Tuning::default()).await;
+    let http = cluster.http();
+    for node in &http {
+        get(*node, "/v1/ns/service/list?pageNo=1&pageSize=1").await;
+    }
+    let target = format!("/v1/ns/instance?serviceName=s&ip=10.0.0.7&port=80&{DIES_SOON}");
+    assert_eq!(call(http[0], "POST", &target, "").await, (200, "ok".to_owned()));
+    let list = "/v3/console/ns/instance/list?serviceName=s";
+    let machine = "/v3/console/rnacos/machines?address=10.0.0.7";
+    for node in &http {
+        let shown = |found: &Value| found["healthy"] == false;
+        let found = becomes(*node, list, |told| shown(&told["data"]["pageItems"][0])).await;
+        let by_machine = get(*node, machine).await;
+        for found in [&found["data"]["pageItems"][0], &by_machine["data"][0]] {
+            let ms = |name: &str| found[name].as_i64().unwrap_or_else(|| panic!("{name}: {found}"));
+            assert!(ms("sinceMs") > ms("lastBeatMs") + 500, "{found}");
+            assert!(found.get("check").is_none(), "{found}");
+        }
+    }
+    let lost = "/v3/console/rnacos/services";
+    for node in &http {
+        becomes(*node, lost, |told| told["data"]["lost"][0]["name"] == "s").await;
+    }
+    let dismiss = format!("{lost}/lost?serviceName=s");
+    assert_eq!(call(http[1], "DELETE", &dismiss, "").await.0, 200);
+    for node in &http {
+        assert_eq!(get(*node, lost).await["data"]["lost"], json!([]));
+    }
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_node_tells_what_a_client_subscribes_to() {
+    let cluster = Cluster::of(2, Tuning::default()).await;
+    let http = cluster.http();
+    let (mut client, _stream) = connected(&cluster, 2, "10.1.4.1").await;
+    let subscribed = client
+        .call(&SubscribeServiceRequest {
+            group_name: "g".into(),
+            service_name: "s".into(),
+            subscribe: true,
+            ..SubscribeServiceRequest::default()
+        })
+        .await;
+    assert_eq!(subscribed.codes(), (200, 0));
+    let ids = get(http[1], "/v3/admin/ns/client/list").await;
+    let id = ids["data"][0].as_str().expect("a client");
+    let of = |list: &str| format!("/v3/admin/ns/client/{list}?clientId={id}");
+    // The nodes may not be connected yet.
+    tokio::time::timeout(Duration::from_secs(30), async {
+        while call(http[0], "GET", &of("subscribe/list"), "").await.0 != 200 {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    })
+    .await
+    .expect("the other node tells");
+    for node in &http {
+        let told = get(*node, &of("subscribe/list")).await;
+        assert_eq!(told["data"][0]["serviceName"], "s", "{told}");
+        let address = told["data"][0]["subscriberInfo"]["address"].as_str();
+        assert!(
+            address.is_some_and(|address| address.starts_with("10.1.4.1:")),
+            "{told}"
+        );
+        assert_eq!(get(*node, &of("publish/list")).await["data"], json!([]));
+    }
+    let unknown = "/v3/admin/ns/client/subscribe/list?clientId=1_10.1.4.1_2";
+    assert_eq!(call(http[0], "GET", unknown, "").await.0, 404);
+    cluster.stop().await;
+}

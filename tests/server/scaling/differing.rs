@@ -1,0 +1,137 @@
+//! A node whose stored data was changed outside the server. All nodes must detect this and report what to do, and
+//! that must work.
+
+use std::path::Path;
+
+use cli::Exit;
+use cli::cluster::{ClusterAction, ClusterAnswer, View, exit};
+use domain::state::State;
+use raft::{EntryKind, LogBase};
+use rnacos::server::Tuning;
+use storage::{Folder, Options};
+
+use super::writers::call;
+use support::cluster::{Cluster, PATIENCE};
+
+const LEFT_OUT: &str = "left-out";
+
+fn copy(from: &Path, to: &Path) {
+    std::fs::create_dir_all(to).expect("a folder");
+    for entry in std::fs::read_dir(from).expect("a folder") {
+        let entry = entry.expect("an entry");
+        let target = to.join(entry.file_name());
+        match entry.file_type().expect("a type").is_dir() {
+            true => copy(&entry.path(), &target),
+            false => drop(std::fs::copy(entry.path(), target).expect("copies")),
+        }
+    }
+}
+
+/// Applies the log of a stopped node except for one publish, which counts as applied.
+fn apply_without_one(folder: &Path) {
+    let opened = Folder::open(folder)
+        .expect("a folder")
+        .start(Options::default())
+        .expect("opens");
+    let from = opened.tables.applied().id.index.next();
+    let to = opened.recovered.last.index.next();
+    let entries = opened.reader.entries(from..to, usize::MAX).expect("the log");
+    let is_left_out = |payload: &[u8]| {
+        payload
+            .windows(LEFT_OUT.len())
+            .any(|part| part == LEFT_OUT.as_bytes())
+    };
+    let place = entries
+        .iter()
+        .position(|entry| entry.kind == EntryKind::Command && is_left_out(&entry.payload))
+        .expect("the publish is behind what is applied");
+    let (before, rest) = entries.split_at(place);
+    let (mut state, _) = State::open(opened.tables.clone()).expect("opens");
+    state.apply(before).map(drop).expect("applies");
+    let point = LogBase {
+        id: rest[0].id,
+        checksum: rest[0].checksum,
+    };
+    opened.tables.batch().commit(point).expect("commits");
+    opened.tables.sync().expect("syncs");
+}
+
+/// Repeats a query until it returns this answer.
+async fn until(cluster: &Cluster, what: &str, is_it: impl Fn(&View) -> bool) -> View {
+    let asking = async {
+        loop {
+            let view = cluster.view().await;
+            if is_it(&view) {
+                return view;
+            }
+            tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+        }
+    };
+    match tokio::time::timeout(PATIENCE, asking).await {
+        Ok(view) => view,
+        Err(_) => panic!("{what}: {}", cluster.view().await),
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_whose_data_were_changed_is_named_and_mended_as_it_says() {
+    let mut cluster = Cluster::of(3, Tuning::default()).await;
+    let publish = async |cluster: &Cluster, name: &str| {
+        let body = format!("dataId={name}&group=g&content=c");
+        let answer = call(cluster.http()[0], "POST", "/v1/cs/configs", &body).await;
+        assert_eq!(answer, (200, "true".to_owned()));
+    };
+    publish(&cluster, "kept").await;
+    let stopped = cluster.take(3).halt().await;
+    let (state, aside) = (stopped.folder().join("state"), stopped.folder().join("earlier"));
+    copy(&state, &aside);
+    publish(&cluster, LEFT_OUT).await;
+    cluster.add(stopped.try_start().await.expect("it starts"));
+    cluster.settle().await;
+    let stopped = cluster.take(3).halt().await;
+    // The state is restored to an earlier one, as after a crash. The missing rows are applied again from the log.
+    std::fs::remove_dir_all(&state).expect("removes");
+    std::fs::rename(&aside, &state).expect("renames");
+    apply_without_one(stopped.folder());
+    cluster.add(stopped.try_start().await.expect("it starts"));
+    cluster.settle().await;
+
+    let view = until(&cluster, "node 3 is named", |view| {
+        view.members[2].differs_since.is_some()
+    })
+    .await;
+    assert_eq!(view.members[2].state, "differs from the majority");
+    let told = view.attention.join("\n");
+    assert!(
+        told.contains("the data of node 3 differ from those of node 1, 2"),
+        "{told}"
+    );
+    assert!(told.contains("`rnacos cluster remove 3`"), "{told}");
+    assert_eq!(
+        exit(&Ok(ClusterAnswer::View(Box::new(view)))),
+        Exit::NeedsAttention
+    );
+    for (place, address) in cluster.http().into_iter().enumerate() {
+        let healthy = async {
+            loop {
+                let (status, body) = call(address, "GET", "/health", "").await;
+                if (status, body.contains("data of node 3")) == (503, true) || (place < 2 && status == 200) {
+                    return status;
+                }
+                tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+            }
+        };
+        let status = tokio::time::timeout(PATIENCE, healthy)
+            .await
+            .expect("it says how it is");
+        assert_eq!(status, if place == 2 { 503 } else { 200 }, "node {}", place + 1);
+    }
+
+    cluster.take(3).stop().await;
+    cluster.done(ClusterAction::Remove { id: 3 }).await;
+    cluster.join(3).await;
+    cluster.has_voters(&[1, 2, 3]).await;
+    let view = until(&cluster, "all are well again", View::is_well).await;
+    assert!(view.members.iter().all(|member| member.differs_since.is_none()));
+    cluster.stop().await;
+}

@@ -1,0 +1,141 @@
+//! A node that has not caught up must not report that a config or service does not exist. Clients would delete their
+//! own copies of configs and forget their providers.
+
+use std::net::SocketAddr;
+
+use rnacos::server::Tuning;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+use super::writers::call;
+use support::cluster::{Cluster, Node, PATIENCE};
+
+/// Number of configs. It is so large that a node needs some time to apply them.
+const CONFIGS: usize = 200;
+const CONTENT_BYTES: usize = 20_000;
+
+/// Writes configs with this prefix, and then a persistent instance.
+async fn write(address: SocketAddr, name: &str) {
+    let content = "x".repeat(CONTENT_BYTES);
+    for number in 0..CONFIGS {
+        let body = format!("dataId={name}-{number}&group=g&content={content}");
+        assert_eq!(
+            call(address, "POST", "/v1/cs/configs", &body).await,
+            (200, "true".to_owned())
+        );
+    }
+    let target = format!("/v1/ns/instance?serviceName={name}&ip=10.0.0.1&port=80&ephemeral=false");
+    assert_eq!(call(address, "POST", &target, "").await, (200, "ok".to_owned()));
+}
+
+/// Queries a starting node until it has all data. Until then it must answer that it does not know.
+async fn never_says_that_it_is_not_there(address: SocketAddr, name: &str) {
+    let config = format!("/v1/cs/configs?dataId={name}-{}&group=g", CONFIGS - 1);
+    let list = format!("/v1/ns/instance/list?serviceName={name}");
+    let services = "/v1/ns/service/list?pageNo=1&pageSize=100";
+    let knows = async {
+        let mut known = 0;
+        while known < 3 {
+            known = 0;
+            for (target, word) in [(&*config, "xxx"), (&*list, "10.0.0.1"), (services, name)] {
+                match call(address, "GET", target, "").await {
+                    (200, body) if body.contains(word) => known += 1,
+                    (503, _) => {}
+                    (status, body) => panic!("GET {target} of a starting node: {status} {body}"),
+                }
+            }
+        }
+    };
+    tokio::time::timeout(PATIENCE, knows)
+        .await
+        .expect("it catches up");
+    // The registry may take a moment longer.
+    let is_ready = async { while readiness(address, "x").await != 200 {} };
+    tokio::time::timeout(PATIENCE, is_ready)
+        .await
+        .expect("it is ready");
+}
+
+/// Status that a program with this name gets.
+async fn readiness(address: SocketAddr, program: &str) -> u16 {
+    let mut socket = TcpStream::connect(address).await.expect("a connection");
+    let request = format!(
+        "GET /nacos/v2/console/health/readiness HTTP/1.1\r\nhost: x\r\nuser-agent: {program}\r\nconnection: close\r\n\r\n"
+    );
+    socket.write_all(request.as_bytes()).await.expect("it is sent");
+    let mut answer = String::new();
+    socket.read_to_string(&mut answer).await.expect("an answer");
+    let status = answer.split_whitespace().nth(1).expect("a status");
+    status.parse().expect("a number")
+}
+
+/// Kubernetes sends clients only to pods that are ready, so its probes must not wait for clients that come back.
+#[tokio::test(flavor = "multi_thread")]
+async fn after_a_restart_of_all_nodes_readiness_waits_for_the_registry() {
+    let mut cluster = Cluster::of(2, Tuning::default()).await;
+    let instance = "/v1/ns/instance?serviceName=s&ip=10.0.0.1&port=80";
+    let registered = call(cluster.http()[0], "POST", instance, "").await;
+    assert_eq!(registered, (200, "ok".to_owned()));
+    let list = "/v1/ns/instance/list?serviceName=s";
+    while !call(cluster.http()[1], "GET", list, "")
+        .await
+        .1
+        .contains("10.0.0.1")
+    {}
+    let nodes = [cluster.take(1).halt().await, cluster.take(2).halt().await];
+    for node in &nodes {
+        cluster.add(node.try_start().await.expect("it starts again"));
+    }
+    let address = cluster.http()[0];
+    while readiness(address, "kube-probe/1.30").await != 200 {}
+    let (status, body) = call(address, "GET", list, "").await;
+    assert_eq!(status, 503, "{body}");
+    assert_eq!(readiness(address, "a balancer").await, 500);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_that_comes_back_says_starting_and_not_that_something_is_not_there() {
+    let mut cluster = Cluster::of(3, Tuning::default()).await;
+    write(cluster.http()[0], "before").await;
+    cluster.settle().await;
+    let behind = cluster.take(3).halt().await;
+    write(cluster.http()[0], "meanwhile").await;
+    let back = behind.try_start().await.expect("it starts again");
+    never_says_that_it_is_not_there(back.server().http_address(), "meanwhile").await;
+    cluster.add(back);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_member_says_starting_and_not_that_something_is_not_there() {
+    let mut cluster = Cluster::of(1, Tuning::default()).await;
+    write(cluster.http()[0], "before").await;
+    let new = Node::fresh(2).joining(cluster.door());
+    let new = new.try_start().await.expect("it joins");
+    never_says_that_it_is_not_there(new.server().http_address(), "before").await;
+    cluster.add(new);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_leader_a_node_tells_what_it_has_and_of_nothing_that_it_is_not_there() {
+    let mut cluster = Cluster::of(3, Tuning::default()).await;
+    write(cluster.http()[0], "before").await;
+    cluster.settle().await;
+    let last = cluster.take(3).halt().await;
+    cluster.stop().await;
+    let alone = last.try_start().await.expect("it starts again");
+    let http = alone.server().http_address();
+    let known = "/v1/cs/configs?dataId=before-0&group=g";
+    let tells = async {
+        // The node waits for a leader before it answers this.
+        while call(http, "GET", known, "").await.0 != 200 {}
+    };
+    tokio::time::timeout(PATIENCE, tells)
+        .await
+        .expect("it gives up waiting");
+    let (status, body) = call(http, "GET", "/v1/cs/configs?dataId=unknown&group=g", "").await;
+    assert_eq!(status, 503, "{body}");
+    alone.stop().await;
+}

@@ -1,0 +1,218 @@
+//! The syntax check of a namespace: it holds for every way to write a config.
+
+use support::door::{Answer, Door};
+use support::grpc_node::Client;
+
+use std::io::{Cursor, Write as _};
+
+use proto::nacos::config::ConfigPublishRequest;
+use serde_json::{Value, json};
+
+const BROKEN: &str = "a%3A%20b%3A%20c";
+const REASON: &str = "no valid YAML, line 1, column 5";
+
+async fn open(mode: &str) -> Door {
+    let door = Door::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    set(&door, mode, "").await;
+    door
+}
+
+async fn set(door: &Door, mode: &str, patterns: &str) {
+    let target =
+        format!("/nacos/v3/console/rnacos/syntax?namespaceId=public&mode={mode}&patterns={patterns}");
+    let put = format!("PUT {target} HTTP/1.1\r\nhost: x\r\n\r\n");
+    let answer = door.raw(put).await;
+    assert_eq!(answer.status, 200, "{}", answer.body);
+}
+
+/// Publishes through one of the routes.
+async fn publish(door: &Door, path: &str, data_id: &str, more: &str) -> Answer {
+    let form = format!("dataId={data_id}&group=g&groupName=g{more}");
+    door.post(&format!("/nacos{path}"), &form).await
+}
+
+/// Imports a zip file with one config.
+async fn import(door: &Door, data_id: &str, content: &str) -> Value {
+    let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
+    let options = zip::write::SimpleFileOptions::default();
+    zip.start_file(format!("g/{data_id}"), options).expect("an entry");
+    zip.write_all(content.as_bytes()).expect("its text");
+    let zip = zip.finish().expect("a file").into_inner();
+    let head = b"--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n";
+    let body = [&head[..], &zip, b"\r\n--b--\r\n"].concat();
+    let request = format!(
+        "POST /nacos/v3/admin/cs/config/import?namespaceId=public&policy=OVERWRITE HTTP/1.1\r\nhost: x\r\n\
+         content-type: multipart/form-data; boundary=b\r\ncontent-length: {}\r\n\r\n",
+        body.len()
+    );
+    let answer = door.raw([request.as_bytes(), &body].concat()).await;
+    let answer: Value = serde_json::from_str(&answer.body).expect("JSON");
+    answer["data"].clone()
+}
+
+async fn ask(door: &Door, target: &str) -> Value {
+    let answer = door.get(&format!("/nacos{target}")).await;
+    assert_eq!(answer.status, 200, "{target}: {}", answer.body);
+    let body: Value = serde_json::from_str(&answer.body).expect("JSON");
+    body["data"].clone()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_broken_text_is_refused_whatever_the_way() {
+    let door = open("refuse").await;
+    for (path, more) in [
+        ("/v1/cs/configs", ""),
+        ("/v2/cs/config", ""),
+        ("/v3/admin/cs/config", ""),
+        ("/v3/console/cs/config", ""),
+        ("/v3/admin/cs/config", "&tag=t"),
+        ("/v1/cs/configs", "&betaIps=10.0.0.1"),
+        (
+            "/v3/admin/cs/config/gray",
+            "&grayName=n&grayType=beta&grayRuleExp=10.0.0.1",
+        ),
+    ] {
+        let answer = publish(&door, path, "a.yaml", &format!("&content={BROKEN}{more}")).await;
+        assert_eq!(answer.status, 400, "{path}{more}: {}", answer.body);
+        assert!(answer.body.contains(REASON), "{path}{more}: {}", answer.body);
+    }
+    let mut sdk = Client::at(door.grpc_address()).await;
+    let request = ConfigPublishRequest {
+        data_id: "a.yaml".into(),
+        group: "g".into(),
+        content: "a: b: c".into(),
+        ..ConfigPublishRequest::default()
+    };
+    let answer = sdk.ask(&request).await;
+    assert_eq!(answer.body["errorCode"], 400, "{:?}", answer.body);
+    let imported = import(&door, "a.yaml", "a: b: c").await;
+    assert_eq!(imported["succCount"], 0, "{imported}");
+    assert!(imported.to_string().contains(REASON), "{imported}");
+
+    // A copy from a namespace without the check.
+    let made = door
+        .post(
+            "/nacos/v3/admin/core/namespace",
+            "customNamespaceId=free&namespaceName=free",
+        )
+        .await;
+    assert_eq!(made.status, 200, "{}", made.body);
+    let free = format!("&namespaceId=free&content={BROKEN}");
+    assert_eq!(
+        publish(&door, "/v3/admin/cs/config", "a.yaml", &free)
+            .await
+            .status,
+        200
+    );
+    let source = ask(
+        &door,
+        "/v3/admin/cs/config?namespaceId=free&groupName=g&dataId=a.yaml",
+    )
+    .await;
+    let body = json!([{"cfgId": source["id"]}]).to_string();
+    let clone = format!(
+        "POST /nacos/v3/admin/cs/config/clone?namespaceId=public HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\n\
+         content-length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    let cloned = door.raw(clone).await;
+    assert!(cloned.body.contains(REASON), "{}", cloned.body);
+
+    // Valid, encrypted and exempt texts pass.
+    for (data_id, more) in [
+        ("a.yaml", "&content=a%3A%20b"),
+        ("a.txt", "&content=a%3A%20b%3A%20c"),
+        ("cipher-a.yaml", "&content=a%3A%20b%3A%20c"),
+        ("b.yaml", "&content=a%3A%20b%3A%20c&encryptedDataKey=k"),
+        ("b.yaml", "&content=a%3A%20b%3A%20c&tag=t"),
+    ] {
+        let answer = publish(&door, "/v3/admin/cs/config", data_id, more).await;
+        assert_eq!(answer.status, 200, "{data_id}{more}: {}", answer.body);
+    }
+    set(
+        &door,
+        "refuse",
+        "%5B%7B%22dataId%22%3A%22free*%22%2C%22mode%22%3A%22off%22%7D%5D",
+    )
+    .await;
+    let exempt = publish(
+        &door,
+        "/v3/admin/cs/config",
+        "free.yaml",
+        &format!("&content={BROKEN}"),
+    )
+    .await;
+    assert_eq!(exempt.status, 200, "{}", exempt.body);
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_warning_reaches_the_publisher_the_history_and_the_audit() {
+    let door = open("warn").await;
+    let more = format!("&content={BROKEN}&message=why");
+    let answer = publish(&door, "/v3/admin/cs/config", "a.yaml", &more).await;
+    assert_eq!(answer.status, 200, "{}", answer.body);
+    let warning = answer.header("x-rnacos-warning").expect("a warning");
+    assert!(warning.starts_with(REASON), "{warning}");
+    let imported = import(&door, "b.yaml", "a: b: c").await;
+    assert_eq!(imported["succCount"], 1, "{imported}");
+    assert_eq!(imported["warnData"][0]["dataId"], "b.yaml", "{imported}");
+
+    let history = ask(
+        &door,
+        "/v3/admin/cs/history/list?groupName=g&dataId=a.yaml&pageNo=1&pageSize=9",
+    )
+    .await;
+    assert!(
+        history.to_string().contains(&format!("why; {REASON}")),
+        "{history}"
+    );
+    let audit = ask(&door, "/v3/console/rnacos/audit?target=a.yaml").await;
+    let row = &audit["items"][0];
+    assert!(
+        row["reason"].as_str().expect("a reason").contains(REASON),
+        "{row}"
+    );
+    assert_eq!(row["newMd5"].as_str().map(str::len), Some(32), "{row}");
+
+    // Whoever goes back to an older text is only warned.
+    let fixed = publish(&door, "/v3/admin/cs/config", "a.yaml", "&content=a%3A%20b").await;
+    assert_eq!(fixed.header("x-rnacos-warning"), None);
+    set(&door, "refuse", "").await;
+    let back = publish(
+        &door,
+        "/v3/admin/cs/config",
+        "a.yaml",
+        &format!("&content={BROKEN}"),
+    )
+    .await;
+    assert_eq!(back.status, 200, "{}", back.body);
+    assert!(back.header("x-rnacos-warning").is_some());
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_with_older_nodes_says_that_it_cannot_do_this_yet() {
+    let settings = [
+        ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
+        ("RNACOS_FEATURE_LEVEL_MAX", "2"),
+    ];
+    let door = Door::start(&settings).await;
+    for request in [
+        "PUT /nacos/v3/console/rnacos/syntax?mode=warn",
+        "POST /nacos/v3/console/rnacos/webhooks?url=http%3A%2F%2Fa",
+    ] {
+        let request = format!("{request} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
+        let begun = std::time::Instant::now();
+        // A new node answers so as well until it is ready.
+        let mut answer = door.raw(&request).await;
+        while !answer.body.contains("need feature level 3") && !answer.body.contains("needs feature level 3")
+        {
+            assert!(begun.elapsed().as_secs() < 30, "{answer:?}");
+            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+            answer = door.raw(&request).await;
+        }
+        assert_eq!(answer.status, 503);
+    }
+    door.close().await;
+}

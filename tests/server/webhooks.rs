@@ -1,0 +1,304 @@
+//! Webhooks against a receiver in this process: what it gets, and what happens while it does not accept messages.
+
+use support::door::Door;
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use serde_json::Value;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpListener;
+
+/// Time limit that only a bug exceeds.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// What the receiver answers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Mood {
+    Accepts,
+    Refuses,
+    /// Answers with 10 MB.
+    Talks,
+    /// Accepts only messages with at most this many changes, as a proxy that limits the size of requests.
+    Small(usize),
+}
+
+/// A received message.
+#[derive(Clone, Debug)]
+struct Received {
+    head: String,
+    body: Value,
+    mood: Mood,
+}
+
+impl Received {
+    fn header(&self, name: &str) -> &str {
+        let mut lines = self.head.lines().filter_map(|line| line.split_once(": "));
+        let found = lines.find(|(key, _)| key.eq_ignore_ascii_case(name));
+        found.map_or("", |(_, value)| value)
+    }
+
+    fn targets(&self) -> Vec<&str> {
+        let changes = self.body["changes"].as_array().into_iter().flatten();
+        changes.filter_map(|change| change["target"].as_str()).collect()
+    }
+}
+
+#[derive(Clone)]
+struct Receiver {
+    url: String,
+    mood: Arc<Mutex<Mood>>,
+    received: Arc<Mutex<Vec<Received>>>,
+}
+
+impl Receiver {
+    async fn open() -> Receiver {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let address = listener.local_addr().expect("its address");
+        let receiver = Receiver {
+            url: format!("http://{address}/hook?token=hidden"),
+            mood: Arc::new(Mutex::new(Mood::Accepts)),
+            received: Arc::default(),
+        };
+        let here = receiver.clone();
+        tokio::spawn(async move {
+            while let Ok((mut socket, _)) = listener.accept().await {
+                let (mut bytes, mut part) = (Vec::new(), vec![0; 1 << 16]);
+                let (head, body) = loop {
+                    let count = socket.read(&mut part).await.unwrap_or_default();
+                    bytes.extend_from_slice(&part[..count]);
+                    let text = String::from_utf8_lossy(&bytes);
+                    let whole = text.split_once("\r\n\r\n");
+                    let body = whole.and_then(|(head, body)| Some((head, serde_json::from_str(body).ok()?)));
+                    if let Some((head, body)) = body {
+                        break (head.to_owned(), body);
+                    }
+                    assert!(count > 0, "half a request: {text}");
+                };
+                let mood = *here.mood.lock().expect("the mood");
+                let received = Received { head, body, mood };
+                let count = received.targets().len();
+                here.received.lock().expect("the messages").push(received);
+                let (status, length) = match mood {
+                    Mood::Small(most) if count > most => ("413 Content Too Large", 2),
+                    Mood::Accepts | Mood::Small(_) => ("200 OK", 2),
+                    Mood::Refuses => ("500 Internal Server Error", 2),
+                    Mood::Talks => ("200 OK", 10 << 20),
+                };
+                let head =
+                    format!("HTTP/1.1 {status}\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n");
+                // The server may have read enough.
+                drop(socket.write_all(head.as_bytes()).await);
+                drop(socket.write_all(&vec![b'x'; length]).await);
+            }
+        });
+        receiver
+    }
+
+    /// Waits for a message for which this is true.
+    async fn until(&self, wanted: impl Fn(&Received) -> bool) -> Received {
+        let begun = std::time::Instant::now();
+        loop {
+            let found = self
+                .received
+                .lock()
+                .expect("the messages")
+                .iter()
+                .find(|one| wanted(one))
+                .cloned();
+            if let Some(found) = found {
+                return found;
+            }
+            assert!(begun.elapsed() < PATIENCE, "it never comes: {:?}", self.received);
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    }
+}
+
+async fn add(door: &Door, url: &str, more: &str) -> Value {
+    let url = url.replace(':', "%3A").replace('?', "%3F").replace('=', "%3D");
+    let answer = door
+        .post("/nacos/v3/console/rnacos/webhooks", &format!("url={url}{more}"))
+        .await;
+    assert_eq!(answer.status, 200, "{}", answer.body);
+    let body: Value = serde_json::from_str(&answer.body).expect("JSON");
+    body["data"].clone()
+}
+
+async fn publish(door: &Door, data_id: &str, content: &str) {
+    let form = format!("dataId={data_id}&groupName=g&content={content}&message=why");
+    let answer = door.post("/nacos/v3/admin/cs/config", &form).await;
+    assert_eq!(answer.status, 200, "{}", answer.body);
+}
+
+/// Imports configs named `c0`, `c1` and so on from a zip file.
+async fn import(door: &Door, count: usize) {
+    let mut zip = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
+    for number in 0..count {
+        let options = zip::write::SimpleFileOptions::default();
+        zip.start_file(format!("g/c{number}"), options).expect("an entry");
+        std::io::Write::write_all(&mut zip, b"text").expect("its text");
+    }
+    let zip = zip.finish().expect("a file").into_inner();
+    let head = b"--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n";
+    let body = [&head[..], &zip, b"\r\n--b--\r\n"].concat();
+    let request = format!(
+        "POST /nacos/v3/admin/cs/config/import?namespaceId=public HTTP/1.1\r\nhost: x\r\n\
+         content-type: multipart/form-data; boundary=b\r\ncontent-length: {}\r\n\r\n",
+        body.len()
+    );
+    let imported = door.raw([request.as_bytes(), &body].concat()).await;
+    let done = format!("\"succCount\":{count}");
+    assert!(imported.body.contains(&done), "{}", imported.body);
+}
+
+async fn test(door: &Door) -> Value {
+    let answer = door
+        .post("/nacos/v3/console/rnacos/webhooks/test", "number=1")
+        .await;
+    let body: Value = serde_json::from_str(&answer.body).expect("JSON");
+    body["data"].clone()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_receiver_gets_each_change_in_order_whatever_it_answers() {
+    let settings = [
+        ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
+        ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
+    ];
+    let door = Door::open(&settings).await;
+    let receiver = Receiver::open().await;
+    publish(&door, "before", "0").await;
+    let filter = "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%2C%22dataId%22%3A%22a*%22%7D";
+    let made = add(&door, &receiver.url, filter).await;
+    assert!(made["secret"].as_str().expect("a secret").starts_with("whsec_"));
+    publish(&door, "b", "1").await;
+    publish(&door, "a1", "1").await;
+    let first = receiver.until(|one| !one.targets().is_empty()).await;
+    assert_eq!(first.targets(), ["public:g:config/a1"]);
+    let change = &first.body["changes"][0];
+    assert_eq!(
+        (&change["reason"], &change["action"]),
+        (&"why".into(), &"config.publish".into())
+    );
+    assert_eq!(change["newMd5"], "c4ca4238a0b923820dcc509a6f75849b");
+    assert!(!first.body.to_string().contains("content"), "{}", first.body);
+    assert!(
+        first.header("webhook-signature").starts_with("v1,"),
+        "{}",
+        first.head
+    );
+    assert!(
+        first
+            .header("webhook-id")
+            .ends_with(&format!("-{}", change["number"])),
+        "{}",
+        first.head
+    );
+
+    // What it does not accept is sent again, with what has happened since.
+    *receiver.mood.lock().expect("the mood") = Mood::Refuses;
+    publish(&door, "a2", "1").await;
+    receiver.until(|one| one.mood == Mood::Refuses).await;
+    publish(&door, "a3", "1").await;
+    *receiver.mood.lock().expect("the mood") = Mood::Talks;
+    let again = receiver.until(|one| one.mood == Mood::Talks).await;
+    assert_eq!(again.targets(), ["public:g:config/a2", "public:g:config/a3"]);
+    *receiver.mood.lock().expect("the mood") = Mood::Accepts;
+    publish(&door, "a4", "1").await;
+    let last = receiver
+        .until(|one| one.targets().contains(&"public:g:config/a4"))
+        .await;
+    assert_eq!(
+        last.targets(),
+        ["public:g:config/a4"],
+        "a long answer is one, too"
+    );
+
+    // Nothing shows more of the address than its host.
+    assert_eq!(test(&door).await["isAccepted"], true);
+    let listed = door.get("/nacos/v3/console/rnacos/webhooks").await.body;
+    assert!(listed.contains("127.0.0.1"), "{listed}");
+    let audit = door.get("/nacos/v3/console/rnacos/audit").await.body;
+    assert!(audit.contains("webhook.set"), "{audit}");
+    for text in [listed, audit] {
+        assert!(!text.contains("hidden") && !text.contains("whsec_"), "{text}");
+    }
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_receiver_that_limits_the_size_of_messages_gets_more_of_them() {
+    const COUNT: usize = 100;
+    let settings = [
+        ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
+        ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
+    ];
+    let door = Door::open(&settings).await;
+    let receiver = Receiver::open().await;
+    *receiver.mood.lock().expect("the mood") = Mood::Small(30);
+    publish(&door, "before", "0").await;
+    add(
+        &door,
+        &receiver.url,
+        "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%7D",
+    )
+    .await;
+    import(&door, COUNT).await;
+    receiver
+        .until(|one| one.targets().len() <= 30 && one.targets().contains(&"public:g:config/c99"))
+        .await;
+    let received = receiver.received.lock().expect("the messages").clone();
+    let accepted = received.iter().filter(|one| one.targets().len() <= 30);
+    let targets: Vec<_> = accepted.flat_map(Received::targets).collect();
+    let wanted: Vec<_> = (0..COUNT)
+        .map(|number| format!("public:g:config/c{number}"))
+        .collect();
+    assert_eq!(targets, wanted, "each change once, in the order of the log");
+    door.close().await;
+}
+
+/// A leader that begins where its predecessor has ended: the same server after a restart.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_import_arrives_as_a_whole_although_the_leader_ends_meanwhile() {
+    const COUNT: usize = 1_000;
+    let folder = Arc::new(tempfile::tempdir().expect("a folder"));
+    let settings = [
+        ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
+        ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
+    ];
+    let door = Door::open_in(Arc::clone(&folder), &settings).await;
+    let receiver = Receiver::open().await;
+    while !door.get("/metrics").await.body.contains("rnacos_feature_level 3") {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    add(&door, &receiver.url, "").await;
+    import(&door, COUNT).await;
+    door.close().await;
+
+    let door = Door::open_in(folder, &settings).await;
+    receiver
+        .until(|one| one.targets().contains(&"public:g:config/c999"))
+        .await;
+    let received = receiver.received.lock().expect("the messages").clone();
+    let mut numbers = Vec::new();
+    let mut targets = std::collections::BTreeSet::new();
+    for message in &received {
+        let changes = message.body["changes"].as_array().expect("changes");
+        numbers.push(
+            changes
+                .iter()
+                .map(|change| change["number"].as_u64())
+                .collect::<Vec<_>>(),
+        );
+        targets.extend(message.targets().into_iter().map(str::to_owned));
+    }
+    assert!(
+        numbers.iter().all(|numbers| numbers.is_sorted()),
+        "in the order of the log"
+    );
+    let configs = targets.iter().filter(|target| target.contains(":config/c"));
+    assert_eq!(configs.count(), COUNT);
+    assert!(received.len() < COUNT / 10, "{} messages", received.len());
+    door.close().await;
+}

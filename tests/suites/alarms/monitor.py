@@ -1,0 +1,92 @@
+"""Prometheus with the packaged rules, which scrapes the nodes."""
+
+import json
+import math
+import os
+import re
+import time
+import urllib.parse
+import urllib.request
+from pathlib import Path
+from typing import Any
+
+from cluster import Node, wait
+from server import HOST, Process, free_port
+
+RULES = Path(__file__).resolve().parents[3] / "packaging/prometheus/rules.yaml"
+SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
+# Shorter durations stay: an election must not look like a fault.
+SHORTEST_S = 10
+
+
+def shortened(rules: str, faster: float) -> str:
+    """Divides the durations of the rules: `for`, ranges, and ages such as `time() - x > 300`."""
+
+    def shorter(seconds: int) -> int:
+        return max(round(seconds / faster), min(seconds, SHORTEST_S))
+
+    def duration(found: re.Match[str]) -> str:
+        return f"{found[1]}{shorter(int(found[2]) * SECONDS[found[3]])}s"
+
+    def age(found: re.Match[str]) -> str:
+        return f"{found[1]}{shorter(math.prod(map(int, found[2].split('*'))))}"
+
+    rules = re.sub(r"(for: |\[)(\d+)([smhd])\b", duration, rules)
+    return re.sub(r"(time\(\) - \w+ > )(\d+(?: \* \d+)*)", age, rules)
+
+
+class Monitor(Process):
+    def __init__(self, programs: Path, folder: Path, nodes: list[Node], faster: float, every_s: int) -> None:
+        (folder / "rules.yaml").write_text(shortened(RULES.read_text(), faster))
+        targets = [{"targets": [f"{HOST}:{node.port}"], "labels": {"instance": str(node)}} for node in nodes]
+        every = f"{every_s}s"
+        settings = {
+            "global": {"scrape_interval": every, "scrape_timeout": every, "evaluation_interval": every},
+            "rule_files": ["rules.yaml"],
+            "scrape_configs": [{"job_name": "rnacos", "static_configs": targets}],
+        }
+        # Every JSON document is valid YAML.
+        (folder / "prometheus.yml").write_text(json.dumps(settings))
+        self.port = free_port()
+        command = [str(programs / "prometheus"), f"--config.file={folder}/prometheus.yml"]
+        command += [f"--storage.tsdb.path={folder}/tsdb", f"--web.listen-address={HOST}:{self.port}"]
+        super().__init__(command, folder / "prometheus.log", dict(os.environ))
+        wait("Prometheus is ready", self.is_ready)
+        wait("Prometheus scrapes all nodes", lambda: len(self.query("up == 1")) == len(nodes))
+        self.begun = time.time()
+
+    def is_ready(self) -> bool:
+        self.must_run()
+        try:
+            with urllib.request.urlopen(f"http://{HOST}:{self.port}/-/ready", timeout=5):
+                return True
+        except OSError:
+            return False
+
+    def query(self, expression: str) -> list[dict[str, Any]]:
+        self.must_run()
+        address = f"http://{HOST}:{self.port}/api/v1/query?{urllib.parse.urlencode({'query': expression})}"
+        with urllib.request.urlopen(address, timeout=60) as answer:
+            found: list[dict[str, Any]] = json.load(answer)["data"]["result"]
+            return found
+
+    def firing(self) -> set[str]:
+        """Alarms that fire now."""
+        return {name(found["metric"]) for found in self.query('ALERTS{alertstate="firing"}')}
+
+    def fired(self) -> set[str]:
+        """Alarms that have fired since the start, also those that have ended."""
+        seconds = math.ceil(time.time() - self.begun) + 1
+        return {
+            name(found["metric"]) for found in self.query(f'last_over_time(ALERTS{{alertstate="firing"}}[{seconds}s])')
+        }
+
+
+def name(labels: dict[str, str]) -> str:
+    """For example `NodeDown 3`, or `MemberUnreachable 1 to 3`."""
+    words = [labels["alertname"].removeprefix("Rnacos")]
+    if "instance" in labels:
+        words.append(labels["instance"])
+    if "peer" in labels:
+        words += ["to", labels["peer"]]
+    return " ".join(words)

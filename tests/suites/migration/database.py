@@ -1,0 +1,86 @@
+"""A database of a Nacos: MariaDB or MySQL in a folder of its own, on a free port of loopback."""
+
+import hashlib
+import shutil
+import subprocess
+import time
+from pathlib import Path
+
+import server
+
+HERE = Path(__file__).resolve().parent
+MYSQL = HERE.parents[2] / "target/migration/mysql/bin"
+PASSWORD = "se cret@1"
+
+
+def program(name: str) -> str | None:
+    """The path of a program. Debian keeps servers in folders that only root has on the PATH."""
+    return shutil.which(name) or shutil.which(name, path="/usr/sbin")
+
+
+class Database(server.Process):
+    """A running database. It ends with the `with` block."""
+
+    def __init__(
+        self, kind: str, folder: Path, host: str = server.HOST, port: int = 0, password: str = PASSWORD
+    ) -> None:
+        self.host, self.port, self.password = host, port or server.free_port(), password
+        self.socket = folder / "socket"
+        data = f"--datadir={folder}/data"
+        if kind == "mysql":
+            program_, self.client = str(MYSQL / "mysqld"), str(MYSQL / "mysql")
+            more = ["--mysqlx=OFF"]
+            setup = [program_, "--no-defaults", data, "--initialize-insecure"]
+        else:
+            program_, self.client = program("mariadbd") or "", program("mariadb") or ""
+            more = ["--skip-name-resolve"]
+            setup = [program("mariadb-install-db") or "", "--no-defaults", data]
+            setup += ["--auth-root-authentication-method=normal"]
+        # As root, the server only starts when it is told to.
+        user = ["--user=root"]
+        with (folder / "database.log").open("ab") as log:
+            subprocess.run(setup + user, check=True, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        address = [f"--socket={self.socket}", f"--bind-address={host}", f"--port={self.port}"]
+        command = [program_, "--no-defaults", data, *address, *more, *user]
+        super().__init__(command, folder / "database.log", {"PATH": "/usr/bin:/bin"})
+
+    def wait_ready(self) -> None:
+        deadline = time.monotonic() + 120
+        while True:
+            self.must_run()
+            try:
+                self.ask("SELECT 1")
+                return
+            except RuntimeError:
+                if time.monotonic() > deadline:
+                    raise
+                time.sleep(0.2)
+
+    def ask(self, query: str, database: str = "") -> str:
+        """The rows of a query, with tabs between the columns."""
+        command = [self.client, "--no-defaults", "-uroot", f"--socket={self.socket}", "--default-character-set=utf8mb4"]
+        command += ["--batch", "--skip-column-names", database]
+        done = subprocess.run(command, input=query, capture_output=True, text=True)
+        if done.returncode != 0:
+            raise RuntimeError(f"{query[:100]}: {done.stderr}")
+        return done.stdout
+
+    def fill(self, count: int) -> None:
+        """Creates the tables of a Nacos with this number of configs, and a user who may read them."""
+        self.ask("CREATE DATABASE nacos CHARACTER SET utf8mb4")
+        self.ask(f"SET @count = {count};\n{(HERE / 'tables.sql').read_text()}", "nacos")
+        self.ask(
+            f"CREATE USER 'nacos'@'{self.host}' IDENTIFIED BY '{self.password}'; "
+            f"GRANT SELECT ON nacos.* TO 'nacos'@'{self.host}'"
+        )
+
+    def md5s(self) -> dict[str, str]:
+        """The MD5s of all configs, by namespace, group and data id. MySQL 9 has no function for them."""
+        name = "CONCAT(IF(tenant_id = '', 'public', tenant_id), '/', group_id, '/', data_id)"
+        rows = self.ask(f"SELECT {name}, HEX(content) FROM config_info", "nacos").splitlines()
+        pairs = (row.split("\t") for row in rows)
+        return {name: hashlib.md5(bytes.fromhex(content)).hexdigest() for name, content in pairs}
+
+
+def is_there(kind: str) -> bool:
+    return (MYSQL / "mysqld").exists() if kind == "mysql" else program("mariadbd") is not None

@@ -1,0 +1,74 @@
+"""The part for the AI registry of nacos-sdk-python 3.x, controlled by the line protocol of tests/suites/sdk."""
+
+clients = {}
+
+
+async def connect(command, config):
+    # Version 2.x of the SDK has no such part.
+    from v2.nacos.ai.nacos_ai_service import NacosAIService
+
+    clients[command["client"]] = await NacosAIService.create_ai_service(config)
+    return True
+
+
+async def run(command, say):
+    from v2.nacos.ai.model import ai_param
+
+    registry, op = clients[command["client"]], command["op"]
+    name, version = command.get("name"), command.get("version")
+    if op == "close":
+        await clients.pop(command["client"]).shutdown()
+        return True
+    if op == "subscribe":
+        return await subscribe(registry, command, say)
+    if op == "release":
+        return await registry.release_mcp_server(
+            ai_param.ReleaseMcpServerParam(server_spec=command["server"], tool_spec=command["tools"])
+        )
+    if op == "server":
+        return shown(await registry.get_mcp_server(ai_param.GetMcpServerParam(mcp_name=name, version=version)))
+    if op == "serve":
+        return await registry.register_mcp_server_endpoint(
+            ai_param.RegisterMcpServerEndpointParam(
+                mcp_name=name, version=version, address=command["address"], port=command["port"]
+            )
+        )
+    if op == "release-card":
+        return await registry.release_agent_card(
+            ai_param.ReleaseAgentCardParam(
+                agent_card=command["card"], registration_type=command["type"], set_as_latest=True
+            )
+        )
+    if op == "card":
+        return shown(await registry.get_agent_card(ai_param.GetAgentCardParam(agent_name=name, version=version)))
+    if op == "serve-agent":
+        return await registry.register_agent_endpoint(
+            ai_param.RegisterAgentEndpointParam(
+                agent_name=name, version=version, address=command["address"], port=command["port"]
+            )
+        )
+    if op == "prompt":
+        return shown(await registry.get_prompt(ai_param.GetPromptParam(prompt_key=name)))
+    raise ValueError(f"unsupported: {op}")
+
+
+async def subscribe(registry, command, say):
+    from v2.nacos.ai.model import ai_param
+
+    async def told(*values):
+        # The value is the last argument, after its names.
+        say({"event": "ai", "listener": command["listener"], "value": shown(values[-1])})
+
+    name, kind = command["name"], command["kind"]
+    if kind == "server":
+        param = ai_param.SubscribeMcpServerParam(mcp_name=name, subscribe_callback=told)
+        return shown(await registry.subscribe_mcp_server(param))
+    if kind == "card":
+        param = ai_param.SubscribeAgentCardParam(agent_name=name, subscribe_callback=told)
+        return shown(await registry.subscribe_agent_card(param))
+    param = ai_param.SubscribePromptParam(prompt_key=name, subscribe_callback=told)
+    return shown(await registry.subscribe_prompt(param))
+
+
+def shown(value):
+    return value and value.model_dump(mode="json", by_alias=True)

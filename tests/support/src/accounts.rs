@@ -1,0 +1,74 @@
+//! A server that requires logins everywhere, and its users.
+
+use std::sync::Arc;
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::door::{Answer, Door};
+
+pub const PASSWORD: &str = "correct horse";
+
+/// Starts a server that requires logins for all routes and has an administrator.
+pub async fn guarded() -> Door {
+    guarded_in(Arc::new(tempfile::tempdir().expect("a folder"))).await
+}
+
+pub async fn guarded_in(folder: Arc<TempDir>) -> Door {
+    let settings = [
+        ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
+        ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
+    ];
+    let door = Door::open_in(folder, &settings).await;
+    while door.post("/nacos/v1/auth/login", &login("nacos")).await.status != 200 {
+        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+    }
+    door
+}
+
+pub fn login(user: &str) -> String {
+    format!("username={user}&password={PASSWORD}")
+}
+
+pub async fn token(door: &Door, user: &str) -> String {
+    let answer = door.post("/nacos/v1/auth/login", &login(user)).await;
+    let body: Value = serde_json::from_str(&answer.body).expect("a welcome");
+    assert_eq!(body["username"], user);
+    body["accessToken"].as_str().expect("a token").to_owned()
+}
+
+pub async fn post(door: &Door, path: &str, form: &str, token: &str) -> Answer {
+    door.post(path, &format!("{form}&accessToken={token}")).await
+}
+
+/// Creates a user with one role, which has one permission.
+pub async fn user(door: &Door, admin: &str, name: &str, resource: &str, action: &str) -> String {
+    let created = post(door, "/nacos/v1/auth/users", &login(name), admin).await;
+    assert_eq!(
+        created.body,
+        r#"{"code":200,"message":null,"data":"create user ok!"}"#
+    );
+    let role = format!("role=of-{name}&username={name}");
+    assert_eq!(post(door, "/nacos/v1/auth/roles", &role, admin).await.status, 200);
+    let permission = format!("role=of-{name}&resource={resource}&action={action}");
+    assert_eq!(
+        post(door, "/nacos/v1/auth/permissions", &permission, admin)
+            .await
+            .status,
+        200
+    );
+    token(door, name).await
+}
+
+/// Compares the table with the file in `tests/fixtures`. `REWRITE=1` updates the file.
+pub fn is_reviewed(name: &str, table: &str) {
+    let file = format!("{}/../fixtures/{name}", env!("CARGO_MANIFEST_DIR"));
+    if std::env::var_os("REWRITE").is_some() {
+        std::fs::write(&file, table).expect("write the table");
+    }
+    assert_eq!(
+        std::fs::read_to_string(&file).unwrap_or_default(),
+        table,
+        "run with REWRITE=1 and read the difference"
+    );
+}

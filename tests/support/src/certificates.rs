@@ -1,0 +1,123 @@
+//! Certificates made by tests.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use rcgen::{
+    BasicConstraints, Certificate, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
+    date_time_ymd,
+};
+
+const DAY: Duration = Duration::from_secs(24 * 3_600);
+
+/// An authority that signs certificates.
+pub struct Authority {
+    issuer: Issuer<'static, KeyPair>,
+    certificate: Certificate,
+}
+
+impl Authority {
+    pub fn new(name: &str) -> Authority {
+        let key = KeyPair::generate().expect("a key");
+        let mut about = about(name, &[]);
+        about.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        let certificate = about.self_signed(&key).expect("an authority");
+        let issuer = Issuer::new(about, key);
+        Authority { issuer, certificate }
+    }
+
+    /// Writes its certificate to a file.
+    pub fn write(&self, folder: &Path) -> String {
+        let file = folder.join("authority.pem");
+        std::fs::write(&file, self.certificate.pem()).expect("a file");
+        file.display().to_string()
+    }
+}
+
+/// What a certificate is for, who has signed it, and when it ends.
+#[derive(Clone, Copy, Default)]
+pub struct Order<'a> {
+    /// `None`: it signs itself.
+    pub by: Option<&'a Authority>,
+    pub for_servers_only: bool,
+    /// Days from today to its end; it began 100 days before. `None`: it is valid for a long time.
+    pub ends_in_days: Option<i64>,
+}
+
+/// Files with a certificate and its key.
+#[derive(Clone, Debug)]
+pub struct Files {
+    pub certificate: PathBuf,
+    pub key: PathBuf,
+}
+
+impl Files {
+    pub fn in_folder(folder: &Path, name: &str) -> Files {
+        Files {
+            certificate: folder.join(format!("{name}.crt")),
+            key: folder.join(format!("{name}.key")),
+        }
+    }
+
+    /// Makes a new certificate and writes both files.
+    pub fn renew(&self, name: &str, order: Order<'_>) {
+        self.renew_for(name, &["localhost", "127.0.0.1"], order);
+    }
+
+    /// Like [`Files::renew`], for these hosts.
+    pub fn renew_for(&self, name: &str, hosts: &[&str], order: Order<'_>) {
+        let key = KeyPair::generate().expect("a key");
+        let certificate = make((name, hosts), &key, order);
+        std::fs::write(&self.certificate, certificate.pem()).expect("a file");
+        std::fs::write(&self.key, key.serialize_pem()).expect("a file");
+    }
+
+    /// Replaces the certificate by one that does not fit the key.
+    pub fn spoil(&self) {
+        let other = KeyPair::generate().expect("a key");
+        let certificate = make(("other", &["localhost"]), &other, Order::default());
+        std::fs::write(&self.certificate, certificate.pem()).expect("a file");
+    }
+
+    /// Settings for the gRPC port, whose certificate the HTTP port uses too.
+    pub fn settings(&self) -> [(&'static str, String); 2] {
+        [
+            (
+                "RNACOS_GRPC_TLS_CERT_FILE",
+                self.certificate.display().to_string(),
+            ),
+            ("RNACOS_GRPC_TLS_KEY_FILE", self.key.display().to_string()),
+        ]
+    }
+}
+
+fn make((name, hosts): (&str, &[&str]), key: &KeyPair, order: Order<'_>) -> Certificate {
+    let mut about = about(name, hosts);
+    about.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+    if !order.for_servers_only {
+        about
+            .extended_key_usages
+            .push(ExtendedKeyUsagePurpose::ClientAuth);
+    }
+    if let Some(days) = order.ends_in_days {
+        let since_1970 = std::time::UNIX_EPOCH.elapsed().expect("a time after 1970");
+        let today = date_time_ymd(1970, 1, 1) + since_1970;
+        about.not_before = today - 100 * DAY;
+        about.not_after = match u32::try_from(days) {
+            Ok(days) => today + days * DAY,
+            Err(_) => today - u32::try_from(-days).expect("some days") * DAY,
+        };
+    }
+    let made = match order.by {
+        Some(authority) => about.signed_by(key, &authority.issuer),
+        None => about.self_signed(key),
+    };
+    made.expect("a certificate")
+}
+
+fn about(name: &str, hosts: &[&str]) -> CertificateParams {
+    let hosts: Vec<String> = hosts.iter().map(|host| (*host).to_owned()).collect();
+    let mut about = CertificateParams::new(hosts).expect("hosts");
+    about.distinguished_name.push(DnType::CommonName, name);
+    about
+}

@@ -1,0 +1,348 @@
+//! Servers in this process, each with its own folder and ports, and the command `rnacos cluster`.
+
+use crate::ports;
+
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cli::cluster::{self, ClusterAction, ClusterAnswer, ClusterCommand, Failure, View};
+use engine::consensus::NodeStatus;
+use engine::settings::Settings;
+use raft::{Index, NodeId};
+use rnacos::server::{Server, Tuning};
+use tempfile::TempDir;
+
+/// Time limit that only a bug exceeds, even on a busy machine.
+pub const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Limits with which the log is cut after some hundred small writes.
+pub fn small() -> Tuning {
+    Tuning {
+        raft: raft::Config {
+            retained_bytes_max: 16 << 10,
+            cache_bytes_max: 16 << 10,
+            chunk_bytes_max: 4 << 10,
+            ..raft::Config::default()
+        },
+        compact_every_bytes: 16 << 10,
+        ..Tuning::default()
+    }
+}
+
+/// A node that is not running: its folder and its parameters.
+pub struct Node {
+    id: u64,
+    folder: Arc<TempDir>,
+    join: Option<String>,
+    /// Port for gRPC.
+    port: u16,
+    /// A wrong port in RNACOS_RAFT_NODE_ADDR.
+    pub wrong_port: Option<u16>,
+    tuning: Tuning,
+    /// RNACOS_FEATURE_LEVEL_MAX
+    pub held: Option<u32>,
+    last: Index,
+}
+
+impl Node {
+    pub fn fresh(id: u64) -> Node {
+        Node {
+            id,
+            folder: Arc::new(tempfile::tempdir().expect("a folder")),
+            join: None,
+            port: ports::free(),
+            wrong_port: None,
+            tuning: Tuning::default(),
+            held: None,
+            last: Index(0),
+        }
+    }
+
+    pub fn joining(mut self, door: String) -> Node {
+        self.join = Some(door);
+        self
+    }
+
+    pub fn at_port(mut self, port: u16) -> Node {
+        self.port = port;
+        self
+    }
+
+    /// Starts on another port, so with a new address.
+    pub fn anywhere(mut self) -> Node {
+        self.port = ports::free();
+        self
+    }
+
+    pub fn tuned(mut self, tuning: Tuning) -> Node {
+        self.tuning = tuning;
+        self
+    }
+
+    pub fn grpc_port(&self) -> u16 {
+        self.port
+    }
+
+    pub fn folder(&self) -> &Path {
+        self.folder.path()
+    }
+
+    /// Last index of the log when the node was stopped.
+    pub fn last(&self) -> Index {
+        self.last
+    }
+
+    pub async fn try_start(&self) -> anyhow::Result<Running> {
+        let (id, port) = (self.id.to_string(), self.port.to_string());
+        let dir = self.folder.path().display().to_string();
+        let address = format!("127.0.0.1:{}", self.wrong_port.unwrap_or(self.port));
+        let mut settings = vec![
+            ("RNACOS_DATA_DIR", dir.as_str()),
+            ("RNACOS_SDK_HOST", "127.0.0.1"),
+            ("RNACOS_HTTP_PORT", "0"),
+            ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
+            ("RNACOS_RAFT_NODE_ID", id.as_str()),
+            ("RNACOS_GRPC_PORT", port.as_str()),
+            ("RNACOS_RAFT_NODE_ADDR", address.as_str()),
+        ];
+        if let Some(join) = &self.join {
+            settings.push(("RNACOS_RAFT_JOIN_ADDR", join.as_str()));
+        }
+        let held = self.held.map(|level| level.to_string());
+        if let Some(level) = &held {
+            settings.push(("RNACOS_FEATURE_LEVEL_MAX", level.as_str()));
+        }
+        let settings = Settings::with(&settings).expect("settings");
+        let server = Box::pin(Server::start_tuned(settings, self.tuning)).await?;
+        Ok(Running {
+            node: Node {
+                folder: self.folder.clone(),
+                join: self.join.clone(),
+                port: server.grpc_address().port(),
+                ..*self
+            },
+            server,
+        })
+    }
+}
+
+/// A running node.
+pub struct Running {
+    node: Node,
+    server: Server,
+}
+
+impl Running {
+    pub fn server(&self) -> &Server {
+        &self.server
+    }
+
+    pub fn grpc_port(&self) -> u16 {
+        self.node.port
+    }
+
+    pub fn door(&self) -> String {
+        self.server.grpc_address().to_string()
+    }
+
+    /// Stops the node and deletes its folder.
+    pub async fn stop(self) {
+        drop(self.halt().await);
+    }
+
+    /// Stops the node, so that it can be started again.
+    pub async fn halt(self) -> Node {
+        let core = self.server.consensus().clone();
+        assert!(
+            self.server.stop().await,
+            "node {} did not stop in order",
+            self.node.id
+        );
+        // This is the final status. Before the end further entries can arrive from the leader.
+        let last = core.status().raft.last;
+        Node { last, ..self.node }
+    }
+
+    /// Waits until the status fulfils a condition.
+    pub async fn wait(&self, what: &str, is_it: impl Fn(&NodeStatus) -> bool) -> Arc<NodeStatus> {
+        let mut changes = self.server.consensus().status_changes();
+        let found = tokio::time::timeout(PATIENCE, changes.wait_for(|status| is_it(status))).await;
+        match found {
+            Ok(Ok(status)) => status.clone(),
+            _ => panic!(
+                "node {} did not {what}: {:#?}",
+                self.node.id,
+                self.server.consensus().status()
+            ),
+        }
+    }
+}
+
+/// The running nodes of a cluster.
+pub struct Cluster {
+    nodes: Vec<Running>,
+    tuning: Tuning,
+}
+
+impl Cluster {
+    /// Starts a cluster of `count` voters with the ids from 1.
+    pub async fn of(count: u64, tuning: Tuning) -> Cluster {
+        let founder = Node::fresh(1).tuned(tuning).try_start().await.expect("a founder");
+        let mut cluster = Cluster {
+            nodes: vec![founder],
+            tuning,
+        };
+        for id in 2..=count {
+            cluster.join(id).await;
+        }
+        cluster.has_voters(&(1..=count).collect::<Vec<_>>()).await;
+        cluster
+    }
+
+    pub async fn join(&mut self, id: u64) {
+        let node = Node::fresh(id).tuned(self.tuning).joining(self.door());
+        self.add(node.try_start().await.expect("it joins"));
+    }
+
+    pub fn add(&mut self, node: Running) {
+        self.nodes.push(node);
+    }
+
+    pub fn take(&mut self, id: u64) -> Running {
+        let place = self
+            .nodes
+            .iter()
+            .position(|node| node.node.id == id)
+            .expect("it runs");
+        self.nodes.remove(place)
+    }
+
+    pub fn node(&self, id: u64) -> &Running {
+        self.nodes
+            .iter()
+            .find(|node| node.node.id == id)
+            .expect("it runs")
+    }
+
+    /// gRPC address of the first node, for joining nodes.
+    pub fn door(&self) -> String {
+        self.nodes[0].door()
+    }
+
+    pub fn http(&self) -> Vec<SocketAddr> {
+        self.nodes.iter().map(|node| node.server.http_address()).collect()
+    }
+
+    pub async fn stop(self) {
+        for node in self.nodes {
+            node.stop().await;
+        }
+    }
+
+    /// Id of the leader. Waits until there is one among the running nodes.
+    pub async fn leader(&self) -> u64 {
+        let status = self.nodes[0]
+            .wait("hear of a leader", |status| {
+                status
+                    .leader()
+                    .is_some_and(|leader| self.nodes.iter().any(|node| node.node.id == leader.0))
+            })
+            .await;
+        let leader = status.leader().expect("a leader");
+        self.node(leader.0)
+            .wait("lead", |now| now.leads() || now.raft.term > status.raft.term)
+            .await;
+        leader.0
+    }
+
+    /// Waits until every node has exactly these voters and no other members.
+    pub async fn has_voters(&self, ids: &[u64]) {
+        let ids: Vec<NodeId> = ids.iter().copied().map(NodeId).collect();
+        for node in &self.nodes {
+            node.wait(&format!("count {ids:?} as the voters"), |status| {
+                let configuration = &status.raft.configuration;
+                !configuration.is_joint()
+                    && configuration.voters.iter().eq(&ids)
+                    && configuration.members.keys().eq(&ids)
+            })
+            .await;
+        }
+    }
+
+    /// Waits until every node knows the addresses of all others.
+    pub async fn has_addresses(&self) {
+        for node in &self.nodes {
+            node.wait("learn the new addresses", |status| {
+                self.nodes.iter().all(|other| {
+                    let member = status.raft.configuration.members.get(&NodeId(other.node.id));
+                    member.is_some_and(|member| member.address == other.door())
+                })
+            })
+            .await;
+        }
+    }
+
+    /// Waits until every node has applied all entries that were committed on any node at the time of the call.
+    pub async fn settle(&self) {
+        let end = self
+            .nodes
+            .iter()
+            .map(|node| node.server.consensus().applied())
+            .max()
+            .unwrap_or_default();
+        for node in &self.nodes {
+            let deadline = tokio::time::Instant::now() + PATIENCE;
+            let applied = node.server.consensus().wait_applied(end, deadline).await;
+            applied.unwrap_or_else(|error| panic!("node {} did not apply {end:?}: {error}", node.node.id));
+            node.wait("hear of a leader", |status| status.leader().is_some())
+                .await;
+        }
+    }
+
+    /// Waits until one node has applied all entries that were committed on any node at the time of the call.
+    pub async fn settle_at_least(&self, id: u64) {
+        let end = self
+            .nodes
+            .iter()
+            .map(|node| node.server.consensus().applied())
+            .max()
+            .unwrap_or_default();
+        let deadline = tokio::time::Instant::now() + PATIENCE;
+        let applied = self.node(id).server.consensus().wait_applied(end, deadline).await;
+        applied.unwrap_or_else(|error| panic!("node {id} did not apply {end:?}: {error}"));
+    }
+
+    /// Runs `rnacos cluster …` through the first node.
+    pub async fn ask(&self, action: ClusterAction) -> Result<ClusterAnswer, Failure> {
+        let command = ClusterCommand {
+            action,
+            at: Some(self.door()),
+            json: false,
+        };
+        let settings = Settings::with(&[]).expect("settings");
+        Box::pin(cluster::carry_out(&command, &settings.cluster)).await
+    }
+
+    pub async fn done(&self, action: ClusterAction) -> String {
+        match self.ask(action.clone()).await {
+            Ok(ClusterAnswer::Done(told)) => told,
+            other => panic!("{action:?}: {other:?}"),
+        }
+    }
+
+    pub async fn refused(&self, action: ClusterAction) -> String {
+        match self.ask(action.clone()).await {
+            Err(Failure::NotDone(told)) => told,
+            other => panic!("{action:?}: {other:?}"),
+        }
+    }
+
+    pub async fn view(&self) -> View {
+        match self.ask(ClusterAction::Status).await {
+            Ok(ClusterAnswer::View(view)) => *view,
+            other => panic!("{other:?}"),
+        }
+    }
+}

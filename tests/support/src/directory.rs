@@ -1,0 +1,302 @@
+//! An LDAP directory for tests. It knows binds and searches with the usual filters, counts them, and accepts a login
+//! without a password for any name, as many directories do.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
+use std::sync::{Arc, Mutex};
+
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
+
+pub const BASE: &str = "dc=example,dc=com";
+pub const ACCOUNT: &str = "cn=rnacos,dc=example,dc=com";
+pub const PASSWORD: &str = "secret of rnacos";
+
+/// An entry: its name, its password, and its attributes.
+#[derive(Clone, Debug)]
+pub struct MockEntry {
+    pub dn: String,
+    pub password: String,
+    pub attributes: Vec<(String, String)>,
+}
+
+impl MockEntry {
+    pub fn new(dn: &str, password: &str, attributes: &[(&str, &str)]) -> MockEntry {
+        let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
+        MockEntry {
+            dn: dn.to_owned(),
+            password: password.to_owned(),
+            attributes: attributes.iter().map(owned).collect(),
+        }
+    }
+
+    fn values<'e>(&'e self, name: &'e str) -> impl Iterator<Item = &'e str> {
+        let found = self
+            .attributes
+            .iter()
+            .filter(move |(one, _)| one.eq_ignore_ascii_case(name));
+        found.map(|(_, value)| value.as_str())
+    }
+}
+
+#[derive(Debug, Default)]
+struct Shared {
+    entries: Mutex<Vec<MockEntry>>,
+    binds: AtomicUsize,
+    searches: AtomicUsize,
+    under_way: AtomicUsize,
+    under_way_max: AtomicUsize,
+    /// Takes requests and answers none.
+    hangs: AtomicBool,
+}
+
+/// A running directory.
+#[derive(Debug)]
+pub struct MockDirectory {
+    pub address: SocketAddr,
+    shared: Arc<Shared>,
+    connections: JoinSet<()>,
+}
+
+impl MockDirectory {
+    /// Starts a directory with the account of the server and these entries.
+    pub async fn with(entries: &[MockEntry]) -> MockDirectory {
+        MockDirectory::at("127.0.0.1:0".parse().expect("an address"), entries).await
+    }
+
+    pub async fn at(address: SocketAddr, entries: &[MockEntry]) -> MockDirectory {
+        let listener = TcpListener::bind(address).await.expect("a free port");
+        let address = listener.local_addr().expect("an address");
+        let shared = Arc::new(Shared::default());
+        let account = MockEntry::new(ACCOUNT, PASSWORD, &[]);
+        shared
+            .entries
+            .lock()
+            .unwrap()
+            .extend([&[account], entries].concat());
+        let (mut connections, here) = (JoinSet::new(), Arc::clone(&shared));
+        connections.spawn(async move {
+            let mut open = JoinSet::new();
+            while let Ok((socket, _)) = listener.accept().await {
+                let shared = Arc::clone(&here);
+                open.spawn(async move {
+                    // The client may close the connection at any time.
+                    let _ended = serve(socket, &shared).await;
+                });
+            }
+        });
+        MockDirectory {
+            address,
+            shared,
+            connections,
+        }
+    }
+
+    /// Ends all connections, and gives the port back.
+    pub async fn stop(mut self) -> SocketAddr {
+        self.connections.shutdown().await;
+        self.address
+    }
+
+    pub fn change(&self, change: impl FnOnce(&mut Vec<MockEntry>)) {
+        change(&mut self.shared.entries.lock().unwrap());
+    }
+
+    pub fn hang(&self, hangs: bool) {
+        self.shared.hangs.store(hangs, SeqCst);
+    }
+
+    /// Numbers of binds and searches so far.
+    pub fn asked(&self) -> (usize, usize) {
+        (self.shared.binds.load(SeqCst), self.shared.searches.load(SeqCst))
+    }
+
+    /// The highest number of connections at the same time.
+    pub fn under_way_max(&self) -> usize {
+        self.shared.under_way_max.load(SeqCst)
+    }
+}
+
+async fn serve(mut socket: TcpStream, shared: &Shared) -> std::io::Result<()> {
+    let open = shared.under_way.fetch_add(1, SeqCst) + 1;
+    shared.under_way_max.fetch_max(open, SeqCst);
+    let mut buffer = Vec::new();
+    let ended = loop {
+        while let Some((_, message, rest)) = part(&buffer) {
+            let (message, rest) = (message.to_vec(), rest.to_vec());
+            buffer = rest;
+            if shared.hangs.load(SeqCst) {
+                std::future::pending::<()>().await;
+            }
+            let (_, id, operation) = part(&message).expect("an id");
+            let (kind, content, _) = part(operation).expect("an operation");
+            let answers = match kind {
+                0x60 => vec![bind(content, shared)],
+                0x63 => search(content, shared),
+                _ => Vec::new(),
+            };
+            for answer in answers {
+                let message = [tlv(0x02, id), answer].concat();
+                socket.write_all(&tlv(0x30, &message)).await?;
+            }
+        }
+        if socket.read_buf(&mut buffer).await? == 0 {
+            break Ok(());
+        }
+    };
+    shared.under_way.fetch_sub(1, SeqCst);
+    ended
+}
+
+fn bind(request: &[u8], shared: &Shared) -> Vec<u8> {
+    shared.binds.fetch_add(1, SeqCst);
+    let fields = parts(request);
+    let (dn, password) = (text(fields[1].1), text(fields[2].1));
+    let entries = shared.entries.lock().unwrap();
+    let is_right = |entry: &MockEntry| entry.dn == dn && entry.password == password;
+    let code = if password.is_empty() || entries.iter().any(is_right) {
+        0
+    } else {
+        49
+    };
+    done(0x61, code)
+}
+
+fn search(request: &[u8], shared: &Shared) -> Vec<Vec<u8>> {
+    shared.searches.fetch_add(1, SeqCst);
+    let fields = parts(request);
+    let (base, scope, limit) = (
+        text(fields[0].1).to_lowercase(),
+        fields[1].1[0],
+        number(fields[3].1),
+    );
+    let wanted: Vec<String> = parts(fields[7].1)
+        .into_iter()
+        .map(|(_, name)| text(name))
+        .collect();
+    let entries = shared.entries.lock().unwrap();
+    let is_there = |entry: &&MockEntry| match scope {
+        0 => entry.dn.to_lowercase() == base,
+        _ => entry.dn.to_lowercase().ends_with(&base),
+    };
+    let found = entries
+        .iter()
+        .filter(is_there)
+        .filter(|entry| matches(fields[6], entry, &entries));
+    let found: Vec<&MockEntry> = found.collect();
+    let shown = if limit == 0 {
+        found.len()
+    } else {
+        limit.min(found.len())
+    };
+    let mut answers: Vec<_> = found[..shown]
+        .iter()
+        .map(|entry| shown_entry(entry, &wanted))
+        .collect();
+    let code = match (shown < found.len(), scope == 0 && found.is_empty()) {
+        (true, _) => 4,
+        (false, true) => 32,
+        _ => 0,
+    };
+    answers.push(done(0x65, code));
+    answers
+}
+
+fn shown_entry(entry: &MockEntry, wanted: &[String]) -> Vec<u8> {
+    let names: BTreeSet<&str> = entry.attributes.iter().map(|(name, _)| name.as_str()).collect();
+    let is_wanted = |name: &&str| wanted.iter().any(|one| one.eq_ignore_ascii_case(name));
+    let attributes = names.into_iter().filter(is_wanted).map(|name| {
+        let values: Vec<u8> = entry
+            .values(name)
+            .flat_map(|value| tlv(0x04, value.as_bytes()))
+            .collect();
+        tlv(0x30, &[tlv(0x04, name.as_bytes()), tlv(0x31, &values)].concat())
+    });
+    let attributes: Vec<u8> = attributes.flatten().collect();
+    tlv(
+        0x64,
+        &[tlv(0x04, entry.dn.as_bytes()), tlv(0x30, &attributes)].concat(),
+    )
+}
+
+fn matches((kind, content): (u8, &[u8]), entry: &MockEntry, all: &[MockEntry]) -> bool {
+    let is_value = |name: &str, wanted: &str| {
+        let wanted = wanted.to_lowercase();
+        entry.values(name).any(|value| value.to_lowercase() == wanted)
+    };
+    match kind {
+        0xa0 => parts(content).into_iter().all(|inner| matches(inner, entry, all)),
+        0xa1 => parts(content).into_iter().any(|inner| matches(inner, entry, all)),
+        0xa3 => {
+            let fields = parts(content);
+            is_value(&text(fields[0].1), &text(fields[1].1))
+        }
+        // Any value.
+        0x87 => true,
+        // `member:1.2.840.113556.1.4.1941:=…`: also through other groups.
+        0xa9 => {
+            let fields = parts(content);
+            let member = fields
+                .iter()
+                .find(|(kind, _)| *kind == 0x83)
+                .map(|(_, value)| text(value));
+            has_member(entry, &member.expect("a value"), all, 5)
+        }
+        _ => false,
+    }
+}
+
+fn has_member(group: &MockEntry, member: &str, all: &[MockEntry], steps: u8) -> bool {
+    group.values("member").any(|one| {
+        let inner = all.iter().find(|entry| entry.dn == one);
+        one == member || steps > 0 && inner.is_some_and(|inner| has_member(inner, member, all, steps - 1))
+    })
+}
+
+fn done(kind: u8, code: u8) -> Vec<u8> {
+    tlv(
+        kind,
+        &[tlv(0x0a, &[code]), tlv(0x04, b""), tlv(0x04, b"")].concat(),
+    )
+}
+
+fn text(bytes: &[u8]) -> String {
+    String::from_utf8(bytes.to_vec()).expect("text")
+}
+
+fn number(bytes: &[u8]) -> usize {
+    bytes
+        .iter()
+        .fold(0, |number, byte| number << 8 | usize::from(*byte))
+}
+
+/// An element of BER: kind, length, value.
+fn tlv(kind: u8, value: &[u8]) -> Vec<u8> {
+    let length = u32::try_from(value.len()).expect("a short value").to_be_bytes();
+    [&[kind, 0x84][..], &length, value].concat()
+}
+
+/// Kind and value of the first element, and the bytes after it. `None` if it is not complete.
+fn part(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
+    let (kind, first) = (*bytes.first()?, *bytes.get(1)?);
+    let (begin, length) = match first {
+        0x80.. => {
+            let end = 2 + usize::from(first & 0x7f);
+            (end, number(bytes.get(2..end)?))
+        }
+        length => (2, usize::from(length)),
+    };
+    let value = bytes.get(begin..begin + length)?;
+    Some((kind, value, &bytes[begin + length..]))
+}
+
+fn parts(mut bytes: &[u8]) -> Vec<(u8, &[u8])> {
+    let mut all = Vec::new();
+    while let Some((kind, value, rest)) = part(bytes) {
+        all.push((kind, value));
+        bytes = rest;
+    }
+    all
+}

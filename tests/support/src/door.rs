@@ -1,0 +1,200 @@
+//! A server, and raw HTTP requests to it.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use domain::state::LEVEL_3;
+use engine::settings::Settings;
+use rnacos::server::Server;
+use tempfile::TempDir;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+/// A server with its own data folder, and functions to send requests to it.
+pub struct Door {
+    server: Server,
+    _folder: Arc<TempDir>,
+}
+
+/// A parsed answer.
+#[derive(Debug)]
+pub struct Answer {
+    pub status: u16,
+    pub head: String,
+    pub body: String,
+}
+
+impl Answer {
+    pub fn header(&self, name: &str) -> Option<&str> {
+        self.head.lines().find_map(|line| {
+            let (key, value) = line.split_once(':')?;
+            key.eq_ignore_ascii_case(name).then(|| value.trim())
+        })
+    }
+}
+
+impl Door {
+    /// Starts a server, and waits until it answers everything. A new node answers queries of the registry only after it
+    /// has asked the other nodes.
+    pub async fn open(settings: &[(&str, &str)]) -> Door {
+        let door = Door::start(settings).await;
+        door.until_ready().await;
+        let limit = settings
+            .iter()
+            .find(|(name, _)| *name == "RNACOS_FEATURE_LEVEL_MAX");
+        let newest = LEVEL_3.to_string();
+        door.until_at_level(limit.map_or(&newest, |(_, level)| level))
+            .await;
+        door
+    }
+
+    /// Starts a server, and returns as soon as it listens.
+    pub async fn start(settings: &[(&str, &str)]) -> Door {
+        Door::open_in(Arc::new(tempfile::tempdir().expect("a folder")), settings).await
+    }
+
+    async fn until_ready(&self) {
+        let begun = std::time::Instant::now();
+        loop {
+            let answer = self.get("/nacos/v2/console/health/readiness").await;
+            if answer.status == 200 {
+                return;
+            }
+            assert!(begun.elapsed().as_secs() < 30, "still not ready: {answer:?}");
+            tokio::time::sleep(std::time::Duration::from_millis(5)).await;
+        }
+    }
+
+    /// Waits for a feature level, which a new server reaches some ms after it is ready. Where metrics need a login,
+    /// the tests of the door wait for what they need.
+    async fn until_at_level(&self, level: &str) {
+        let begun = std::time::Instant::now();
+        let shown = format!("rnacos_feature_level {level}\n");
+        loop {
+            let metrics = self.get("/metrics").await;
+            if metrics.status != 200 || metrics.body.contains(&shown) {
+                return;
+            }
+            assert!(begun.elapsed().as_secs() < 30, "still not at level {level}");
+            tokio::time::sleep(std::time::Duration::from_millis(5)).await;
+        }
+    }
+
+    /// Starts a server with a folder that outlives it.
+    pub async fn open_in(folder: Arc<TempDir>, settings: &[(&str, &str)]) -> Door {
+        let dir = folder.path().display().to_string();
+        let base = [
+            ("RNACOS_DATA_DIR", dir.as_str()),
+            ("RNACOS_SDK_HOST", "127.0.0.1"),
+            ("RNACOS_HTTP_PORT", "0"),
+        ];
+        let all: Vec<_> = base.iter().chain(settings).copied().collect();
+        let server = Server::start(Settings::with(&all).expect("settings"))
+            .await
+            .expect("a server");
+        Door {
+            server,
+            _folder: folder,
+        }
+    }
+
+    /// Uses a server that the test has started itself.
+    pub fn of(server: Server, folder: Arc<TempDir>) -> Door {
+        Door {
+            server,
+            _folder: folder,
+        }
+    }
+
+    pub fn address(&self) -> SocketAddr {
+        self.server.http_address()
+    }
+
+    pub fn grpc_address(&self) -> SocketAddr {
+        self.server.grpc_address()
+    }
+
+    /// Index of the last applied entry of the log.
+    pub fn applied(&self) -> u64 {
+        self.server.consensus().applied().0
+    }
+
+    /// Sends bytes on a new connection, and reads the first answer.
+    pub async fn raw(&self, request: impl AsRef<[u8]>) -> Answer {
+        let mut socket = TcpStream::connect(self.address()).await.expect("a connection");
+        // The server may answer and close the connection before it has received everything.
+        drop(socket.write_all(request.as_ref()).await);
+        read_answer(&mut socket).await
+    }
+
+    pub async fn get(&self, target: &str) -> Answer {
+        self.raw(format!("GET {target} HTTP/1.1\r\nhost: x\r\n\r\n"))
+            .await
+    }
+
+    pub async fn post(&self, target: &str, form: &str) -> Answer {
+        let length = form.len();
+        self.raw(format!(
+            "POST {target} HTTP/1.1\r\nhost: x\r\ncontent-type: application/x-www-form-urlencoded\r\n\
+             content-length: {length}\r\n\r\n{form}"
+        ))
+        .await
+    }
+
+    pub async fn close(self) {
+        assert!(self.server.stop().await, "the server stops in order");
+    }
+}
+
+pub async fn read_answer(socket: &mut TcpStream) -> Answer {
+    let mut bytes = Vec::new();
+    loop {
+        if let Some(answer) = parse(&bytes) {
+            return answer;
+        }
+        let read = socket.read_buf(&mut bytes).await.unwrap_or(0);
+        assert!(
+            read > 0,
+            "the connection ended after {:?}",
+            String::from_utf8_lossy(&bytes)
+        );
+    }
+}
+
+fn parse(bytes: &[u8]) -> Option<Answer> {
+    let at = bytes.windows(4).position(|window| window == b"\r\n\r\n")?;
+    let head = String::from_utf8_lossy(bytes.get(..at)?).into_owned();
+    let status = head.split(' ').nth(1)?.parse().ok()?;
+    let mut answer = Answer {
+        status,
+        head,
+        body: String::new(),
+    };
+    let rest = bytes.get(at + 4..)?;
+    let body = match answer.header("transfer-encoding") {
+        Some("chunked") => chunked(rest)?,
+        _ => {
+            let length = answer.header("content-length");
+            let length = length.and_then(|length| length.parse().ok()).unwrap_or(0);
+            rest.get(..length)?.to_vec()
+        }
+    };
+    answer.body = String::from_utf8_lossy(&body).into_owned();
+    Some(answer)
+}
+
+/// Decodes a body in chunks; `None` until all of it has arrived.
+fn chunked(mut rest: &[u8]) -> Option<Vec<u8>> {
+    let mut body = Vec::new();
+    loop {
+        let end = rest.windows(2).position(|window| window == b"\r\n")?;
+        let length = std::str::from_utf8(rest.get(..end)?).ok()?;
+        let length = usize::from_str_radix(length, 16).ok()?;
+        let begin = end + 2;
+        body.extend_from_slice(rest.get(begin..begin + length)?);
+        rest = rest.get(begin + length + 2..)?;
+        if length == 0 {
+            return Some(body);
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! A server and clients that act like SDKs, for tests that start a whole server.
+
+use engine::settings::Settings;
+use proto::nacos::remote::ConnectionSetupRequest;
+use proto::nacos::{self, Message, Payload};
+use rnacos::server::Server;
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::grpc_client::{self as client, Stream, within};
+
+/// A server with its own data folder.
+pub struct Node {
+    server: Server,
+    _folder: TempDir,
+}
+
+impl Node {
+    pub async fn start() -> Node {
+        let folder = tempfile::tempdir().expect("a folder");
+        let dir = folder.path().display().to_string();
+        let settings = Settings::with(&[
+            ("RNACOS_DATA_DIR", dir.as_str()),
+            ("RNACOS_SDK_HOST", "127.0.0.1"),
+            ("RNACOS_HTTP_PORT", "0"),
+        ]);
+        let server = Box::pin(Server::start(settings.expect("settings"))).await;
+        Node {
+            server: server.expect("a server"),
+            _folder: folder,
+        }
+    }
+
+    pub async fn client(&self) -> Client {
+        self.client_at("10.1.2.3").await
+    }
+
+    /// Connects a client that reports this address as its own.
+    pub async fn client_at(&self, ip: &str) -> Client {
+        self.client_of("Nacos-Go-Client:v2.3.5", ip).await
+    }
+
+    /// Connects a client like an SDK.
+    pub async fn client_of(&self, version: &'static str, ip: &str) -> Client {
+        let setup = ConnectionSetupRequest {
+            client_version: version.into(),
+            ..client::setup()
+        };
+        let address = self.server.grpc_address();
+        let (client, stream) = client::Client::introduced(address, &setup, ip).await;
+        Client { client, stream }
+    }
+
+    pub async fn stop(self) {
+        assert!(self.server.stop().await, "everything ends in time");
+    }
+}
+
+/// A registered client.
+pub struct Client {
+    client: client::Client,
+    stream: Stream,
+}
+
+impl Client {
+    /// Connects to a server at this address.
+    pub async fn at(address: std::net::SocketAddr) -> Client {
+        let setup = ConnectionSetupRequest {
+            client_version: "Nacos-Go-Client:v2.3.5".into(),
+            ..client::setup()
+        };
+        let (client, stream) = client::Client::introduced(address, &setup, "10.1.2.3").await;
+        Client { client, stream }
+    }
+}
+
+/// An answer as it was received.
+#[derive(Debug)]
+pub struct Answer {
+    pub type_name: String,
+    pub body: Value,
+}
+
+impl Answer {
+    fn of(payload: &Payload) -> Answer {
+        Answer {
+            type_name: payload.type_name().to_owned(),
+            body: client::json(payload),
+        }
+    }
+}
+
+impl Client {
+    pub async fn ask<M: Message>(&mut self, message: &M) -> Answer {
+        self.ask_with(message, &[]).await
+    }
+
+    pub async fn ask_with<M: Message>(&mut self, message: &M, headers: &[(&str, &str)]) -> Answer {
+        let frame = nacos::request_frame(message, headers, "10.1.2.3");
+        Answer::of(&self.client.raw(frame).await.answer())
+    }
+
+    /// Sends a request with any body.
+    pub async fn ask_as(&mut self, type_name: &str, body: &[u8]) -> Answer {
+        Answer::of(&self.client.call_as(type_name, body).await.answer())
+    }
+
+    /// Waits for the next push.
+    pub async fn pushed(&mut self) -> Payload {
+        within(self.stream.next()).await.expect("the stream stands")
+    }
+
+    /// Waits for the next push. Returns `None` if the server has ended the stream.
+    pub async fn next_push(&mut self) -> Option<Payload> {
+        within(self.stream.next()).await
+    }
+
+    pub async fn acknowledge(&mut self, push: &Payload, type_name: &str) {
+        self.stream.acknowledge(push, type_name, 200).await;
+    }
+}

@@ -1,0 +1,183 @@
+//! Data folders of released versions, a server process that is started with an env file, and HTTP requests to it.
+
+use crate::ports;
+
+use std::fs::File;
+use std::io::{Read as _, Write as _};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use rustix::process::{Pid, Signal, kill_process};
+use tempfile::TempDir;
+
+/// Folder with an archive for each released version.
+pub const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../fixtures/released");
+
+/// Time limit that only a bug exceeds, even on a busy machine.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Interval at which the state of another process is checked.
+const POLL: Duration = Duration::from_millis(20);
+
+/// The folders of a released version: `one` and `three`.
+pub fn unpack(release: &str) -> TempDir {
+    let folder = TempDir::new().expect("a folder");
+    let packed = Path::new(FIXTURES).join(format!("{release}.tar.gz"));
+    let mut tar = Command::new("tar");
+    let unpacked = tar.arg("-xzf").arg(packed).current_dir(folder.path()).status();
+    assert!(unpacked.expect("tar runs").success());
+    folder
+}
+
+/// The program `rnacos` that was built with the running test.
+pub fn program() -> PathBuf {
+    // Only Cargo sets the variable. A test program that is started by hand lies in `deps`, beside `rnacos`.
+    let beside = || {
+        std::env::current_exe()
+            .expect("a path")
+            .with_file_name("../rnacos")
+    };
+    std::env::var_os("CARGO_BIN_EXE_rnacos").map_or_else(beside, PathBuf::from)
+}
+
+pub struct Node {
+    http: SocketAddr,
+    process: Child,
+}
+
+pub struct Answer {
+    pub status: u16,
+    pub body: String,
+    pub content_md5: Option<String>,
+    /// Status line and headers.
+    head: String,
+}
+
+impl Answer {
+    /// The value of a header. Its name is in lower case.
+    pub fn header(&self, name: &str) -> Option<&str> {
+        self.head.lines().find_map(|line| {
+            let (found, value) = line.split_once(": ")?;
+            found.eq_ignore_ascii_case(name).then_some(value)
+        })
+    }
+}
+
+impl Node {
+    /// Starts `rnacos -e ENV_FILE` in this folder.
+    pub fn start(folder: &Path, env_file: &str, http: u16) -> Node {
+        let mut command = Command::new(program());
+        // Settings of this machine must not influence the server, and its log must not go to the terminal.
+        let command = command.env_clear().args(["-e", env_file]).current_dir(folder);
+        let process = command.stderr(Stdio::null()).spawn().expect("it starts");
+        Node {
+            http: SocketAddr::from((Ipv4Addr::LOCALHOST, http)),
+            process,
+        }
+    }
+
+    /// Starts a prepared command. Its log goes to a file.
+    pub fn run(mut program: Command, http: u16, log: &Path) -> Node {
+        let log = File::create(log).expect("a log");
+        let process = program.stderr(log).spawn().expect("it starts");
+        Node {
+            http: SocketAddr::from((Ipv4Addr::LOCALHOST, http)),
+            process,
+        }
+    }
+
+    /// Starts a server with an empty folder on a free port.
+    pub fn fresh(folder: &Path) -> Node {
+        let http = ports::free();
+        let settings = format!(
+            "RNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={http}\nRNACOS_GRPC_PORT=0\nRNACOS_HTTP_CONSOLE_PORT=0\nRNACOS_DATA_DIR=db\n"
+        );
+        std::fs::write(folder.join("env"), settings).expect("a file");
+        Node::start(folder, "env", http)
+    }
+
+    pub fn http(&self) -> SocketAddr {
+        self.http
+    }
+
+    /// Waits until the server reports that it has caught up with a leader.
+    pub fn wait_until_ready(&self) {
+        let deadline = Instant::now() + PATIENCE;
+        while self
+            .try_ask("", "GET", "/nacos/v2/console/health/readiness")
+            .map(|answer| answer.status)
+            != Some(200)
+        {
+            assert!(Instant::now() < deadline, "{} is not ready", self.http);
+            sleep(POLL);
+        }
+    }
+
+    pub fn ask(&self, method: &str, target: &str) -> Answer {
+        self.ask_as("", method, target)
+    }
+
+    /// Like [`Node::ask`], with a token of a user or program. An empty one is not sent.
+    pub fn ask_as(&self, token: &str, method: &str, target: &str) -> Answer {
+        self.try_ask(token, method, target)
+            .unwrap_or_else(|| panic!("{method} {target}: no answer"))
+    }
+
+    pub fn try_ask(&self, token: &str, method: &str, target: &str) -> Option<Answer> {
+        let mut socket = TcpStream::connect(self.http).ok()?;
+        socket.set_read_timeout(Some(PATIENCE)).ok()?;
+        let login = match token {
+            "" => String::new(),
+            token => format!("authorization: Bearer {token}\r\n"),
+        };
+        let request = format!(
+            "{method} {target} HTTP/1.1\r\nhost: x\r\nconnection: close\r\nlong-pulling-timeout: 20000\r\n{login}\
+             content-length: 0\r\n\r\n"
+        );
+        socket.write_all(request.as_bytes()).ok()?;
+        let mut answer = Vec::new();
+        socket.read_to_end(&mut answer).ok()?;
+        // Some bodies are archives.
+        let answer = String::from_utf8_lossy(&answer);
+        let (head, body) = answer.split_once("\r\n\r\n")?;
+        let mut answer = Answer {
+            status: head.split(' ').nth(1)?.parse().ok()?,
+            body: body.to_owned(),
+            content_md5: None,
+            head: head.to_owned(),
+        };
+        answer.content_md5 = answer.header("content-md5").map(str::to_owned);
+        Some(answer)
+    }
+
+    /// Sends SIGKILL.
+    pub fn kill(&self) {
+        kill_process(Pid::from_child(&self.process), Signal::KILL).expect("it runs");
+    }
+
+    /// Sends SIGTERM. The server must end without an error.
+    pub fn stop(mut self) {
+        kill_process(Pid::from_child(&self.process), Signal::TERM).expect("it runs");
+        assert!(self.process.wait().expect("it ends").success());
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        // The process has already ended, unless the test failed.
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
+
+/// The ports are part of the stored folders. Another run of this test may still be using them.
+pub fn wait_for_port(port: u16) {
+    let deadline = Instant::now() + PATIENCE;
+    while let Err(error) = TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
+        assert!(Instant::now() < deadline, "port {port}: {error}");
+        sleep(POLL);
+    }
+}

@@ -1,0 +1,82 @@
+//! The way in which tests wait: for a state, never for a fixed time, and never without a limit.
+
+use std::time::{Duration, Instant};
+
+/// Time limit that only a bug exceeds, even on a busy machine.
+pub const PATIENCE: Duration = Duration::from_secs(120);
+
+/// Pause between two checks of a state.
+const POLL: Duration = Duration::from_millis(20);
+
+/// Result of one check of a state: `true`, `Some` and `Ok` end the wait.
+pub trait Check {
+    /// What the wait returns.
+    type Found;
+
+    /// The value that ends the wait, or what was seen instead.
+    fn found(self) -> Result<Self::Found, String>;
+}
+
+impl Check for bool {
+    type Found = ();
+
+    fn found(self) -> Result<(), String> {
+        self.then_some(()).found()
+    }
+}
+
+impl<T> Check for Option<T> {
+    type Found = T;
+
+    fn found(self) -> Result<T, String> {
+        self.ok_or_else(String::new)
+    }
+}
+
+/// The failure of the test shows the last error.
+impl<T, E: std::fmt::Debug> Check for Result<T, E> {
+    type Found = T;
+
+    fn found(self) -> Result<T, String> {
+        self.map_err(|seen| format!("; last seen: {seen:?}"))
+    }
+}
+
+/// Waits for `work`. The test fails if that takes longer than [`PATIENCE`].
+pub async fn within<T>(what: &str, work: impl Future<Output = T>) -> T {
+    match tokio::time::timeout(PATIENCE, work).await {
+        Ok(done) => done,
+        Err(_late) => panic!("not within {PATIENCE:?}: {what}"),
+    }
+}
+
+/// Repeats `check` until it succeeds. The test fails if that takes longer than [`PATIENCE`].
+pub async fn until<C: Check>(what: &str, mut check: impl AsyncFnMut() -> C) -> C::Found {
+    let begun = Instant::now();
+    loop {
+        match within(what, check()).await.found() {
+            Ok(found) => return found,
+            Err(seen) => assert!(
+                begun.elapsed() < PATIENCE,
+                "not within {PATIENCE:?}: {what}{seen}"
+            ),
+        }
+        tokio::time::sleep(POLL).await;
+    }
+}
+
+/// [`until`] for tests without a runtime.
+#[track_caller]
+pub fn until_blocking<C: Check>(what: &str, mut check: impl FnMut() -> C) -> C::Found {
+    let begun = Instant::now();
+    loop {
+        match check().found() {
+            Ok(found) => return found,
+            Err(seen) => assert!(
+                begun.elapsed() < PATIENCE,
+                "not within {PATIENCE:?}: {what}{seen}"
+            ),
+        }
+        std::thread::sleep(POLL);
+    }
+}
