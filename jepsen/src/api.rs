@@ -229,6 +229,15 @@ impl Client {
         }
     }
 
+    /// Value of a metric without labels; `None` if the node does not report it.
+    pub async fn metric(&mut self, name: &str) -> Option<f64> {
+        let Outcome::Done(Reply { status: 200, body }) = self.call("GET", "/metrics").await else {
+            return None;
+        };
+        body.lines()
+            .find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
+    }
+
     /// Sends a request without a body. Any answer is `Done`.
     pub async fn call(&mut self, method: &str, target: &str) -> Outcome<Reply> {
         let mut request = std::mem::take(&mut self.request);

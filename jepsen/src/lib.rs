@@ -7,7 +7,7 @@
 //! Building blocks: [`node`] (one server process), [`cluster`] (several), [`api`] (a client that reports whether a
 //! request was carried out, was not, or may have been), [`ledger`] (acknowledged writes and the check that they
 //! exist), [`load`] (CPU load besides the servers), [`disk`] (a disk whose power can be cut), [`strace`] (the system
-//! calls of a server). Each scenario is a module that uses them.
+//! calls of a server), [`image`] (a data folder in memory). Each scenario is a module that uses them.
 
 pub mod agreement;
 pub mod announcement;
@@ -18,8 +18,10 @@ pub mod disk;
 pub mod disk_probe;
 pub mod errors;
 pub mod first_starts;
+pub mod folder;
 pub mod given_time;
 pub mod hostile;
+pub mod image;
 pub mod kill_all;
 pub mod leader_kill;
 pub mod ledger;
@@ -27,10 +29,12 @@ pub mod load;
 pub mod logins;
 pub mod naming;
 pub mod node;
+pub mod old_crash;
 pub mod old_folders;
 pub mod pause_leader;
 pub mod power_cut;
 pub mod put_back;
+pub mod quiet_year;
 pub mod scale;
 pub mod seeded;
 pub mod small_volume;

@@ -12,8 +12,9 @@ use jepsen::chaos::faults::Group;
 use jepsen::chaos::network::{self, Kind};
 use jepsen::verdict::{Report, Verdict, tell};
 use jepsen::{
-    announcement, chaos, errors, first_starts, given_time, hostile, kill_all, leader_kill, logins, naming,
-    old_folders, pause_leader, power_cut, put_back, scale, seeded, small_volume, syncs, upgrade,
+    announcement, chaos, errors, first_starts, folder, given_time, hostile, kill_all, leader_kill, logins,
+    naming, old_crash, old_folders, pause_leader, power_cut, put_back, quiet_year, scale, seeded,
+    small_volume, syncs, upgrade,
 };
 
 /// Black-box proofs against real server processes.
@@ -127,6 +128,12 @@ enum Scenario {
     OldFolders,
     /// An older copy of a node's data folder is put back: nothing is missing in the end, or the cluster says so.
     PutBack,
+    /// A node of an older version is killed under full load: this version opens its folder whole.
+    OldCrash(old_crash::Plan),
+    /// Each file of a data folder is damaged, each system call of a start fails: nothing is lost or served wrongly.
+    Folder(folder::Plan),
+    /// A year with few writes and a moved clock: folder and memory stay in proportion to the data (needs faketime).
+    QuietYear(quiet_year::Plan),
     /// strace: a sync on a majority before each answer, and how many writes share one.
     Syncs,
     /// Faults from a seed while clients compare, set and read registers; linearizability is checked.
@@ -380,27 +387,7 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &Scratch) ->
             load,
             load_average,
         } => first_starts::run(server, scratch, count, &load, load_average).await,
-        Scenario::LeaderKill(LeaderKill {
-            count,
-            nodes,
-            writers,
-            rate,
-            seed,
-        }) => {
-            leader_kill::run(
-                server,
-                scratch,
-                leader_kill::Plan {
-                    nodes,
-                    count,
-                    writers,
-                    rate,
-                    seed,
-                    failover_p99: Some(leader_kill::FAILOVER_P99),
-                },
-            )
-            .await
-        }
+        Scenario::LeaderKill(kills) => kill_leaders(server, scratch, kills).await,
         Scenario::GivenTime {
             count,
             clocks,
@@ -434,6 +421,12 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &Scratch) ->
         }
         Scenario::OldFolders => old_folders::run(server, scratch).await,
         Scenario::PutBack => put_back::run(server, scratch).await,
+        Scenario::OldCrash(mut plan) => {
+            plan.from = older(&plan.from)?;
+            old_crash::run(server, scratch, &plan).await
+        }
+        Scenario::Folder(plan) => folder::run(server, scratch, &plan).await,
+        Scenario::QuietYear(plan) => quiet_year::run(server, scratch, &plan).await,
         Scenario::Syncs => syncs::run(server, scratch).await,
         Scenario::Chaos(chaos) => chaos_runs(server, scratch, chaos).await,
         Scenario::Seeded(seeded) => look_for_bugs(server, scratch, seeded).await,
@@ -445,6 +438,22 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &Scratch) ->
 fn older(from: &std::path::Path) -> anyhow::Result<PathBuf> {
     std::fs::canonicalize(from)
         .with_context(|| format!("{}: give the older server with --from", from.display()))
+}
+
+async fn kill_leaders(
+    server: &std::path::Path,
+    scratch: &Scratch,
+    kills: LeaderKill,
+) -> anyhow::Result<Report> {
+    let plan = leader_kill::Plan {
+        nodes: kills.nodes,
+        count: kills.count,
+        writers: kills.writers,
+        rate: kills.rate,
+        seed: kills.seed,
+        failover_p99: Some(leader_kill::FAILOVER_P99),
+    };
+    leader_kill::run(server, scratch, plan).await
 }
 
 async fn replace_nodes(

@@ -7,6 +7,8 @@ use std::process::Command;
 /// A completed system call.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Call {
+    /// Id of the thread that made it.
+    pub thread: u32,
     /// Its name.
     pub name: String,
     /// Arguments in strace's format, including the paths of file descriptors.
@@ -49,6 +51,52 @@ pub fn wrapper(calls: &str, arguments: usize, output: &Path) -> Vec<OsString> {
     words
 }
 
+/// Returns the command to put before a server's own, in order to trace it with these further options.
+///
+/// strace runs beside the server (`-D`) instead of being its parent. So the end of the process is that of the server.
+#[must_use]
+pub fn beside(options: &[&str], output: &Path) -> Vec<OsString> {
+    let always = [
+        "strace",
+        "-D",
+        "-f",
+        "--seccomp-bpf",
+        "-ttt",
+        "-T",
+        "-y",
+        "-s",
+        "0",
+        "-e",
+        "signal=none",
+    ];
+    let mut words: Vec<OsString> = always.iter().chain(options).map(Into::into).collect();
+    words.extend(["-o".into(), output.into(), "--".into()]);
+    words
+}
+
+/// Returns the command to put before a server's own, so that a system call fails with `error`, such as `EIO`. In each
+/// thread, it is the call with this name and `number` among those that use `path`.
+#[must_use]
+pub fn failing(call: &str, path: Option<&Path>, number: u32, error: &str, output: &Path) -> Vec<OsString> {
+    let (trace, inject) = (
+        format!("trace={call}"),
+        format!("inject={call}:error={error}:when={number}"),
+    );
+    let mut options = vec!["-e", &trace, "-e", &inject];
+    // strace compares paths as texts, so a slash at the end must go.
+    let path = path.map(Path::to_string_lossy);
+    if let Some(path) = &path {
+        options.extend(["-P", path.trim_end_matches('/')]);
+    }
+    beside(&options, output)
+}
+
+/// True if this output of [`failing`] shows that a call was made to fail.
+#[must_use]
+pub fn has_failed(text: &str) -> bool {
+    text.contains("(INJECTED)")
+}
+
 /// Parses the output of strace. Other lines are skipped: process ends, signals, and an incomplete last line.
 #[must_use]
 pub fn parse(text: &str) -> Vec<Call> {
@@ -70,16 +118,16 @@ pub fn parse(text: &str) -> Vec<Call> {
             };
             let (_, head, entered) = begun.swap_remove(at);
             let tail = resumed.split_once("resumed>").map_or("", |(_, tail)| tail);
-            calls.extend(call(&format!("{head}{tail}"), entered, Some(time)));
+            calls.extend(call(thread, &format!("{head}{tail}"), entered, Some(time)));
         } else {
-            calls.extend(call(rest, time, None));
+            calls.extend(call(thread, rest, time, None));
         }
     }
     calls
 }
 
 /// `name(arguments) = value <duration>`.
-fn call(text: &str, entered: f64, resumed: Option<f64>) -> Option<Call> {
+fn call(thread: &str, text: &str, entered: f64, resumed: Option<f64>) -> Option<Call> {
     let (name, rest) = text.split_once('(')?;
     let (arguments, result) = rest.rsplit_once(") = ").or_else(|| rest.rsplit_once(')'))?;
     let result = result.trim_start_matches([' ', '=']);
@@ -90,6 +138,7 @@ fn call(text: &str, entered: f64, resumed: Option<f64>) -> Option<Call> {
     let returned = duration.map(|duration| entered + duration).or(resumed)?;
     let succeeded = result.starts_with(|first: char| first.is_ascii_digit());
     Some(Call {
+        thread: thread.parse().ok()?,
         name: name.to_owned(),
         arguments: arguments.to_owned(),
         entered,

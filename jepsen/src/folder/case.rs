@@ -1,0 +1,348 @@
+//! The faults that are tried on a folder, their names and their order.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use loadtest::content::Dice;
+use md5::{Digest as _, Md5};
+
+use super::sample::{AUDIT_TEXT, HISTORY_TEXT, Shape};
+use crate::image::{Content, Image, is_table};
+use crate::strace::Call;
+
+/// Names of stray files: one that NFS leaves, and one that a person leaves.
+const STRAYS: [&str; 2] = [".nfs0001", "notes.txt"];
+
+/// Calls that are not made to fail. Linux closes a file even if `close` reports an error, which strace cannot imitate.
+/// `fcntl` is a check that Rust's library makes before `close` in debug builds.
+const NEVER_FAIL: [&str; 2] = ["close", "fcntl"];
+
+/// An error of the operating system: its name and its text.
+pub type Errno = (&'static str, &'static str);
+
+/// The error for a file that may not be read.
+pub const EACCES: Errno = ("EACCES", "Permission denied");
+
+/// The errors with which each system call fails in turn.
+pub const ERRORS: [Errno; 4] = [
+    ("EIO", "Input/output error"),
+    ("ENOSPC", "No space left on device"),
+    ("EMFILE", "Too many open files"),
+    EACCES,
+];
+
+/// One fault on one sample.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Case {
+    /// The sample.
+    pub shape: Shape,
+    /// The fault.
+    pub fault: Fault,
+}
+
+/// What is wrong at a start. Paths begin inside the data folder.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Fault {
+    /// The content of this file is wrong or missing. All other faults pass.
+    Damage(Damage, PathBuf),
+    /// The server has no rights for this file or directory.
+    Unreadable(PathBuf),
+    /// This file does not belong to the server.
+    Stray(PathBuf),
+    /// A system call fails.
+    Failing(Place, Errno),
+}
+
+/// How a file is damaged.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Damage {
+    /// The file is deleted.
+    Missing,
+    /// The file has no bytes.
+    Empty,
+    /// The file has lost its end.
+    Cut,
+    /// One bit is flipped.
+    Flipped,
+    /// One bit is flipped in an old text of the history.
+    History,
+    /// One bit is flipped in a row of the audit.
+    Audit,
+}
+
+/// A system call of a start.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Place {
+    /// Name of the call.
+    pub call: String,
+    /// The file or directory that it uses; `None` for any.
+    pub path: Option<PathBuf>,
+    /// Its number among such calls of one thread, from 1. strace counts for each thread.
+    pub number: u32,
+}
+
+impl Fault {
+    fn kind(&self) -> &'static str {
+        match self {
+            Self::Damage(Damage::Missing, _) => "missing",
+            Self::Damage(Damage::Empty, _) => "empty",
+            Self::Damage(Damage::Cut, _) => "cut",
+            Self::Damage(Damage::Flipped, _) => "flipped",
+            Self::Damage(Damage::History, _) => "history",
+            Self::Damage(Damage::Audit, _) => "audit",
+            Self::Unreadable(_) => "unreadable",
+            Self::Stray(_) => "stray",
+            Self::Failing(_, (name, _)) => name,
+        }
+    }
+}
+
+impl fmt::Display for Case {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let shown = |path: &Path| match path.to_string_lossy() {
+            text if text.is_empty() => ".".to_owned(),
+            text => text.into_owned(),
+        };
+        write!(f, "{}:{}:", self.shape, self.fault.kind())?;
+        match &self.fault {
+            Fault::Damage(_, path) | Fault::Unreadable(path) | Fault::Stray(path) => {
+                f.write_str(&shown(path))
+            }
+            Fault::Failing(Place { call, path, number }, _) => {
+                let path = path.as_deref().map_or_else(|| "any".to_owned(), shown);
+                write!(f, "{path}:{call}:{number}")
+            }
+        }
+    }
+}
+
+impl Damage {
+    /// Damages the file `path` of the image. The same seed and path give the same share of the file as the place.
+    pub fn apply(self, image: &mut Image, path: &Path, seed: u64) {
+        let Some(mut content) = image.files.remove(path) else {
+            return;
+        };
+        let mut dice = dice_for(&path.to_string_lossy(), seed);
+        let anywhere = content.used.len() * dice.below(1 << 16) / (1 << 16);
+        let flipped = match self {
+            Self::Missing => return,
+            Self::Empty | Self::Cut => {
+                let length = if self == Self::Cut { anywhere.max(1) } else { 0 };
+                content.used.truncate(length);
+                content = Content::new(content.used);
+                None
+            }
+            Self::Flipped => Some(anywhere),
+            Self::History => middle_of(HISTORY_TEXT, &content).map(|(_, at)| at),
+            Self::Audit => middle_of(AUDIT_TEXT, &content).map(|(_, at)| at),
+        };
+        if let Some(byte) = flipped.and_then(|at| content.used.get_mut(at)) {
+            *byte ^= 1 << dice.below(8);
+        }
+        image.files.insert(path.to_owned(), content);
+    }
+}
+
+/// How often `text` is in the file, and the position of the middle one. Its block holds rows of no other kind.
+fn middle_of(text: &str, content: &Content) -> Option<(usize, usize)> {
+    let found: Vec<usize> = memchr::memmem::find_iter(&content.used, text).collect();
+    found.get(found.len() / 2).map(|at| (found.len(), *at))
+}
+
+/// All faults of the files and directories of this image.
+#[must_use]
+pub fn of_files(image: &Image) -> Vec<Fault> {
+    let mut faults = Vec::new();
+    for (path, content) in &image.files {
+        let used = content.used.len();
+        let possible = [
+            (Damage::Missing, true),
+            (Damage::Empty, content.length > 0),
+            (Damage::Cut, used > 1),
+            (Damage::Flipped, used > 0),
+        ];
+        let possible = possible.into_iter().filter(|(_, is_possible)| *is_possible);
+        faults.extend(possible.map(|(damage, _)| Fault::Damage(damage, path.clone())));
+        faults.push(Fault::Unreadable(path.clone()));
+    }
+    for (damage, text) in [(Damage::History, HISTORY_TEXT), (Damage::Audit, AUDIT_TEXT)] {
+        let tables = image
+            .files
+            .iter()
+            .filter(|(path, _)| path.starts_with("state") && is_table(path));
+        let fullest = tables
+            .filter_map(|(path, content)| Some((middle_of(text, content)?, path)))
+            .max();
+        faults.extend(fullest.map(|(_, path)| Fault::Damage(damage, path.clone())));
+    }
+    for directory in &image.directories {
+        faults.push(Fault::Unreadable(directory.clone()));
+        faults.extend(STRAYS.map(|name| Fault::Stray(directory.join(name))));
+    }
+    faults
+}
+
+/// A fault for each error and each of these calls that uses `folder`.
+///
+/// A temporary file has another name at each start, so strace cannot select its calls. Its syncs are selected by their
+/// number among all syncs, and its renaming by the new name. Its other calls are left out.
+#[must_use]
+pub fn of_calls(calls: &[Call], folder: &Path) -> Vec<Fault> {
+    let is_temporary = |path: &Path| {
+        path.file_name()
+            .is_some_and(|name| name.to_string_lossy().starts_with(".tmp"))
+    };
+    let mut counts: BTreeMap<(u32, &str, Option<PathBuf>), u32> = BTreeMap::new();
+    let mut places = BTreeSet::new();
+    for call in calls
+        .iter()
+        .filter(|call| !NEVER_FAIL.contains(&call.name.as_str()))
+    {
+        let mut place = |path: Option<PathBuf>| {
+            let number = counts.entry((call.thread, &call.name, path.clone())).or_default();
+            *number += 1;
+            Place {
+                call: call.name.clone(),
+                path,
+                number: *number,
+            }
+        };
+        let words = call.arguments.split(['"', '<', '>']);
+        let paths: Vec<&Path> = words
+            .filter_map(|word| Path::new(word).strip_prefix(folder).ok())
+            .collect();
+        let among_all = place(None);
+        let lasting = paths.iter().filter(|path| !is_temporary(path));
+        let named: Vec<Place> = lasting.map(|path| place(Some(path.to_path_buf()))).collect();
+        let is_sync = call.name.ends_with("sync") && !paths.is_empty();
+        places.extend(named.into_iter().next().or(is_sync.then_some(among_all)));
+    }
+    let with_errors = |place: Place| ERRORS.map(|error| Fault::Failing(place.clone(), error));
+    places.into_iter().flat_map(with_errors).collect()
+}
+
+/// Orders the cases by the seed, so that samples and kinds of faults take turns. Calls that are repeated very often
+/// tend to come late, since they would otherwise fill a short run.
+#[must_use]
+pub fn in_turns(cases: Vec<Case>, seed: u64) -> Vec<Case> {
+    let lot = |case: &Case| {
+        let weight = match &case.fault {
+            Fault::Failing(place, _) => u64::from(place.number),
+            _ => 1,
+        };
+        (dice_for(&case.to_string(), seed).roll() >> 32) * weight
+    };
+    let mut drawn: Vec<(u64, Case)> = cases.into_iter().map(|case| (lot(&case), case)).collect();
+    drawn.sort_by_key(|(lot, _)| *lot);
+    let mut turns: BTreeMap<(Shape, &str), usize> = BTreeMap::new();
+    let mut ordered = Vec::new();
+    for (_, case) in drawn {
+        let turn = turns.entry((case.shape, case.fault.kind())).or_default();
+        *turn += 1;
+        let in_turn = dice_for(&format!("{}{}", case.shape, case.fault.kind()), seed).roll();
+        ordered.push(((*turn, in_turn), case));
+    }
+    ordered.sort_by_key(|(position, _)| *position);
+    ordered.into_iter().map(|(_, case)| case).collect()
+}
+
+/// Numbers that depend only on the seed and this name, so that a case is the same when it runs alone.
+fn dice_for(name: &str, seed: u64) -> Dice {
+    let digest = Md5::digest(name.as_bytes());
+    Dice::new(seed ^ digest.iter().fold(0, |sum, byte| (sum << 8) | u64::from(*byte)))
+}
+
+/// True if `name` is `pattern`, in which `*` stands for any text.
+#[must_use]
+pub fn matches(pattern: &str, name: &str) -> bool {
+    let Some((first, later)) = pattern.split_once('*') else {
+        return pattern == name;
+    };
+    name.strip_prefix(first).is_some_and(|rest| {
+        (0..=rest.len())
+            .filter_map(|from| rest.get(from..))
+            .any(|end| matches(later, end))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::image::tests::image;
+
+    fn on_lone(faults: Vec<Fault>) -> Vec<Case> {
+        let shape = Shape::Lone;
+        faults.into_iter().map(|fault| Case { shape, fault }).collect()
+    }
+
+    #[test]
+    fn each_damage_changes_its_file_and_no_other() {
+        let table = format!("rows {HISTORY_TEXT} {AUDIT_TEXT}");
+        let sample = image(&[
+            ("state/tables/1", table.as_bytes()),
+            ("lock", b""),
+            ("version", b"3"),
+        ]);
+        let mut damages = 0;
+        for fault in of_files(&sample) {
+            let Fault::Damage(damage, path) = fault else {
+                continue;
+            };
+            let mut damaged = sample.clone();
+            damage.apply(&mut damaged, &path, 7);
+            let changed = |name: &&PathBuf| sample.files.get(*name) != damaged.files.get(*name);
+            assert_eq!(
+                sample.files.keys().filter(changed).collect::<Vec<_>>(),
+                [&path],
+                "{damage:?}"
+            );
+            damages += 1;
+        }
+        assert_eq!(damages, 6 + 1 + 3);
+    }
+
+    #[test]
+    fn calls_are_numbered_as_strace_counts_them() {
+        let trace = r#"
+1 1.0 openat(AT_FDCWD</n>, "/n/db/mark", O_RDONLY) = 3</n/db/mark> <0.1>
+1 1.0 openat(AT_FDCWD</n>, "/n/dbx", O_RDONLY) = 4</n/dbx> <0.1>
+1 1.0 fsync(3</n/db/mark>) = 0 <0.1>
+2 1.0 fsync(3</n/db/mark>) = 0 <0.1>
+1 1.0 fsync(3</n/db/mark>) = 0 <0.1>
+1 1.0 fsync(5</n/db/wal/.tmpAbc>) = 0 <0.1>
+1 1.0 rename("/n/db/wal/.tmpAbc", "/n/db/wal/current") = 0 <0.1>
+1 1.0 fsync(6</n/db>) = 0 <0.1>
+1 1.0 close(3</n/db/mark>) = 0 <0.1>"#;
+        let cases = on_lone(of_calls(&crate::strace::parse(trace), Path::new("/n/db")));
+        let names = cases.iter().map(Case::to_string);
+        let places: Vec<String> = names
+            .filter_map(|name| Some(name.strip_prefix("lone:EIO:")?.into()))
+            .collect();
+        let wanted = "any:fsync:3 .:fsync:1 mark:fsync:1 mark:fsync:2 mark:openat:1 wal/current:rename:1";
+        assert_eq!(places.join(" "), wanted);
+        assert_eq!(cases.len(), places.len() * ERRORS.len());
+    }
+
+    #[test]
+    fn a_short_run_has_each_kind_and_depends_on_the_seed() {
+        let cases = on_lone(of_files(&image(&[
+            ("a/1", b"one"),
+            ("a/2", b"two"),
+            ("b/3", b"three"),
+        ])));
+        let ordered = in_turns(cases.clone(), 1);
+        let kinds: BTreeSet<&str> = ordered[..6].iter().map(|case| case.fault.kind()).collect();
+        assert_eq!((kinds.len(), ordered.len()), (6, cases.len()));
+        assert_eq!(ordered, in_turns(cases.clone(), 1));
+        assert_ne!(ordered, in_turns(cases, 2));
+    }
+
+    #[test]
+    fn a_name_selects_one_case_and_a_star_several() {
+        assert!(matches("lone:cut:tables/1", "lone:cut:tables/1"));
+        assert!(!matches("lone:cut:tables/1", "lone:cut:tables/12"));
+        assert!(matches("*:cut:*/12", "lone:cut:tables/12"));
+        assert!(!matches("*:empty:*", "lone:cut:tables/12"));
+    }
+}

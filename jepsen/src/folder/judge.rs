@@ -1,0 +1,310 @@
+//! What a node may do after a fault of its folder.
+//!
+//! | fault | the node |
+//! |---|---|
+//! | any | gives no wrong answer, does not panic or hang, and does not end other nodes |
+//! | passing | serves, or ends and names the cause. It moves nothing aside. Its next start serves everything |
+//! | damage, member | serves everything in the end, and no longer has a damaged table |
+//! | damage, lone | serves everything; or serves all configs and names the damage; or refuses, names the damage and has deleted nothing |
+//! | damage in history or audit, lone | does not refuse |
+//!
+//! A lone node that serves does so after a restart too. `rnacos recover inspect` finds each damaged table.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use super::case::{Case, Damage, EACCES, Fault};
+use super::sample::Question;
+use crate::api::{Outcome, Reply};
+use crate::image::is_end_of_journal;
+
+/// One of these words is in a message about damage.
+const DAMAGE_WORDS: [&str; 8] = [
+    "damage",
+    "corrupt",
+    "checksum",
+    "missing",
+    "unreadable",
+    "cannot be used",
+    "not whole",
+    "may have lost",
+];
+
+/// What happened in a case.
+#[derive(Debug, Clone, Default)]
+pub struct Seen {
+    /// The starts of the node.
+    pub starts: Vec<Start>,
+    /// False if the start did not make the system call that was to fail.
+    pub fault_happened: bool,
+    /// Names in `aside/` at the end.
+    pub aside: Vec<String>,
+    /// Tables and journals that are neither in place nor below `aside/` at the end.
+    pub lost: Vec<PathBuf>,
+    /// True if the fault damaged a table that is still in place at the end.
+    pub damaged_table_stays: bool,
+    /// Output of other nodes that have ended.
+    pub others_ended: Vec<String>,
+    /// What `rnacos recover inspect` did on the damaged folder.
+    pub inspection: Option<Inspection>,
+}
+
+/// One start of a node.
+#[derive(Debug, Clone)]
+pub struct Start {
+    /// What it served at last.
+    pub served: Served,
+    /// Whether it ended.
+    pub end: End,
+    /// Its output.
+    pub said: String,
+}
+
+/// What a node serves. The texts describe the first or last request that failed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Served {
+    /// All configs, their history and the audit. It takes writes too.
+    Everything,
+    /// All configs. Other requests get an error.
+    Configs(String),
+    /// A request for a config got an error or no answer.
+    Nothing(String),
+    /// An answer was wrong, and was no error.
+    Wrong(String),
+}
+
+/// The state of a process.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum End {
+    /// It ran for as long as it was watched.
+    Runs,
+    /// It ended by itself, with this exit code or by a signal.
+    Ended(Option<i32>),
+    /// It did not end after SIGTERM.
+    IgnoredSigterm,
+}
+
+/// A run of `rnacos recover inspect`.
+#[derive(Debug, Clone)]
+pub struct Inspection {
+    /// True if it ended in time.
+    pub has_ended: bool,
+    /// Its output.
+    pub said: String,
+    /// True if a table in use is damaged.
+    pub must_find: bool,
+    /// Tables and journals that it has deleted.
+    pub lost: Vec<PathBuf>,
+}
+
+impl fmt::Display for Start {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (self.end, &self.served) {
+            (End::Ended(Some(code)), _) => write!(f, "it ended with exit code {code}")?,
+            (End::Ended(None), _) => f.write_str("a signal ended it")?,
+            (_, Served::Everything) => f.write_str("it serves everything")?,
+            (_, Served::Configs(why) | Served::Nothing(why) | Served::Wrong(why)) => f.write_str(why)?,
+        }
+        write!(f, "; it said:{}", quoted(&self.said))
+    }
+}
+
+/// Returns what the node did in a few words, or the rule that it broke.
+pub fn judge(case: &Case, seen: &Seen) -> Result<&'static str, String> {
+    for start in &seen.starts {
+        judge_start(start)?;
+    }
+    if let Some(said) = seen.others_ended.first() {
+        return Err(format!("another node ended; it said:{}", quoted(said)));
+    }
+    let (Some(first), Some(last)) = (seen.starts.first(), seen.starts.last()) else {
+        return Err("the node was not started".to_owned());
+    };
+    match &case.fault {
+        Fault::Damage(damage, path) if case.shape.is_lone() => {
+            let outcome = judge_lone(*damage, path, seen, last)?;
+            seen.inspection.as_ref().map_or(Ok(()), judge_inspection)?;
+            Ok(outcome)
+        }
+        Fault::Damage(..) => judge_member(seen, last),
+        Fault::Unreadable(_) => judge_passing(EACCES.1, false, seen, (first, last)),
+        Fault::Stray(path) => {
+            let name = path.file_name().unwrap_or_default().to_string_lossy();
+            judge_passing(&name, false, seen, (first, last))
+        }
+        Fault::Failing(place, (_, text)) => {
+            judge_passing(text, place.call.contains("write"), seen, (first, last))
+        }
+    }
+}
+
+fn judge_start(start: &Start) -> Result<(), String> {
+    if let Some(at) = start.said.find("panicked at") {
+        let lines: Vec<&str> = start.said[at..].lines().take(2).collect();
+        return Err(format!("the node {}", lines.join(" ")));
+    }
+    match (start.end, &start.served) {
+        (_, Served::Wrong(what)) => Err(format!("a wrong answer: {what}; it said:{}", quoted(&start.said))),
+        (End::Ended(None), _) => Err(format!("the node crashed: {start}")),
+        (End::Ended(Some(0)), _) => Err(format!("the node reports success, but does not run: {start}")),
+        (End::IgnoredSigterm, _) => Err(format!("the node hangs after SIGTERM: {start}")),
+        (End::Runs, Served::Nothing(_)) => Err(format!("the node neither serves nor ends: {start}")),
+        _ => Ok(()),
+    }
+}
+
+/// `is_write`: the fault has interrupted a write, whose beginning may be cut off a journal later.
+fn judge_passing(
+    cause: &str,
+    is_write: bool,
+    seen: &Seen,
+    (first, next): (&Start, &Start),
+) -> Result<&'static str, String> {
+    if let Some(name) = seen
+        .aside
+        .iter()
+        .find(|name| !(is_write && is_end_of_journal(name)))
+    {
+        return Err(format!("nothing is damaged, but {name} is in aside/: {first}"));
+    }
+    if next.end != End::Runs || next.served != Served::Everything {
+        return Err(format!(
+            "the cause has passed, but the next start does not serve everything: {next}"
+        ));
+    }
+    match first.end {
+        End::Runs if seen.fault_happened => Ok("served in spite of the cause"),
+        End::Runs => Ok("the call was not made"),
+        _ if complaints(&first.said).any(|line| line.contains(cause)) => {
+            Ok("named the cause, served afterwards")
+        }
+        _ => Err(format!("the failed start does not name \"{cause}\": {first}")),
+    }
+}
+
+fn judge_member(seen: &Seen, last: &Start) -> Result<&'static str, String> {
+    if last.end != End::Runs || last.served != Served::Everything {
+        return Err(format!(
+            "the member has not healed at start {}: {last}",
+            seen.starts.len()
+        ));
+    }
+    if seen.damaged_table_stays {
+        return Err(format!("the member keeps the damaged table: {last}"));
+    }
+    Ok(if seen.starts.len() > 1 {
+        "healed after a restart"
+    } else {
+        "healed"
+    })
+}
+
+fn judge_lone(damage: Damage, path: &Path, seen: &Seen, last: &Start) -> Result<&'static str, String> {
+    let refuses = last.end != End::Runs;
+    // A node that serves may merge tables. But a database that it moves aside must be whole.
+    let is_moved = |lost: &&PathBuf| {
+        let database = lost.iter().next().unwrap_or_default().to_string_lossy();
+        seen.aside
+            .iter()
+            .any(|name| name.ends_with(&format!("-{database}")))
+            && path.starts_with(&*database)
+    };
+    let lost: Vec<&PathBuf> = seen
+        .lost
+        .iter()
+        .filter(|lost| refuses || is_moved(lost))
+        .collect();
+    if !lost.is_empty() {
+        return Err(format!(
+            "{lost:?} were deleted, without a copy in aside/: {}",
+            seen.starts[0]
+        ));
+    }
+    if refuses {
+        if matches!(damage, Damage::History | Damage::Audit) {
+            return Err(format!(
+                "all configs are intact, but the node does not serve them: {last}"
+            ));
+        }
+        if seen.starts.iter().any(|start| start.end == End::Runs) {
+            return Err(format!("the node served, but refuses after a restart: {last}"));
+        }
+        if !names_damage(&last.said) {
+            return Err(format!(
+                "the node refuses, but does not say what is wrong: {last}"
+            ));
+        }
+        return Ok("refused and deleted nothing");
+    }
+    let is_named = seen.starts.iter().any(|start| names_damage(&start.said));
+    match (&last.served, seen.damaged_table_stays) {
+        (Served::Everything, false) => Ok("served everything"),
+        _ if !is_named => Err(format!("the node does not tell of the damage: {last}")),
+        _ => Ok("served all configs and named the damage"),
+    }
+}
+
+fn judge_inspection(inspection: &Inspection) -> Result<(), String> {
+    let said = &inspection.said;
+    let wrong = if !inspection.has_ended || said.contains("panicked at") {
+        "panics or hangs".to_owned()
+    } else if !inspection.lost.is_empty() {
+        format!("has deleted {:?}", inspection.lost)
+    } else if inspection.must_find && !names_damage(said) {
+        "does not find the damaged table".to_owned()
+    } else {
+        return Ok(());
+    };
+    Err(format!(
+        "`rnacos recover inspect` {wrong}; it said:{}",
+        quoted(said)
+    ))
+}
+
+/// Compares an answer with the right one. Returns `None` if it is right, and `failed` for an error.
+pub fn compare(question: &Question, answer: Outcome<Reply>, failed: fn(String) -> Served) -> Option<Served> {
+    let target = &question.target;
+    let shown = |reply: &Reply| {
+        format!(
+            "{} {:.200} ({} bytes)",
+            reply.status,
+            reply.body,
+            reply.body.len()
+        )
+    };
+    match answer {
+        Outcome::Done(reply) if reply == question.reply => None,
+        Outcome::Done(reply) if reply.status >= 500 => Some(failed(format!("{target}: {}", shown(&reply)))),
+        Outcome::Done(reply) => {
+            let (found, wanted) = (shown(&reply), shown(&question.reply));
+            Some(Served::Wrong(format!("{target}: {found} instead of {wanted}")))
+        }
+        Outcome::Refused(why) | Outcome::Unknown(why) => Some(failed(format!("{target}: {why}"))),
+    }
+}
+
+/// True if this output says that something is damaged.
+#[must_use]
+pub fn names_damage(said: &str) -> bool {
+    complaints(said).any(|line| {
+        let line = line.to_lowercase();
+        DAMAGE_WORDS.iter().any(|word| line.contains(word))
+    })
+}
+
+/// The lines of an output that are not of the level INFO.
+fn complaints(said: &str) -> impl Iterator<Item = &str> {
+    said.lines()
+        .filter(|line| !line.is_empty() && !line.contains(" INFO "))
+}
+
+/// The last complaints, each on an indented line.
+fn quoted(said: &str) -> String {
+    const LINES: usize = 4;
+    let lines: Vec<&str> = complaints(said).collect();
+    let last = &lines[lines.len().saturating_sub(LINES)..];
+    last.iter().map(|line| format!("\n      {line:.600}")).collect()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,197 @@
+//! Starts on a data folder that is damaged, or that the operating system does not let the server use.
+//!
+//! Real nodes write a [sample]. Each [case] puts the sample back, causes one fault, and starts the node
+//! ([trial]). [judge] has the rules for what the node may do then.
+
+pub mod case;
+pub mod judge;
+pub mod sample;
+pub mod trial;
+
+use std::collections::BTreeMap;
+use std::net::TcpListener;
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use loadtest::process::Scratch;
+use tokio::time::Instant;
+
+use crate::cluster::Cluster;
+use crate::strace;
+use crate::verdict::{Report, tell};
+use case::{Case, Fault};
+use sample::{Sample, Shape};
+use trial::Bench;
+
+/// Time within which a node must serve, end, or heal.
+const PATIENCE: Duration = Duration::from_secs(30);
+
+/// Number of failed cases whose folders and logs are kept.
+const KEPT_MAX: usize = 10;
+
+/// Parameters of the scenario.
+#[derive(Debug, Clone, clap::Args)]
+pub struct Plan {
+    /// Seed of the order of the cases, and of the places at which files are cut and bits are flipped.
+    #[arg(long, default_value_t = 1)]
+    pub seed: u64,
+    /// Folders to try.
+    #[arg(
+        long,
+        value_enum,
+        value_delimiter = ',',
+        default_value = "lone,member,lone-cut,member-cut"
+    )]
+    pub on: Vec<Shape>,
+    /// Only the cases with this name, such as `lone:missing:FORMAT`. `*` stands for any text. Can be repeated.
+    #[arg(long)]
+    pub only: Vec<String>,
+    /// Stop after so many cases. The kinds of faults take turns.
+    #[arg(long)]
+    pub cases: Option<usize>,
+    /// Begin no further case after so many seconds of cases.
+    #[arg(long)]
+    pub seconds: Option<u64>,
+    /// Print the names of the cases instead of trying them.
+    #[arg(long)]
+    pub list: bool,
+    /// How many times the usual 30 s a node may take to serve, end or heal: for slow machines.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=20))]
+    pub patience: u32,
+}
+
+/// Writes the samples and tries the cases of the plan.
+pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
+    let mut report = Report::new("folder");
+    report.figure("seed", plan.seed);
+    let mut benches = prepare(server, scratch, plan, &mut report).await?;
+    let mut cases = choose(&mut benches, plan, &mut report).await?;
+    let known = cases.len();
+    cases.truncate(plan.cases.unwrap_or(known));
+    if plan.list {
+        cases.iter().for_each(tell);
+        report.void("the cases were only listed");
+        return Ok(report);
+    }
+    let begun = Instant::now();
+    let mut outcomes: BTreeMap<String, usize> = BTreeMap::new();
+    let (mut tried, mut happened) = (0, 0);
+    for case in &cases {
+        let bench = benches.get_mut(&case.shape).context("a case without a sample")?;
+        let case_begun = Instant::now();
+        let seen = bench
+            .try_case(case, plan.seed)
+            .await
+            .with_context(|| case.to_string())?;
+        let outcome = match judge::judge(case, &seen) {
+            Ok(outcome) => outcome.to_owned(),
+            Err(wrong) => {
+                let again = format!(
+                    "jepsen folder --seed {} --on {} --only '{case}'",
+                    plan.seed, case.shape
+                );
+                report.violate(format!("{case}: {wrong}\n    repeat: {again}"));
+                if report.violations().len() <= KEPT_MAX {
+                    bench.keep(&scratch.path().join(format!("case-{}", tried + 1)))?;
+                }
+                tell(format!("{case}: {wrong}\n    repeat: {again}"));
+                "WRONG".to_owned()
+            }
+        };
+        tried += 1;
+        happened += usize::from(seen.fault_happened);
+        let took = case_begun.elapsed().as_millis();
+        tell(format!(
+            "{tried} of {}: {case}: {outcome} ({took} ms)",
+            cases.len()
+        ));
+        *outcomes.entry(format!("{}, {outcome}", case.shape)).or_default() += 1;
+        if plan
+            .seconds
+            .is_some_and(|seconds| begun.elapsed().as_secs() >= seconds)
+        {
+            break;
+        }
+    }
+    report.figure("cases", format!("{tried} of {known}"));
+    for (outcome, count) in outcomes {
+        report.figure(&outcome, count);
+    }
+    report.demand(happened > 0 && happened * 2 >= tried, || {
+        format!("the fault happened in only {happened} of {tried} cases")
+    });
+    Ok(report)
+}
+
+/// Writes the samples at the same time, because each has to wait for an idle log.
+async fn prepare(
+    server: &Path,
+    scratch: &Scratch,
+    plan: &Plan,
+    report: &mut Report,
+) -> anyhow::Result<BTreeMap<Shape, Bench>> {
+    let patience = PATIENCE * plan.patience;
+    let (mut all, mut taken) = (BTreeMap::new(), Vec::new());
+    for shape in &plan.on {
+        let nodes = if shape.is_lone() { 1 } else { 3 };
+        let specs = Cluster::specs(server, nodes, &scratch.path().join(shape.to_string()))?;
+        // The next sample must get other ports.
+        for spec in &specs {
+            taken.push(TcpListener::bind(spec.address())?);
+        }
+        all.insert(*shape, specs);
+    }
+    drop(taken);
+    let write = |(shape, specs)| {
+        let bench = async move { Bench::new(Sample::write(specs, shape).await?, patience).await };
+        (shape, tokio::spawn(bench))
+    };
+    let tasks: Vec<_> = all.into_iter().map(write).collect();
+    let mut benches = BTreeMap::new();
+    for (shape, task) in tasks {
+        let bench = task.await?.with_context(|| format!("the sample {shape}"))?;
+        report.figure(&format!("folder {shape}"), bench.sample());
+        benches.insert(shape, bench);
+    }
+    Ok(benches)
+}
+
+/// The cases that the plan asks for and this machine permits, in the order of the seed.
+async fn choose(
+    benches: &mut BTreeMap<Shape, Bench>,
+    plan: &Plan,
+    report: &mut Report,
+) -> anyhow::Result<Vec<Case>> {
+    let can_trace = strace::available();
+    if !can_trace {
+        report.figure(
+            "SKIPPED",
+            "failing system calls, because strace is missing or may not trace",
+        );
+    }
+    let can_forbid = trial::without_privileges().is_some();
+    if !can_forbid {
+        report.figure(
+            "SKIPPED",
+            "unreadable files, because setpriv cannot take the rights of root away",
+        );
+    }
+    let mut cases = Vec::new();
+    for (shape, bench) in benches {
+        let mut faults = case::of_files(bench.sample().image());
+        faults.retain(|fault| can_forbid || !matches!(fault, Fault::Unreadable(_)));
+        if can_trace {
+            faults.extend(bench.calls_of_a_start().await?);
+        }
+        cases.extend(faults.into_iter().map(|fault| Case { shape: *shape, fault }));
+    }
+    if !plan.only.is_empty() {
+        cases.retain(|case| {
+            plan.only
+                .iter()
+                .any(|pattern| case::matches(pattern, &case.to_string()))
+        });
+    }
+    Ok(case::in_turns(cases, plan.seed))
+}

@@ -1,0 +1,305 @@
+//! The folders that the cases begin with, and what a node must answer on them. Real nodes write both.
+
+use std::fmt;
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use clap::ValueEnum as _;
+use loadtest::http::encode;
+use loadtest::run::CONFIGS;
+use tokio::time::{Instant, sleep};
+
+use crate::api::{Client, GROUP, Outcome, Reply};
+use crate::cluster::{Cluster, HEAL_PATIENCE, START_PATIENCE};
+use crate::image::{self, Image, is_journal, is_table};
+use crate::node::{POLL, Spec};
+
+/// Part of old texts, and of no present one.
+pub const HISTORY_TEXT: &str = "an-old-text";
+
+/// Part of the audit row of each publish.
+pub const AUDIT_TEXT: &str = "config.publish";
+
+const CONFIG_COUNT: usize = 5;
+
+/// Size of an old text. It is larger than a block of a table, and all together are worth a table of the log.
+const OLD_TEXT_BYTES: usize = 20_000;
+
+/// Number of small writes, whose audit rows fill several blocks.
+const AUDITED: usize = 200;
+
+/// The most megabytes that are written until the log is cut and has several journals.
+const MEGABYTES_MAX: usize = 250;
+
+const SETTINGS: [(&str, &str); 2] = [
+    // The audit belongs to the API of the console.
+    ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
+    ("RNACOS_CONFIG_HISTORY_MAX", "6"),
+];
+
+/// The kinds of samples.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
+pub enum Shape {
+    /// A lone node that was stopped. Its log is whole, so it can rebuild the state.
+    Lone,
+    /// The same for one node of three.
+    Member,
+    /// A lone node that was killed. Its log is cut and has several journals. These cases take longer.
+    LoneCut,
+    /// The same for one node of three.
+    MemberCut,
+}
+
+impl Shape {
+    /// True if no other node has the data.
+    #[must_use]
+    pub fn is_lone(self) -> bool {
+        matches!(self, Self::Lone | Self::LoneCut)
+    }
+}
+
+impl fmt::Display for Shape {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.to_possible_value().ok_or(fmt::Error)?.get_name())
+    }
+}
+
+/// A request, and its answer from the undamaged node.
+#[derive(Debug, Clone)]
+pub struct Question {
+    /// Path and query.
+    pub target: String,
+    /// The right answer.
+    pub reply: Reply,
+}
+
+impl Question {
+    /// The request for a config with this content.
+    #[must_use]
+    pub fn config(key: &str, content: &str) -> Self {
+        let (status, body) = (200, content.to_owned());
+        Self {
+            target: config_target(key),
+            reply: Reply { status, body },
+        }
+    }
+}
+
+/// The folders of a stopped cluster. The faults are caused on its last node.
+#[derive(Debug)]
+pub struct Sample {
+    /// The other nodes and their folders.
+    pub others: Vec<(Spec, Image)>,
+    /// The last node.
+    pub spec: Spec,
+    image: Image,
+    /// Requests for all configs, also a removed one.
+    pub configs: Vec<Question>,
+    /// Requests for the history and the audit.
+    pub records: Vec<Question>,
+}
+
+impl Sample {
+    /// Starts these nodes, gives them data, and stops them.
+    pub async fn write(mut specs: Vec<Spec>, shape: Shape) -> anyhow::Result<Self> {
+        for spec in &mut specs {
+            spec.extra = SETTINGS.map(|(name, value)| (name.into(), value.into())).into();
+        }
+        let spec = specs.last().context("no node")?.clone();
+        let mut cluster = Cluster::form(specs).await?;
+        let mut client = Client::new(spec.address(), START_PATIENCE);
+        write_old_data(&mut client).await?;
+        wait_for_table_of_log(&spec.data).await?;
+        // Each stop stores another table of the state.
+        for round in ["second", "present"] {
+            stop(&mut cluster).await?;
+            cluster.repair(START_PATIENCE).await?;
+            client = Client::new(spec.address(), START_PATIENCE);
+            for number in 0..CONFIG_COUNT {
+                publish(&mut client, &key(number), &format!("{round} text of {number}")).await?;
+            }
+        }
+        let is_cut = matches!(shape, Shape::LoneCut | Shape::MemberCut);
+        if is_cut {
+            write_until_cut(&mut client, &spec.data).await?;
+        }
+        publish(&mut client, &key(CONFIG_COUNT), "this text is removed").await?;
+        let removed = client.remove(&key(CONFIG_COUNT)).await;
+        anyhow::ensure!(removed.is_done(), "removing a config: {removed:?}");
+        cluster.wait_until_equal(HEAL_PATIENCE).await?;
+        let (configs, records) = (ask_configs(&mut client).await?, ask_records(&mut client).await?);
+        if is_cut {
+            // Damage can only be told from an interrupted write once the mark has followed the log, within a second.
+            sleep(Duration::from_secs(2)).await;
+            cluster.kill(&(0..cluster.nodes.len()).collect::<Vec<_>>())?;
+        } else {
+            stop(&mut cluster).await?;
+        }
+        let mut others = Vec::new();
+        for node in cluster.nodes {
+            others.push((node.spec.clone(), Image::read(&node.spec.data)?));
+        }
+        let (_, image) = others.pop().context("no node")?;
+        Ok(Self {
+            others,
+            spec,
+            image,
+            configs,
+            records,
+        })
+    }
+
+    /// The folder of the last node.
+    #[must_use]
+    pub fn image(&self) -> &Image {
+        &self.image
+    }
+}
+
+impl fmt::Display for Sample {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let count = |database: &str, is_kind: fn(&Path) -> bool| {
+            let paths = self.image.files.keys();
+            paths
+                .filter(|path| path.starts_with(database) && is_kind(path))
+                .count()
+        };
+        write!(
+            f,
+            "{} files; {} tables of the state, {} tables and {} journals of the log",
+            self.image.files.len(),
+            count("state", is_table),
+            count("wal", is_table),
+            count("wal", is_journal)
+        )
+    }
+}
+
+fn key(number: usize) -> String {
+    format!("sample.{number}")
+}
+
+fn config_target(key: &str) -> String {
+    format!("{CONFIGS}?{}", encode(&[("dataId", key), ("group", GROUP)]))
+}
+
+/// Publishes a content. A refusal is tried again, since a busy machine can cause an election.
+async fn publish(client: &mut Client, key: &str, content: &str) -> anyhow::Result<()> {
+    let deadline = Instant::now() + HEAL_PATIENCE;
+    loop {
+        match client.publish(key, content).await {
+            Outcome::Done(()) => return Ok(()),
+            failed => anyhow::ensure!(Instant::now() < deadline, "publishing {key}: {failed:?}"),
+        }
+        sleep(POLL).await;
+    }
+}
+
+async fn write_old_data(client: &mut Client) -> anyhow::Result<()> {
+    for version in 0..3 {
+        for number in 0..CONFIG_COUNT {
+            let text = format!("{version} {HISTORY_TEXT} {number} {}", "x".repeat(OLD_TEXT_BYTES));
+            publish(client, &key(number), &text).await?;
+        }
+    }
+    let long_key = format!("sample.{}", "a".repeat(200));
+    for version in 0..AUDITED {
+        publish(client, &long_key, &version.to_string()).await?;
+    }
+    Ok(())
+}
+
+/// The log gets a table after ten seconds without writes.
+async fn wait_for_table_of_log(folder: &Path) -> anyhow::Result<()> {
+    let deadline = Instant::now() + HEAL_PATIENCE;
+    // Keyspace 0 is the list of keyspaces, which always has tables.
+    let has_entries = |path: &Path| is_table(path) && !path.starts_with("keyspaces/0");
+    while image::count(folder, "wal", has_entries)? == 0 {
+        anyhow::ensure!(Instant::now() < deadline, "the log of an idle node got no table");
+        sleep(POLL * 10).await;
+    }
+    Ok(())
+}
+
+async fn write_until_cut(client: &mut Client, folder: &Path) -> anyhow::Result<()> {
+    let filler = "x".repeat(1_000_000);
+    let mut is_cut = false;
+    for version in 0..MEGABYTES_MAX {
+        publish(client, "large", &format!("{version}{filler}")).await?;
+        is_cut = client
+            .metric("rnacos_raft_base_index")
+            .await
+            .is_some_and(|base| base > 0.0);
+        if is_cut && image::count(folder, "wal", is_journal)? > 1 {
+            break;
+        }
+    }
+    anyhow::ensure!(is_cut, "the log was not cut after {MEGABYTES_MAX} MB");
+    Ok(())
+}
+
+async fn stop(cluster: &mut Cluster) -> anyhow::Result<()> {
+    cluster.wait_until_equal(HEAL_PATIENCE).await?;
+    for node in &mut cluster.nodes {
+        node.ask_to_end()?;
+    }
+    for node in &mut cluster.nodes {
+        let status = node.wait_for_end(START_PATIENCE).await?;
+        let is_clean = status.is_some_and(|status| status.success());
+        anyhow::ensure!(is_clean, "node {} after SIGTERM: {status:?}", node.spec.id);
+    }
+    Ok(())
+}
+
+/// Asks the undamaged node. Its answer must have this status and contain `part`.
+async fn ask(client: &mut Client, target: String, status: u16, part: &str) -> anyhow::Result<Question> {
+    match client.call("GET", &target).await {
+        Outcome::Done(reply) if reply.status == status && reply.body.contains(part) => {
+            Ok(Question { target, reply })
+        }
+        other => anyhow::bail!("{target}: {other:?}"),
+    }
+}
+
+async fn ask_configs(client: &mut Client) -> anyhow::Result<Vec<Question>> {
+    let mut questions = Vec::new();
+    for number in 0..CONFIG_COUNT {
+        questions.push(Question::config(
+            &key(number),
+            &format!("present text of {number}"),
+        ));
+    }
+    questions.push(ask(client, config_target(&key(CONFIG_COUNT)), 404, "").await?);
+    if let Outcome::Done(Some(content)) = client.get("large", true).await {
+        questions.push(Question::config("large", &content));
+    }
+    Ok(questions)
+}
+
+async fn ask_records(client: &mut Client) -> anyhow::Result<Vec<Question>> {
+    let audit = "/nacos/v3/console/rnacos/audit/export?target=sample.".to_owned();
+    let mut questions = vec![ask(client, audit, 200, AUDIT_TEXT).await?];
+    for key in (0..=CONFIG_COUNT).map(key) {
+        let history = format!(
+            "/nacos/v1/cs/history?{}",
+            encode(&[("dataId", &key), ("group", GROUP)])
+        );
+        let list = ask(client, format!("{history}&search=accurate"), 200, &key).await?;
+        let page: serde_json::Value = serde_json::from_str(&list.reply.body)?;
+        for row in page["pageItems"].as_array().context("a history without rows")? {
+            let id = row["id"].to_string();
+            questions.push(
+                ask(
+                    client,
+                    format!("{history}&nid={}", id.trim_matches('"')),
+                    200,
+                    "text",
+                )
+                .await?,
+            );
+        }
+        questions.push(list);
+    }
+    Ok(questions)
+}

@@ -1,0 +1,372 @@
+//! Carries out a case and records what the node did. It decides only how long to watch; [`super::judge`] judges.
+
+use std::ffi::OsString;
+use std::fs::{self, File, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use loadtest::process::Program;
+use tokio::time::{Instant, sleep};
+
+use super::case::{self, Case, Fault};
+use super::judge::{self, End, Inspection, Seen, Served, Start};
+use super::sample::{Question, Sample};
+use crate::api::{Client, Outcome, Reply};
+use crate::image::{self, Content, Image, is_table, unless_gone};
+use crate::node::{Node, POLL};
+use crate::strace;
+
+/// A node may end to repair itself, because its supervisor starts it again. It gets so many starts.
+const STARTS_MAX: usize = 3;
+
+/// A sample on which cases are tried, one at a time.
+#[derive(Debug)]
+pub struct Bench {
+    sample: Sample,
+    patience: Duration,
+    node: Node,
+    others: Vec<Node>,
+    /// The configs of the sample, and those that were acknowledged during the case.
+    configs: Vec<Question>,
+    /// Tables and journals that a start of the undamaged folder removes too.
+    obsolete: Vec<PathBuf>,
+}
+
+impl Bench {
+    /// Tries the sample without a fault: the node must serve everything.
+    pub async fn new(sample: Sample, patience: Duration) -> anyhow::Result<Self> {
+        let mut bench = Self {
+            node: Node::new(sample.spec.clone()),
+            others: sample
+                .others
+                .iter()
+                .map(|(spec, _)| Node::new(spec.clone()))
+                .collect(),
+            configs: Vec::new(),
+            obsolete: Vec::new(),
+            sample,
+            patience,
+        };
+        bench.begin(&bench.sample.image().clone())?;
+        let start = bench
+            .watch(Vec::new(), |start| start.served == Served::Everything)
+            .await?;
+        anyhow::ensure!(start.served == Served::Everything, "without a fault: {start}");
+        bench.node.terminate(patience).await?;
+        bench.end()?;
+        bench.obsolete = bench.sample.image().lost_in(&Image::read(bench.folder())?);
+        Ok(bench)
+    }
+
+    /// The sample.
+    #[must_use]
+    pub fn sample(&self) -> &Sample {
+        &self.sample
+    }
+
+    /// Traces a start up to its first write, and returns the faults of its system calls.
+    pub async fn calls_of_a_start(&mut self) -> anyhow::Result<Vec<Fault>> {
+        self.begin(&self.sample.image().clone())?;
+        self.node.spec.wrapper = strace::beside(&["-e", "trace=%file,%desc"], &self.trace());
+        self.node.start()?;
+        self.node.wait_until_it_writes(self.patience * 4).await?;
+        self.end()?;
+        let calls = strace::parse(&fs::read_to_string(self.trace())?);
+        let faults = case::of_calls(&calls, self.folder());
+        anyhow::ensure!(
+            !faults.is_empty(),
+            "{} shows no call on the folder",
+            self.trace().display()
+        );
+        Ok(faults)
+    }
+
+    /// Puts the sample back, causes the fault, and watches the node.
+    pub async fn try_case(&mut self, case: &Case, seed: u64) -> anyhow::Result<Seen> {
+        let mut image = self.sample.image().clone();
+        let mut seen = match &case.fault {
+            Fault::Damage(damage, path) => {
+                damage.apply(&mut image, path, seed);
+                self.try_damage(&image, path).await?
+            }
+            passing => {
+                self.begin(&image)?;
+                self.try_passing(passing).await?
+            }
+        };
+        for other in &mut self.others {
+            if !other.runs() {
+                seen.others_ended.push(other.said());
+            }
+        }
+        self.end()?;
+        seen.aside = image::names_aside(self.folder())?;
+        if matches!(case.fault, Fault::Damage(..)) && case.shape.is_lone() {
+            seen.lost = self.lost_of(&image)?;
+        }
+        Ok(seen)
+    }
+
+    /// Moves the folder and the log of the last case to `directory`.
+    pub fn keep(&self, directory: &Path) -> std::io::Result<()> {
+        fs::rename(&self.node.spec.directory, directory)?;
+        fs::create_dir(&self.node.spec.directory)
+    }
+
+    /// One start with the fault, and one without.
+    async fn try_passing(&mut self, fault: &Fault) -> anyhow::Result<Seen> {
+        let serves = |start: &Start| matches!(start.served, Served::Configs(_) | Served::Everything);
+        let mut forbidden = None;
+        let wrapper = match fault {
+            Fault::Unreadable(path) => {
+                let file = File::open(self.folder().join(path))?;
+                let rights = file.metadata()?.permissions();
+                file.set_permissions(Permissions::from_mode(0o000))?;
+                forbidden = Some((file, rights));
+                without_privileges().unwrap_or_default()
+            }
+            Fault::Stray(path) => {
+                fs::write(self.folder().join(path), "not a file of the server\n")?;
+                Vec::new()
+            }
+            Fault::Failing(place, (error, _)) => {
+                let path = place.path.as_ref().map(|path| self.folder().join(path));
+                strace::failing(&place.call, path.as_deref(), place.number, error, &self.trace())
+            }
+            Fault::Damage(..) => anyhow::bail!("damage does not pass"),
+        };
+        let first = self.watch(wrapper, serves).await?;
+        let first = self.stop(first).await?;
+        if let Some((file, rights)) = forbidden {
+            file.set_permissions(rights)?;
+        }
+        if let Fault::Stray(path) = fault {
+            unless_gone(fs::remove_file(self.folder().join(path)))?;
+        }
+        let fault_happened =
+            !matches!(fault, Fault::Failing(..)) || strace::has_failed(&fs::read_to_string(self.trace())?);
+        let second = self
+            .watch(Vec::new(), |start| start.served == Served::Everything)
+            .await?;
+        Ok(Seen {
+            starts: vec![first, second],
+            fault_happened,
+            ..Seen::default()
+        })
+    }
+
+    /// Starts the node until it stays. A lone node that stays is started once more, since it must go on serving.
+    async fn try_damage(&mut self, image: &Image, path: &Path) -> anyhow::Result<Seen> {
+        let is_lone = self.others.is_empty();
+        let table = image
+            .files
+            .get(path)
+            .filter(|_| is_table(path) && !self.obsolete.iter().any(|old| old == path));
+        let mut seen = Seen {
+            fault_happened: true,
+            ..Seen::default()
+        };
+        if is_lone {
+            seen.inspection = Some(self.inspect(image, path).await?);
+        }
+        self.begin(image)?;
+        let file = self.folder().join(path);
+        let is_in_use =
+            || table.is_some_and(|table| fs::read(&file).is_ok_and(|bytes| is_same(bytes, table)));
+        while seen.starts.len() < STARTS_MAX && seen.starts.last().is_none_or(|start| start.end != End::Runs)
+        {
+            let is_named = seen.starts.iter().any(|start| judge::names_damage(&start.said));
+            let is_settled = |start: &Start| {
+                let is_told = is_lone && (is_named || judge::names_damage(&start.said));
+                match start.served {
+                    Served::Everything => is_told || !is_in_use(),
+                    Served::Configs(_) => is_told,
+                    Served::Nothing(_) | Served::Wrong(_) => false,
+                }
+            };
+            seen.starts.push(self.watch(Vec::new(), is_settled).await?);
+        }
+        seen.damaged_table_stays = is_in_use();
+        let serves = |start: &Start| matches!(start.served, Served::Configs(_) | Served::Everything);
+        if let Some(last) = seen
+            .starts
+            .pop_if(|last| is_lone && last.end == End::Runs && serves(last))
+        {
+            let served = last.served.clone();
+            seen.starts.push(self.stop(last).await?);
+            let as_before =
+                |start: &Start| serves(start) && (served != Served::Everything || start.served == served);
+            for _ in 1..STARTS_MAX {
+                seen.starts.push(self.watch(Vec::new(), as_before).await?);
+                if self.node.runs() {
+                    break;
+                }
+            }
+        }
+        Ok(seen)
+    }
+
+    /// Runs `rnacos recover inspect` on the damaged folder.
+    async fn inspect(&self, image: &Image, path: &Path) -> anyhow::Result<Inspection> {
+        image.write(self.folder())?;
+        let spec = &self.node.spec;
+        let program = Program {
+            path: spec.server.clone(),
+            arguments: vec!["recover".into(), "inspect".into()],
+            environment: spec.environment(),
+            directory: spec.directory.clone(),
+            output: spec.directory.join("inspect.log"),
+        };
+        unless_gone(fs::remove_file(&program.output))?;
+        let mut child = program.start()?;
+        let deadline = Instant::now() + self.patience;
+        while child.ended()?.is_none() && Instant::now() < deadline {
+            sleep(POLL).await;
+        }
+        let has_ended = child.ended()?.is_some();
+        child.kill()?;
+        Ok(Inspection {
+            has_ended,
+            said: child.said(),
+            must_find: is_table(path) && !self.obsolete.iter().any(|old| old == path),
+            lost: self.lost_of(image)?,
+        })
+    }
+
+    /// Starts the node and asks it again and again: until it ends, gives a wrong answer, `is_enough` or time is up.
+    async fn watch(
+        &mut self,
+        wrapper: Vec<OsString>,
+        is_enough: impl Fn(&Start) -> bool,
+    ) -> anyhow::Result<Start> {
+        self.node.spec.wrapper = wrapper;
+        self.node.start()?;
+        let deadline = Instant::now() + self.patience;
+        let mut client = self.node.client(self.patience);
+        let mut pause = POLL;
+        loop {
+            let served = self.ask(&mut client).await;
+            let start = Start {
+                end: self
+                    .node
+                    .ended()?
+                    .map_or(End::Runs, |status| End::Ended(status.code())),
+                said: self.node.said(),
+                served,
+            };
+            let is_over = start.end != End::Runs || matches!(start.served, Served::Wrong(_));
+            if is_over || is_enough(&start) || Instant::now() > deadline {
+                return Ok(start);
+            }
+            if !matches!(start.served, Served::Nothing(_)) {
+                pause = (pause * 2).min(Duration::from_secs(1));
+            }
+            sleep(pause).await;
+        }
+    }
+
+    /// Reads everything once, and publishes a config.
+    async fn ask(&mut self, client: &mut Client) -> Served {
+        // A member may be behind until it says that it is healthy.
+        if !self.others.is_empty() {
+            match client.call("GET", "/health").await {
+                Outcome::Done(Reply { status: 200, .. }) => {}
+                other => return Served::Nothing(format!("/health: {other:?}")),
+            }
+        }
+        for question in &self.configs {
+            if let Some(served) = judge::compare(
+                question,
+                client.call("GET", &question.target).await,
+                Served::Nothing,
+            ) {
+                return served;
+            }
+        }
+        let mut served = Served::Everything;
+        for question in &self.sample.records {
+            match judge::compare(
+                question,
+                client.call("GET", &question.target).await,
+                Served::Configs,
+            ) {
+                Some(wrong @ Served::Wrong(_)) => return wrong,
+                Some(failed) => served = failed,
+                None => {}
+            }
+        }
+        let key = format!("written.{}", self.configs.len());
+        match client.publish(&key, &key).await {
+            Outcome::Done(()) => self.configs.push(Question::config(&key, &key)),
+            failed => served = Served::Configs(format!("a publish: {failed:?}")),
+        }
+        served
+    }
+
+    /// Stops the node with SIGTERM if it still runs.
+    async fn stop(&mut self, mut start: Start) -> anyhow::Result<Start> {
+        self.node.ask_to_end()?;
+        let deadline = Instant::now() + self.patience;
+        while self.node.runs() && Instant::now() < deadline {
+            sleep(POLL).await;
+        }
+        if self.node.runs() {
+            start.end = End::IgnoredSigterm;
+        }
+        start.said = self.node.said();
+        self.node.kill()?;
+        Ok(start)
+    }
+
+    /// Puts all folders back, and starts the other nodes. They would recognise an older folder of only one node.
+    fn begin(&mut self, image: &Image) -> anyhow::Result<()> {
+        self.configs.clone_from(&self.sample.configs);
+        for (other, (spec, image)) in self.others.iter_mut().zip(&self.sample.others) {
+            unless_gone(fs::remove_file(spec.directory.join("output.log")))?;
+            image.write(&spec.data)?;
+            other.start()?;
+        }
+        unless_gone(fs::remove_file(self.node.spec.directory.join("output.log")))?;
+        unless_gone(fs::remove_file(self.trace()))?;
+        Ok(image.write(self.folder())?)
+    }
+
+    fn end(&mut self) -> anyhow::Result<()> {
+        self.node.kill()?;
+        self.others.iter_mut().try_for_each(Node::kill)
+    }
+
+    fn lost_of(&self, image: &Image) -> anyhow::Result<Vec<PathBuf>> {
+        let mut lost = image.lost_in(&Image::read(self.folder())?);
+        lost.retain(|path| !self.obsolete.contains(path));
+        Ok(lost)
+    }
+
+    fn folder(&self) -> &Path {
+        &self.node.spec.data
+    }
+
+    fn trace(&self) -> PathBuf {
+        self.node.spec.directory.join("strace.log")
+    }
+}
+
+fn is_same(bytes: Vec<u8>, content: &Content) -> bool {
+    bytes.len() as u64 == content.length && bytes.starts_with(&content.used)
+}
+
+/// The command to put before a server's own, so that the rights of files hold for it; `None` if there is none.
+#[must_use]
+pub fn without_privileges() -> Option<Vec<OsString>> {
+    const DROPPED: &str = "-dac_override,-dac_read_search";
+    if !rustix::process::geteuid().is_root() {
+        return Some(Vec::new());
+    }
+    let words = ["setpriv", "--bounding-set", DROPPED, "--inh-caps", DROPPED, "--"];
+    let status = Command::new(words[0]).args(&words[1..]).arg("true").status();
+    status
+        .is_ok_and(|status| status.success())
+        .then(|| words.map(Into::into).into())
+}

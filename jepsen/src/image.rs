@@ -1,0 +1,214 @@
+//! A data folder in memory: it can be changed, written back, and compared with what a server left of it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+
+/// Folder in which the server keeps what it cannot use.
+const ASIDE: &str = "aside";
+
+/// All directories and files of a data folder, by their paths inside it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Image {
+    /// The directories. The folder itself is the empty path.
+    pub directories: BTreeSet<PathBuf>,
+    /// The files.
+    pub files: BTreeMap<PathBuf, Content>,
+}
+
+/// The bytes of a file. Journals are created with 64 MiB of zeros, so zeros at the end are only counted.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Content {
+    /// The bytes up to the last one that is not zero.
+    pub used: Vec<u8>,
+    /// Length of the file.
+    pub length: u64,
+}
+
+impl Content {
+    /// The content of a file with these bytes.
+    #[must_use]
+    pub fn new(mut bytes: Vec<u8>) -> Self {
+        const ZEROS: [u8; 4096] = [0; 4096];
+        let length = bytes.len() as u64;
+        while bytes.ends_with(&ZEROS) {
+            bytes.truncate(bytes.len() - ZEROS.len());
+        }
+        while bytes.last() == Some(&0) {
+            bytes.pop();
+        }
+        bytes.shrink_to_fit();
+        Self { used: bytes, length }
+    }
+}
+
+impl Image {
+    /// Reads the folder of a stopped node.
+    pub fn read(folder: &Path) -> io::Result<Self> {
+        let mut image = Self::default();
+        for (path, metadata) in entries(folder)? {
+            if metadata.is_dir() {
+                image.directories.insert(path);
+            } else {
+                let content = Content::new(fs::read(folder.join(&path))?);
+                image.files.insert(path, content);
+            }
+        }
+        Ok(image)
+    }
+
+    /// Replaces `folder` with this image.
+    pub fn write(&self, folder: &Path) -> io::Result<()> {
+        unless_gone(fs::remove_dir_all(folder))?;
+        for directory in &self.directories {
+            fs::create_dir_all(folder.join(directory))?;
+        }
+        for (path, content) in &self.files {
+            let mut file = File::create(folder.join(path))?;
+            file.write_all(&content.used)?;
+            file.set_len(content.length)?;
+        }
+        Ok(())
+    }
+
+    /// The tables and journals of this image whose bytes are neither at their place in `later`, nor below its `aside/`.
+    #[must_use]
+    pub fn lost_in(&self, later: &Image) -> Vec<PathBuf> {
+        let aside = || later.files.iter().filter(|(path, _)| path.starts_with(ASIDE));
+        let is_aside = |bytes: &[u8]| aside().any(|(_, copy)| copy.used.starts_with(bytes));
+        let is_kept = |path: &Path, used: &[u8]| {
+            let in_place = later.files.get(path).map_or(&[][..], |content| &content.used);
+            // The end of a journal may have been cut off and copied. Zeros can lie on both sides of the cut.
+            let is_end_aside = |end: &[u8]| {
+                aside().any(|(_, copy)| without_first_zeros(&copy.used).starts_with(without_first_zeros(end)))
+            };
+            in_place.starts_with(used)
+                || is_aside(used)
+                || used.strip_prefix(in_place).is_some_and(is_end_aside)
+        };
+        let files = self.files.iter();
+        files
+            .filter(|(path, content)| (is_table(path) || is_journal(path)) && !is_kept(path, &content.used))
+            .map(|(path, _)| path.clone())
+            .collect()
+    }
+}
+
+fn without_first_zeros(bytes: &[u8]) -> &[u8] {
+    &bytes[bytes.iter().take_while(|byte| **byte == 0).count()..]
+}
+
+/// True for a table file of either database.
+#[must_use]
+pub fn is_table(path: &Path) -> bool {
+    !path.starts_with(ASIDE) && path.parent().is_some_and(|parent| parent.ends_with("tables"))
+}
+
+/// True for a journal of either database.
+#[must_use]
+pub fn is_journal(path: &Path) -> bool {
+    !path.starts_with(ASIDE) && path.extension().is_some_and(|extension| extension == "jnl")
+}
+
+/// True for the name in `aside/` of the end of a journal, which an interrupted write has left.
+#[must_use]
+pub fn is_end_of_journal(name: &str) -> bool {
+    name.split_once(".jnl-from-").is_some_and(|(_, from)| from != "0")
+}
+
+/// Names of what lies directly in `aside/` of this data folder.
+pub fn names_aside(folder: &Path) -> io::Result<Vec<String>> {
+    let listing = unless_gone(fs::read_dir(folder.join(ASIDE)))?
+        .into_iter()
+        .flatten();
+    listing
+        .map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()))
+        .collect()
+}
+
+/// Number of files below `database` (`wal` or `state`) for which `is_kind` holds.
+pub fn count(folder: &Path, database: &str, is_kind: fn(&Path) -> bool) -> io::Result<usize> {
+    let all = entries(&folder.join(database))?;
+    Ok(all.iter().filter(|(path, _)| is_kind(path)).count())
+}
+
+/// The folder and everything below it, by paths inside it. What a running server deletes meanwhile is left out.
+pub fn entries(folder: &Path) -> io::Result<Vec<(PathBuf, fs::Metadata)>> {
+    let (mut found, mut waiting) = (Vec::new(), vec![PathBuf::new()]);
+    while let Some(path) = waiting.pop() {
+        let Some(metadata) = unless_gone(fs::symlink_metadata(folder.join(&path)))? else {
+            continue;
+        };
+        if metadata.is_dir() {
+            for entry in unless_gone(fs::read_dir(folder.join(&path)))?
+                .into_iter()
+                .flatten()
+            {
+                waiting.push(path.join(entry?.file_name()));
+            }
+        }
+        found.push((path, metadata));
+    }
+    Ok(found)
+}
+
+/// Turns the error for a file that does not exist into `None`.
+pub fn unless_gone<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        other => other.map(Some),
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+
+    pub(crate) fn image(files: &[(&str, &[u8])]) -> Image {
+        let mut image = Image::default();
+        for (path, bytes) in files {
+            let path = PathBuf::from(path);
+            image
+                .directories
+                .extend(path.ancestors().skip(1).map(PathBuf::from));
+            image.files.insert(path, Content::new(bytes.to_vec()));
+        }
+        image
+    }
+
+    #[test]
+    fn a_written_image_replaces_the_folder_and_is_read_again() {
+        let scratch = loadtest::process::Scratch::new(None, "jepsen-image").expect("scratch");
+        let folder = scratch.path().join("db");
+        image(&[("aside/1-old", b"old")]).write(&folder).expect("written");
+        assert_eq!(names_aside(&folder).expect("listed"), ["1-old"]);
+        let journal = [&b"entries"[..], &[0; 10_000]].concat();
+        let wanted = image(&[("wal/0.jnl", &journal), ("LOCK", b"")]);
+        wanted.write(&folder).expect("written");
+        assert_eq!(fs::read(folder.join("wal/0.jnl")).expect("read"), journal);
+        assert_eq!(Image::read(&folder).expect("read"), wanted);
+        assert!(names_aside(&folder).expect("listed").is_empty());
+    }
+
+    #[test]
+    fn a_table_is_lost_unless_its_bytes_are_in_place_or_aside() {
+        let before = image(&[("state/tables/1", b"rows"), ("mark", b"vote")]);
+        let lost = |files: &[(&str, &[u8])]| before.lost_in(&image(files)).len();
+        assert_eq!(lost(&[("state/tables/1", b"rows")]), 0);
+        assert_eq!(lost(&[("aside/1-state/tables/1", b"rows")]), 0);
+        assert_eq!(lost(&[("mark", b"vote")]), 1);
+        assert_eq!(lost(&[("state/tables/1", b"other")]), 1);
+        assert_eq!(lost(&[("aside/1-state/tables/1", b"ro")]), 1);
+    }
+
+    #[test]
+    fn a_journal_may_grow_and_may_only_be_cut_with_a_copy() {
+        let before = image(&[("wal/0.jnl", b"one\0\0two\0\0")]);
+        let lost = |files: &[(&str, &[u8])]| before.lost_in(&image(files)).len();
+        assert_eq!(lost(&[("wal/0.jnl", b"one\0\0two\0three")]), 0);
+        assert_eq!(lost(&[("wal/0.jnl", b"one\0"), ("aside/1-end", b"\0two")]), 0);
+        assert_eq!(lost(&[("wal/0.jnl", b"one\0")]), 1);
+        assert_eq!(lost(&[("wal/0.jnl", b"one\0"), ("aside/1-end", b"\0t")]), 1);
+    }
+}

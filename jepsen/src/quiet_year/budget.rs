@@ -1,0 +1,175 @@
+//! How much disk and memory a node may use for what it was given.
+
+use std::collections::{BTreeMap, VecDeque};
+
+/// One MiB.
+pub const MIB: u64 = 1 << 20;
+
+/// Days for which a change counts as history: the 30 of the manual, the rest of its day, and a day to free its space.
+const HISTORY_DAYS: u32 = 32;
+
+/// Changes that the server keeps of one config.
+const HISTORY_MAX: usize = 100;
+
+/// The sizes of all configs and of their history. They follow from the writes, so a server that keeps too much gets no
+/// larger budget for it.
+#[derive(Debug, Default)]
+pub struct Budget {
+    configs: BTreeMap<String, Sizes>,
+}
+
+#[derive(Debug, Default)]
+struct Sizes {
+    live: u64,
+    /// Day and size of the text of each change, the oldest first.
+    history: VecDeque<(u32, u64)>,
+}
+
+impl Budget {
+    /// Notes a publish of so many bytes. 0 is a removal.
+    pub fn change(&mut self, day: u32, key: &str, bytes: usize) {
+        let sizes = self.configs.entry(key.to_owned()).or_default();
+        // The history has the previous text. For a new config it has the first one.
+        let kept = if sizes.live == 0 { bytes as u64 } else { sizes.live };
+        sizes.live = bytes as u64;
+        sizes.history.push_back((day, kept));
+        if sizes.history.len() > HISTORY_MAX {
+            sizes.history.pop_front();
+        }
+    }
+
+    /// Bytes of the present texts.
+    #[must_use]
+    pub fn live(&self) -> u64 {
+        self.configs.values().map(|sizes| sizes.live).sum()
+    }
+
+    /// Bytes of the texts in the history on this day.
+    #[must_use]
+    pub fn history(&self, today: u32) -> u64 {
+        let changes = self.configs.values().flat_map(|sizes| &sizes.history);
+        changes
+            .filter(|(day, _)| day + HISTORY_DAYS > today)
+            .map(|(_, bytes)| bytes)
+            .sum()
+    }
+
+    /// Number of changes of a config from this day on.
+    #[must_use]
+    pub fn changes_since(&self, key: &str, first_day: u32) -> u64 {
+        let changes = self.configs.get(key).into_iter().flat_map(|sizes| &sizes.history);
+        changes.filter(|(day, _)| *day >= first_day).count() as u64
+    }
+
+    /// The most that the folder may take: twice the live data and history, plus 150 MiB.
+    #[must_use]
+    pub fn folder_max(&self, today: u32) -> u64 {
+        2 * (self.live() + self.history(today)) + 150 * MIB
+    }
+
+    /// The most memory that a start may take: the live data plus 100 MiB.
+    #[must_use]
+    pub fn memory_max(&self) -> u64 {
+        self.live() + 100 * MIB
+    }
+}
+
+/// Measurements of one quantity against its limit.
+#[derive(Debug, Default)]
+pub struct Gauge {
+    /// Day, value and limit of each measurement.
+    readings: Vec<(u32, u64, u64)>,
+}
+
+impl Gauge {
+    /// Adds a measurement.
+    pub fn add(&mut self, day: u32, bytes: u64, limit: u64) {
+        self.readings.push((day, bytes, limit));
+    }
+
+    /// True if the last measurement was above its limit.
+    #[must_use]
+    pub fn is_exceeded(&self) -> bool {
+        self.readings
+            .last()
+            .is_some_and(|(_, bytes, limit)| bytes > limit)
+    }
+
+    /// Describes the measurement that is the largest share of its limit.
+    #[must_use]
+    pub fn worst(&self) -> String {
+        worst_of(&self.readings)
+    }
+
+    /// Describes each series of measurements above their limits.
+    #[must_use]
+    pub fn excesses(&self) -> Vec<String> {
+        let series = self.readings.split(|(_, bytes, limit)| bytes <= limit);
+        series
+            .filter_map(|series| {
+                let (first, last) = (series.first()?.0, series.last()?.0);
+                Some(format!(
+                    "from day {first} to day {last}, most of all {}",
+                    worst_of(series)
+                ))
+            })
+            .collect()
+    }
+}
+
+fn worst_of(readings: &[(u32, u64, u64)]) -> String {
+    let worst = readings
+        .iter()
+        .max_by_key(|(_, bytes, limit)| bytes * 1_000 / limit);
+    worst.map_or_else(String::new, |(day, bytes, limit)| {
+        format!(
+            "{} MiB on day {day}, with a limit of {} MiB",
+            bytes / MIB,
+            limit / MIB
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn removed_and_replaced_texts_count_until_they_leave_the_history() {
+        let mut budget = Budget::default();
+        budget.change(1, "a", 1_000);
+        budget.change(2, "a", 30);
+        assert_eq!((budget.live(), budget.history(3)), (30, 2_000));
+        assert_eq!(budget.folder_max(3), 4_060 + 150 * MIB);
+        assert_eq!(budget.memory_max(), 30 + 100 * MIB);
+        budget.change(10, "a", 0);
+        assert_eq!(
+            (budget.live(), budget.history(33), budget.history(34)),
+            (0, 1_030, 30)
+        );
+        assert_eq!(budget.folder_max(42), 150 * MIB);
+    }
+
+    #[test]
+    fn a_config_has_at_most_a_hundred_changes() {
+        let mut budget = Budget::default();
+        (0..150).for_each(|_| budget.change(1, "a", 10));
+        assert_eq!(budget.history(1), 1_000);
+    }
+
+    #[test]
+    fn each_series_above_the_limit_is_one_finding() {
+        let mut gauge = Gauge::default();
+        gauge.add(1, 150 * MIB, 150 * MIB);
+        assert!(gauge.excesses().is_empty() && !gauge.is_exceeded());
+        for (day, mib) in [(2, 151), (3, 300), (4, 100), (5, 200)] {
+            gauge.add(day, mib * MIB, 150 * MIB);
+        }
+        assert!(gauge.is_exceeded());
+        let wanted = [
+            "from day 2 to day 3, most of all 300 MiB on day 3, with a limit of 150 MiB",
+            "from day 5 to day 5, most of all 200 MiB on day 5, with a limit of 150 MiB",
+        ];
+        assert_eq!(gauge.excesses(), wanted);
+    }
+}

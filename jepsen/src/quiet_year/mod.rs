@@ -1,0 +1,383 @@
+//! A year of a node with few writes, whose clock is moved by a day at a time (libfaketime).
+//!
+//! Each day has 200 writes, and each week a restart. Once, 10,000 configs are imported, and later removed. Once, a config
+//! of 10 MB is changed 50 times. Each morning the folder must fit into its [budget], and after each start the memory.
+
+pub mod budget;
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{self, Cursor, Write as _};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use anyhow::Context as _;
+use loadtest::content::Contents;
+use loadtest::process::Scratch;
+use loadtest::procfs;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use crate::api::{GROUP, Outcome, Reply};
+use crate::cluster::{Cluster, START_PATIENCE};
+use crate::image::{entries, unless_gone};
+use crate::node::{Node, POLL, tail};
+use crate::verdict::{Report, tell};
+use budget::{Budget, Gauge, MIB};
+
+const WRITES_A_DAY: u32 = 200;
+const DAILY_CONFIGS: u32 = 1_000;
+const IMPORTED_CONFIGS: u32 = 10_000;
+const LARGE_CHANGES: u32 = 50;
+
+/// Number of concurrent requests.
+const CLIENTS: usize = 8;
+
+/// Shortest real time of a day. The server looks at its clock once a second.
+const DAY_LASTS: Duration = Duration::from_millis(1_200);
+
+/// Real time that the server gets for its daily work while the folder is too large.
+const WORK_LASTS: Duration = Duration::from_secs(60);
+
+const DAY_SECONDS: u64 = 86_400;
+
+/// Parameters of the scenario.
+#[derive(Debug, Clone, clap::Args)]
+pub struct Plan {
+    /// Length of the year. A short one has all steps too; from 42 days on, their history expires.
+    #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(8..=3_650))]
+    pub days: u32,
+    /// libfaketimeMT.so.1, from the Debian package faketime.
+    #[arg(long, default_value = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1")]
+    pub library: PathBuf,
+    /// How many times the usual minute the server may take for its daily work: for slow machines.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=20))]
+    pub patience: u32,
+}
+
+/// The three kinds of configs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Kind {
+    Daily,
+    Imported,
+    Large,
+}
+
+/// A config: its kind and its number.
+type Config = (Kind, u32);
+
+/// The node, and what it was given.
+struct Year {
+    node: Node,
+    /// File from which libfaketime reads how far the clock is ahead.
+    clock: PathBuf,
+    day: u32,
+    contents: [Contents; 3],
+    /// The present version of each config; `None` if it was removed.
+    versions: BTreeMap<Config, Option<u32>>,
+    budget: Budget,
+    folder: Gauge,
+    memory: Gauge,
+}
+
+/// Lets the days pass, and judges the size of the folder and the memory of the starts.
+pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
+    let mut report = Report::new("quiet-year");
+    let mut year = Year::begin(server, scratch, plan).await?;
+    for day in 1..=plan.days {
+        if let Err(error) = year.pass(day, plan).await {
+            report.violate(format!(
+                "day {day}: {error:#}; the node said:\n{}",
+                tail(&year.node.said())
+            ));
+            break;
+        }
+    }
+    if report.violations().is_empty() {
+        let ahead = year.days_ahead().await?;
+        report.demand(ahead == u64::from(plan.days), || {
+            format!(
+                "the clock of the server is {ahead} days ahead instead of {}",
+                plan.days
+            )
+        });
+        year.check_configs(&mut report).await;
+    }
+    report.figure("days", year.day);
+    for (name, gauge) in [("folder", &year.folder), ("memory of a start", &year.memory)] {
+        report.figure(&format!("{name}, nearest to its limit"), gauge.worst());
+        for excess in gauge.excesses() {
+            report.violate(format!("the {name} is too large {excess}"));
+        }
+    }
+    Ok(report)
+}
+
+impl Year {
+    async fn begin(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Self> {
+        anyhow::ensure!(
+            plan.library.exists(),
+            "{} is missing: install the Debian package faketime, or name the library with --library",
+            plan.library.display()
+        );
+        let clock = scratch.path().join("clock");
+        fs::write(&clock, "+0")?;
+        let mut spec = Cluster::specs(server, 1, scratch.path())?.remove(0);
+        let settings = [
+            ("LD_PRELOAD", &*plan.library.to_string_lossy()),
+            ("FAKETIME_TIMESTAMP_FILE", &*clock.to_string_lossy()),
+            ("FAKETIME_NO_CACHE", "1"),
+            ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
+            // The audit belongs to the API of the console.
+            ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
+            // On a busy machine, a large write can take longer than the default.
+            ("RNACOS_WRITE_TIMEOUT_MS", "60000"),
+        ]
+        .map(|(name, value)| (name.to_owned(), value.to_owned()));
+        spec.extra = settings.into();
+        let mut node = Node::new(spec);
+        node.start()?;
+        node.wait_until_it_writes(START_PATIENCE).await?;
+        Ok(Self {
+            node,
+            clock,
+            day: 0,
+            contents: [2_000, 5_000, 10_000_000].map(|size| Contents::new(1, size)),
+            versions: BTreeMap::new(),
+            budget: Budget::default(),
+            folder: Gauge::default(),
+            memory: Gauge::default(),
+        })
+    }
+
+    /// One day: the server's daily work, the measurements, then the writes.
+    async fn pass(&mut self, day: u32, plan: &Plan) -> anyhow::Result<()> {
+        let restarts = day.is_multiple_of(7);
+        if restarts {
+            let status = self.node.terminate(START_PATIENCE).await?;
+            anyhow::ensure!(
+                status.is_some_and(|status| status.success()),
+                "after SIGTERM: {status:?}"
+            );
+        }
+        self.move_clock(day)?;
+        if restarts {
+            self.node.start()?;
+            self.node.wait_until_it_writes(START_PATIENCE).await?;
+        }
+        self.measure(restarts, WORK_LASTS * plan.patience).await?;
+        let daily =
+            (day * WRITES_A_DAY..(day + 1) * WRITES_A_DAY).map(|write| (Kind::Daily, write % DAILY_CONFIGS));
+        self.change(daily, Some(day)).await?;
+        // The large config is changed on the day before a restart. A month remains for its history to expire.
+        let stretch = (plan.days.saturating_sub(40) / 13).max(1);
+        if day == 2 * stretch {
+            self.import().await?;
+        } else if day == 4 * stretch {
+            self.change((0..IMPORTED_CONFIGS).map(|number| (Kind::Imported, number)), None)
+                .await?;
+        } else if day == 7 * stretch - 1 {
+            for version in 0..=LARGE_CHANGES {
+                self.change([(Kind::Large, 0)].into_iter(), Some(version)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn move_clock(&mut self, day: u32) -> io::Result<()> {
+        self.day = day;
+        // The server must never read a half-written file.
+        let draft = self.clock.with_extension("new");
+        fs::write(&draft, format!("+{}", u64::from(day) * DAY_SECONDS))?;
+        fs::rename(draft, &self.clock)
+    }
+
+    /// Waits until the folder fits, for at most `patience`. After a day on which that did not help, it waits less.
+    async fn measure(&mut self, has_started: bool, patience: Duration) -> anyhow::Result<()> {
+        let (begun, day) = (Instant::now(), self.day);
+        let patience = if self.folder.is_exceeded() {
+            DAY_LASTS
+        } else {
+            patience
+        };
+        let (pid, limit) = (
+            self.node.pid().context("no process")?,
+            self.budget.folder_max(day),
+        );
+        sleep_until(begun + DAY_LASTS).await;
+        let bytes = loop {
+            anyhow::ensure!(self.node.runs(), "the node has ended");
+            let bytes = allocated(&self.node.spec.data, pid)?;
+            if bytes <= limit || begun.elapsed() > patience {
+                break bytes;
+            }
+            sleep(POLL * 10).await;
+        };
+        self.folder.add(day, bytes, limit);
+        let mut line = format!("day {day}: folder {} of {} MiB", bytes / MIB, limit / MIB);
+        if has_started {
+            let (peak, limit) = (procfs::usage(&[pid])?.rss_peak_bytes, self.budget.memory_max());
+            self.memory.add(day, peak, limit);
+            line += &format!(", memory of the start {} of {} MiB", peak / MIB, limit / MIB);
+        }
+        tell(line);
+        Ok(())
+    }
+
+    /// Publishes this version of the configs, or removes them.
+    async fn change(
+        &mut self,
+        configs: impl Iterator<Item = Config>,
+        version: Option<u32>,
+    ) -> anyhow::Result<()> {
+        let mut shares = vec![Vec::new(); CLIENTS];
+        for (turn, config) in configs.enumerate() {
+            shares[turn % CLIENTS].push((key(config), self.note(config, version)));
+        }
+        let mut clients = JoinSet::new();
+        for share in shares {
+            let mut client = self.node.client(START_PATIENCE);
+            clients.spawn(async move {
+                for (key, text) in share {
+                    let outcome = match text {
+                        Some(text) => client.publish(&key, &text).await,
+                        None => client.remove(&key).await,
+                    };
+                    anyhow::ensure!(outcome.is_done(), "changing {key}: {outcome:?}");
+                }
+                Ok(())
+            });
+        }
+        clients.join_all().await.into_iter().collect()
+    }
+
+    /// Imports the configs from a zip file.
+    async fn import(&mut self) -> anyhow::Result<()> {
+        const BOUNDARY: &str = "end of the file";
+        let stored =
+            zip::write::SimpleFileOptions::default().compression_method(zip::CompressionMethod::Stored);
+        let mut archive = zip::ZipWriter::new(Cursor::new(Vec::new()));
+        for config in (0..IMPORTED_CONFIGS).map(|number| (Kind::Imported, number)) {
+            archive.start_file(format!("{GROUP}/{}", key(config)), stored)?;
+            archive.write_all(self.note(config, Some(0)).unwrap_or_default().as_bytes())?;
+        }
+        let archive = archive.finish()?.into_inner();
+        let before = format!(
+            "--{BOUNDARY}\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n"
+        );
+        let after = format!("\r\n--{BOUNDARY}--\r\n");
+        let head = format!(
+            "POST /nacos/v3/admin/cs/config/import?policy=ABORT HTTP/1.1\r\nHost: {}\r\n\
+             Content-Type: multipart/form-data; boundary=\"{BOUNDARY}\"\r\nContent-Length: {}\r\n\r\n",
+            self.node.spec.address(),
+            before.len() + archive.len() + after.len()
+        );
+        let request = [head.as_bytes(), before.as_bytes(), &archive, after.as_bytes()].concat();
+        match self.node.client(START_PATIENCE * 4).send(&request).await {
+            Outcome::Done(Reply { status: 200, body }) if body.contains(&format!(":{IMPORTED_CONFIGS}")) => {
+                Ok(())
+            }
+            other => anyhow::bail!("the import: {:.500}", format!("{other:?}")),
+        }
+    }
+
+    /// Notes a change, and returns the new text.
+    fn note(&mut self, config: Config, version: Option<u32>) -> Option<String> {
+        let text = self.text(config, version);
+        self.versions.insert(config, version);
+        self.budget
+            .change(self.day, &key(config), text.as_ref().map_or(0, String::len));
+        text
+    }
+
+    fn text(&self, (kind, number): Config, version: Option<u32>) -> Option<String> {
+        let mut bytes = Vec::new();
+        self.contents[kind as usize].write(number, version?, &mut bytes);
+        Some(String::from_utf8_lossy(&bytes).into_owned())
+    }
+
+    /// How far the time of the newest audit row is ahead, in whole days.
+    async fn days_ahead(&self) -> anyhow::Result<u64> {
+        let mut client = self.node.client(START_PATIENCE);
+        let answer = client
+            .call("GET", "/nacos/v3/console/rnacos/audit?pageSize=1")
+            .await;
+        let Outcome::Done(Reply { status: 200, body }) = &answer else {
+            anyhow::bail!("the audit: {answer:?}");
+        };
+        let page: serde_json::Value = serde_json::from_str(body)?;
+        let at_ms = page["data"]["items"][0]["atMs"]
+            .as_u64()
+            .with_context(|| format!("the audit: {body}"))?;
+        let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
+        Ok((at_ms / 1_000 + DAY_SECONDS / 2).saturating_sub(now) / DAY_SECONDS)
+    }
+
+    /// A small folder is worth nothing without the configs and their recent history.
+    async fn check_configs(&self, report: &mut Report) {
+        let mut client = self.node.client(START_PATIENCE);
+        for (config, version) in &self.versions {
+            let key = key(*config);
+            if client.get(&key, false).await != Outcome::Done(self.text(*config, *version)) {
+                report.violate(format!("{key} does not read as it was written last"));
+            }
+            let recent = self.budget.changes_since(&key, self.day.saturating_sub(29));
+            if recent > 0 {
+                match client.times_written(&key).await {
+                    Outcome::Done(count) if count >= recent => {}
+                    other => report.violate(format!(
+                        "{key} had {recent} changes this month; its history: {other:?}"
+                    )),
+                }
+            }
+        }
+    }
+}
+
+fn key((kind, number): Config) -> String {
+    format!("{kind:?}.{number}")
+}
+
+/// Bytes that a folder takes on its volume, with the deleted files that the process `pid` still holds open.
+fn allocated(folder: &Path, pid: u32) -> io::Result<u64> {
+    let mut files: Vec<fs::Metadata> = entries(folder)?
+        .into_iter()
+        .map(|(_, metadata)| metadata)
+        .collect();
+    for descriptor in fs::read_dir(format!("/proc/{pid}/fd"))? {
+        let link = descriptor?.path();
+        if unless_gone(fs::read_link(&link))?.is_some_and(|path| path.starts_with(folder)) {
+            files.extend(unless_gone(fs::metadata(&link))?);
+        }
+    }
+    let by_inode: BTreeMap<u64, u64> = files
+        .iter()
+        .map(|file| (file.ino(), file.blocks() * 512))
+        .collect();
+    Ok(by_inode.values().sum())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn holes_do_not_count_and_deleted_files_do_while_they_are_open() {
+        let scratch = Scratch::new(None, "jepsen-year").expect("scratch");
+        let mib = || allocated(scratch.path(), std::process::id()).expect("measured") / MIB;
+        let sparse = fs::File::create(scratch.path().join("journal")).expect("created");
+        sparse.set_len(64 * MIB).expect("extended");
+        let mut held = fs::File::create(scratch.path().join("snapshot")).expect("created");
+        let mut bytes = Vec::new();
+        Contents::new(1, 3 << 20).write(0, 0, &mut bytes);
+        held.write_all(&bytes)
+            .and_then(|()| held.sync_all())
+            .expect("written");
+        assert_eq!(mib(), 3);
+        fs::remove_file(scratch.path().join("snapshot")).expect("removed");
+        assert_eq!(mib(), 3);
+        drop(held);
+        assert_eq!(mib(), 0);
+    }
+}
