@@ -18,7 +18,7 @@ pub struct Setting {
     pub group: &'static str,
     /// Never shown.
     pub secret: bool,
-    /// Version that had it first.
+    /// Version that had it first, as its heading in CHANGELOG.md.
     pub since: &'static str,
 }
 
@@ -42,6 +42,7 @@ const OPERATION: &str = "Operation";
 
 const fn row(
     group: &'static str,
+    since: &'static str,
     name: &'static str,
     flag: &'static str,
     value: &'static str,
@@ -56,7 +57,7 @@ const fn row(
         help,
         group,
         secret: false,
-        since: "0.1.0",
+        since,
     }
 }
 
@@ -64,6 +65,7 @@ const fn row(
 pub const SETTINGS: &[Setting] = &[
     row(
         NETWORK,
+        "0.1",
         "RNACOS_HTTP_PORT",
         "http-port",
         "PORT",
@@ -72,6 +74,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NETWORK,
+        "0.1",
         "RNACOS_GRPC_PORT",
         "grpc-port",
         "PORT",
@@ -80,6 +83,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NETWORK,
+        "0.2",
         "RNACOS_HTTP_CONSOLE_PORT",
         "http-console-port",
         "PORT",
@@ -88,6 +92,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NETWORK,
+        "0.2",
         "RNACOS_CONSOLE_HOST",
         "console-host",
         "IP",
@@ -96,14 +101,16 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NETWORK,
+        "0.1",
         "RNACOS_SDK_HOST",
         "sdk-host",
         "IP",
         "0.0.0.0",
-        "Address that the HTTP port and the gRPC port listen on. With 127.0.0.1, only this machine can connect.",
+        "Address that the HTTP port and the gRPC port listen on. With 127.0.0.1, only this machine can connect. IPv6 needs `::` or an IPv6 address.",
     ),
     row(
         NETWORK,
+        "0.1",
         "RNACOS_HTTP_WORKERS",
         "http-workers",
         "COUNT",
@@ -112,6 +119,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NETWORK,
+        "0.1",
         "RNACOS_HTTP_CONNECTIONS_MAX",
         "http-connections-max",
         "COUNT",
@@ -120,6 +128,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NETWORK,
+        "0.3",
         "RNACOS_GRPC_CONNECTIONS_MAX",
         "grpc-connections-max",
         "COUNT",
@@ -128,6 +137,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NETWORK,
+        "0.2",
         "RNACOS_TRUSTED_PROXIES",
         "trusted-proxies",
         "LIST",
@@ -136,6 +146,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NETWORK,
+        "0.2",
         "RNACOS_PARAM_CHECK",
         "param-check",
         "BOOL",
@@ -144,6 +155,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NETWORK,
+        "0.1",
         "RNACOS_GRPC_TLS_CERT_FILE",
         "grpc-tls-cert-file",
         "FILE",
@@ -152,6 +164,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NETWORK,
+        "0.1",
         "RNACOS_GRPC_TLS_KEY_FILE",
         "grpc-tls-key-file",
         "FILE",
@@ -160,6 +173,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NETWORK,
+        "0.1",
         "RNACOS_GRPC_TLS_REQUIRED",
         "grpc-tls-required",
         "BOOL",
@@ -168,6 +182,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NETWORK,
+        "0.3",
         "RNACOS_HTTP_TLS_REQUIRED",
         "http-tls-required",
         "BOOL",
@@ -176,6 +191,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NETWORK,
+        "0.2",
         "RNACOS_HTTP_TLS_CERT_FILE",
         "http-tls-cert-file",
         "FILE",
@@ -184,6 +200,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NETWORK,
+        "0.2",
         "RNACOS_HTTP_TLS_KEY_FILE",
         "http-tls-key-file",
         "FILE",
@@ -192,6 +209,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NETWORK,
+        "0.2",
         "RNACOS_TLS_CLIENT_CA_FILE",
         "tls-client-ca-file",
         "FILE",
@@ -200,6 +218,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         STORAGE,
+        "0.1",
         "RNACOS_DATA_DIR",
         "data-dir",
         "FOLDER",
@@ -208,6 +227,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         STORAGE,
+        "0.1",
         "RNACOS_CONFIG_DB_DIR",
         "config-db-dir",
         "FOLDER",
@@ -216,6 +236,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         STORAGE,
+        "0.1",
         "RNACOS_DISK_RESERVE",
         "disk-reserve",
         "BYTES",
@@ -224,6 +245,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         STORAGE,
+        "0.2",
         "RNACOS_BACKUP_DIR",
         "backup-dir",
         "FOLDER",
@@ -232,6 +254,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         STORAGE,
+        "0.2",
         "RNACOS_BACKUP_EVERY",
         "backup-every",
         "TIME",
@@ -240,6 +263,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         STORAGE,
+        "0.2",
         "RNACOS_BACKUP_KEEP",
         "backup-keep",
         "N",
@@ -250,6 +274,7 @@ pub const SETTINGS: &[Setting] = &[
         secret: true,
         ..row(
             STORAGE,
+            "0.2",
             "RNACOS_BACKUP_TOKEN",
             "backup-token",
             "SECRET",
@@ -259,6 +284,7 @@ pub const SETTINGS: &[Setting] = &[
     },
     row(
         CLUSTER,
+        "0.1",
         "RNACOS_RAFT_NODE_ID",
         "raft-node-id",
         "ID",
@@ -267,6 +293,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         CLUSTER,
+        "0.1",
         "RNACOS_RAFT_NODE_ADDR",
         "raft-node-addr",
         "HOST:PORT",
@@ -275,6 +302,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         CLUSTER,
+        "0.1",
         "RNACOS_RAFT_AUTO_INIT",
         "raft-auto-init",
         "BOOL",
@@ -283,6 +311,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         CLUSTER,
+        "0.1",
         "RNACOS_RAFT_JOIN_ADDR",
         "raft-join-addr",
         "HOST:PORT",
@@ -291,6 +320,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         CLUSTER,
+        "0.2",
         "RNACOS_RAFT_MEMBERS",
         "raft-members",
         "HOST:PORT,...",
@@ -299,6 +329,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         CLUSTER,
+        "0.3",
         "RNACOS_CLUSTER_NAME",
         "cluster-name",
         "NAME",
@@ -307,6 +338,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         CLUSTER,
+        "0.3",
         "RNACOS_CLUSTER_COLOUR",
         "cluster-colour",
         "COLOUR",
@@ -317,6 +349,7 @@ pub const SETTINGS: &[Setting] = &[
         secret: true,
         ..row(
             CLUSTER,
+            "0.1",
             "RNACOS_CLUSTER_TOKEN",
             "cluster-token",
             "SECRET",
@@ -326,25 +359,25 @@ pub const SETTINGS: &[Setting] = &[
     },
     row(
         CLUSTER,
+        "0.2",
         "RNACOS_PEER_TLS",
         "peer-tls",
         "off|prefer|require",
         "off",
         "TLS between nodes. `prefer`: with nodes that have a certificate (`RNACOS_GRPC_TLS_CERT_FILE`). `require`: with all nodes on other machines.",
     ),
-    Setting {
-        since: "0.1.0",
-        ..row(
-            CLUSTER,
-            "RNACOS_FEATURE_LEVEL_MAX",
-            "feature-level-max",
-            "LEVEL",
-            "none: as far as every member's version knows",
-            "Highest feature level that the cluster may reach while a member runs with this setting. It keeps a downgrade to the previous version possible. It does not lower a level that the cluster has reached.",
-        )
-    },
+    row(
+        CLUSTER,
+        "0.2",
+        "RNACOS_FEATURE_LEVEL_MAX",
+        "feature-level-max",
+        "LEVEL",
+        "none: as far as every member's version knows",
+        "Highest feature level that the cluster may reach while a member runs with this setting. It keeps a downgrade to the previous version possible. It does not lower a level that the cluster has reached.",
+    ),
     row(
         CONFIG,
+        "0.1",
         "RNACOS_CONFIG_MAX_CONTENT",
         "config-max-content",
         "BYTES",
@@ -353,6 +386,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         CONFIG,
+        "0.1",
         "RNACOS_CONFIG_HISTORY_MAX",
         "config-history-max",
         "COUNT",
@@ -361,6 +395,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         CONFIG,
+        "0.1",
         "RNACOS_CONFIG_DEFAULT_CONSISTENCY",
         "config-default-consistency",
         "local|linearizable",
@@ -369,6 +404,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NAMING,
+        "0.1",
         "RNACOS_NAMING_HEALTH_CHECKS",
         "naming-health-checks",
         "off|tcp|all",
@@ -377,6 +413,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NAMING,
+        "0.1",
         "RNACOS_NAMING_HEALTH_CHECK_NETWORKS",
         "naming-health-check-networks",
         "LIST",
@@ -385,6 +422,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NAMING,
+        "0.1",
         "RNACOS_NAMING_HEALTH_CHECK_PORTS",
         "naming-health-check-ports",
         "LIST",
@@ -393,6 +431,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NAMING,
+        "0.2",
         "RNACOS_NAMING_METADATA_MAX",
         "naming-metadata-max",
         "CHARACTERS",
@@ -401,6 +440,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NAMING,
+        "0.1",
         "RNACOS_NAMING_KEEP_EMPTY_SERVICES",
         "naming-keep-empty-services",
         "BOOL",
@@ -409,6 +449,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         ACCESS,
+        "0.2",
         "RNACOS_ENABLE_OPEN_API_AUTH",
         "enable-open-api-auth",
         "observe|BOOL",
@@ -417,6 +458,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         ACCESS,
+        "0.2",
         "RNACOS_ENABLE_ADMIN_AUTH",
         "enable-admin-auth",
         "auto|BOOL",
@@ -425,6 +467,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         ACCESS,
+        "0.2",
         "RNACOS_ENABLE_CONSOLE_AUTH",
         "enable-console-auth",
         "BOOL",
@@ -433,6 +476,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         ACCESS,
+        "0.2",
         "RNACOS_INIT_ADMIN_USERNAME",
         "init-admin-username",
         "NAME",
@@ -443,6 +487,7 @@ pub const SETTINGS: &[Setting] = &[
         secret: true,
         ..row(
             ACCESS,
+            "0.2",
             "RNACOS_INIT_ADMIN_PASSWORD",
             "init-admin-password",
             "SECRET",
@@ -454,6 +499,7 @@ pub const SETTINGS: &[Setting] = &[
         secret: true,
         ..row(
             ACCESS,
+            "0.2",
             "RNACOS_TOKEN_SECRET_KEY",
             "token-secret-key",
             "SECRET",
@@ -463,6 +509,7 @@ pub const SETTINGS: &[Setting] = &[
     },
     row(
         ACCESS,
+        "0.2",
         "RNACOS_API_LOGIN_TIMEOUT",
         "api-login-timeout",
         "SECONDS",
@@ -471,6 +518,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         ACCESS,
+        "0.3",
         "RNACOS_AI_PUBLIC",
         "ai-public",
         "BOOL",
@@ -479,6 +527,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         ACCESS,
+        "0.3",
         "RNACOS_CONSOLE_LOGIN_TIMEOUT",
         "console-login-timeout",
         "SECONDS",
@@ -487,6 +536,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         ACCESS,
+        "0.2",
         "RNACOS_LOGIN_FAILURES_PER_MINUTE",
         "login-failures-per-minute",
         "COUNT",
@@ -495,6 +545,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         ACCESS,
+        "0.2",
         "RNACOS_AUDIT_DAYS",
         "audit-days",
         "DAYS",
@@ -503,6 +554,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         ACCESS,
+        "0.2",
         "RNACOS_PASSWORD_POLICY",
         "password-policy",
         "default|none",
@@ -511,6 +563,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         ACCESS,
+        "0.2",
         "RNACOS_SERVER_IDENTITY_KEY",
         "server-identity-key",
         "HEADER",
@@ -521,6 +574,7 @@ pub const SETTINGS: &[Setting] = &[
         secret: true,
         ..row(
             ACCESS,
+            "0.2",
             "RNACOS_SERVER_IDENTITY_VALUE",
             "server-identity-value",
             "SECRET",
@@ -530,6 +584,7 @@ pub const SETTINGS: &[Setting] = &[
     },
     row(
         COMPANY,
+        "0.3",
         "RNACOS_LDAP_URL",
         "ldap-url",
         "URL",
@@ -538,6 +593,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_LDAP_STARTTLS",
         "ldap-starttls",
         "BOOL",
@@ -546,6 +602,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_LDAP_CA_FILE",
         "ldap-ca-file",
         "FILE",
@@ -554,6 +611,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_LDAP_BIND_DN",
         "ldap-bind-dn",
         "DN",
@@ -564,6 +622,7 @@ pub const SETTINGS: &[Setting] = &[
         secret: true,
         ..row(
             COMPANY,
+            "0.3",
             "RNACOS_LDAP_BIND_PASSWORD",
             "ldap-bind-password",
             "SECRET",
@@ -573,6 +632,7 @@ pub const SETTINGS: &[Setting] = &[
     },
     row(
         COMPANY,
+        "0.3",
         "RNACOS_LDAP_BIND_PASSWORD_FILE",
         "ldap-bind-password-file",
         "FILE",
@@ -581,6 +641,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_LDAP_USER_BASE_DN",
         "ldap-user-base-dn",
         "DN",
@@ -589,6 +650,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_LDAP_USER_FILTER",
         "ldap-user-filter",
         "FILTER",
@@ -597,6 +659,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_LDAP_USER_DN",
         "ldap-user-dn",
         "DN",
@@ -605,6 +668,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_LDAP_GROUP_BASE_DN",
         "ldap-group-base-dn",
         "DN",
@@ -613,6 +677,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_LDAP_GROUP_FILTER",
         "ldap-group-filter",
         "FILTER",
@@ -621,6 +686,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_LDAP_ROLES",
         "ldap-roles",
         "ROLE=GROUP;...",
@@ -629,6 +695,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_LDAP_ENABLE",
         "ldap-enable",
         "BOOL",
@@ -637,6 +704,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_LDAP_USER_ADMIN_GROUP",
         "ldap-user-admin-group",
         "GROUP,...",
@@ -645,6 +713,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_LDAP_USER_DEVELOPER_GROUP",
         "ldap-user-developer-group",
         "GROUP,...",
@@ -653,6 +722,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_LDAP_USER_DEFAULT_ROLE",
         "ldap-user-default-role",
         "MANAGER|DEVELOPER|VISITOR",
@@ -661,6 +731,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_OIDC_ISSUER",
         "oidc-issuer",
         "URL",
@@ -669,6 +740,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_OIDC_CLIENT_ID",
         "oidc-client-id",
         "ID",
@@ -679,6 +751,7 @@ pub const SETTINGS: &[Setting] = &[
         secret: true,
         ..row(
             COMPANY,
+            "0.3",
             "RNACOS_OIDC_CLIENT_SECRET",
             "oidc-client-secret",
             "SECRET",
@@ -688,6 +761,7 @@ pub const SETTINGS: &[Setting] = &[
     },
     row(
         COMPANY,
+        "0.3",
         "RNACOS_OIDC_CLIENT_SECRET_FILE",
         "oidc-client-secret-file",
         "FILE",
@@ -696,6 +770,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_OIDC_REDIRECT_URL",
         "oidc-redirect-url",
         "URL",
@@ -704,6 +779,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_OIDC_SCOPES",
         "oidc-scopes",
         "SCOPES",
@@ -712,6 +788,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_OIDC_USER_CLAIM",
         "oidc-user-claim",
         "CLAIM",
@@ -720,6 +797,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_OIDC_GROUPS_CLAIM",
         "oidc-groups-claim",
         "CLAIM",
@@ -728,6 +806,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_OIDC_ROLES",
         "oidc-roles",
         "ROLE=GROUP;...",
@@ -736,6 +815,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_OIDC_BUTTON",
         "oidc-button",
         "TEXT",
@@ -744,6 +824,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_OIDC_AUDIENCE",
         "oidc-audience",
         "AUDIENCE",
@@ -752,6 +833,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_PASSWORD_LOGIN",
         "password-login",
         "BOOL",
@@ -760,6 +842,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_OAUTH2_ENABLE",
         "oauth2-enable",
         "BOOL",
@@ -768,6 +851,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_OAUTH2_CLIENT_ID",
         "oauth2-client-id",
         "ID",
@@ -778,6 +862,7 @@ pub const SETTINGS: &[Setting] = &[
         secret: true,
         ..row(
             COMPANY,
+            "0.3",
             "RNACOS_OAUTH2_CLIENT_SECRET",
             "oauth2-client-secret",
             "SECRET",
@@ -787,6 +872,7 @@ pub const SETTINGS: &[Setting] = &[
     },
     row(
         COMPANY,
+        "0.3",
         "RNACOS_OAUTH2_REDIRECT_URI",
         "oauth2-redirect-uri",
         "URL",
@@ -795,6 +881,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_OAUTH2_SERVER_URL",
         "oauth2-server-url",
         "URL",
@@ -803,6 +890,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_OAUTH2_AUTHORIZATION_URL",
         "oauth2-authorization-url",
         "URL",
@@ -811,6 +899,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_OAUTH2_TOKEN_URL",
         "oauth2-token-url",
         "URL",
@@ -819,6 +908,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_OAUTH2_USERINFO_URL",
         "oauth2-userinfo-url",
         "URL",
@@ -827,6 +917,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_OAUTH2_SCOPES",
         "oauth2-scopes",
         "SCOPES",
@@ -835,6 +926,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_OAUTH2_USERNAME_CLAIM_NAME",
         "oauth2-username-claim-name",
         "FIELD",
@@ -843,6 +935,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_OAUTH2_NICKNAME_CLAIM_NAME",
         "oauth2-nickname-claim-name",
         "FIELD",
@@ -851,6 +944,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_OAUTH2_USER_DEFAULT_ROLE",
         "oauth2-user-default-role",
         "MANAGER|DEVELOPER|VISITOR",
@@ -859,6 +953,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         COMPANY,
+        "0.3",
         "RNACOS_OAUTH2_BUTTON",
         "oauth2-button",
         "TEXT",
@@ -867,6 +962,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         OPERATION,
+        "0.1",
         "RNACOS_WRITE_TIMEOUT_MS",
         "write-timeout-ms",
         "MILLISECONDS",
@@ -875,6 +971,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         OPERATION,
+        "0.1",
         "RNACOS_SHUTDOWN_TIMEOUT_SECOND",
         "shutdown-timeout-second",
         "SECONDS",
@@ -883,6 +980,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         OPERATION,
+        "0.1",
         "RNACOS_ENABLE_METRICS",
         "enable-metrics",
         "BOOL",
@@ -891,6 +989,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         OPERATION,
+        "0.3",
         "RNACOS_WEBHOOK_NETWORKS",
         "webhook-networks",
         "LIST",
@@ -901,6 +1000,7 @@ pub const SETTINGS: &[Setting] = &[
         secret: true,
         ..row(
             OPERATION,
+            "0.3",
             "RNACOS_HTTP_PROXY",
             "http-proxy",
             "URL",
@@ -910,6 +1010,7 @@ pub const SETTINGS: &[Setting] = &[
     },
     row(
         OPERATION,
+        "0.1",
         "RUST_LOG",
         "log",
         "FILTER",
@@ -918,6 +1019,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         OPERATION,
+        "0.1",
         "RNACOS_LOG_FORMAT",
         "log-format",
         "text|json",
@@ -986,7 +1088,10 @@ pub const NOT_TAKEN: &[NotTaken] = &[
         "RNACOS_ENABLE_GRPC_DETECTION_LOG",
         "the server always logs closed connections, and counts them in /metrics",
     ),
-    no("RNACOS_MCP_HTTP_TIMEOUT_SECOND", "there is no MCP server"),
+    no(
+        "RNACOS_MCP_HTTP_TIMEOUT_SECOND",
+        "the server lists MCP servers (docs/ai.md), but calls none of their tools",
+    ),
 ];
 
 /// The row of a name.
