@@ -55,7 +55,7 @@ impl Carried {
 }
 
 const DATABASE: &str = "this server keeps all data in its own folder and does not read that database. To bring the data \
-                        over, see \"Moving from r-nacos or Nacos\" in docs/operations.md";
+                        over, run `rnacos import mysql URL` (docs/migration.md, \"From Nacos\")";
 const IDENTITY: &str = "nodes of this server do not need it. For scripts, set RNACOS_SERVER_IDENTITY_KEY and \
                         RNACOS_SERVER_IDENTITY_VALUE";
 
