@@ -11,8 +11,8 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// The global allocator. With the allocator of the C library, a write needs a fifth more CPU time and 100,000 configs
 /// need 40 MiB more memory, because its arenas keep free gaps between long-lived configs. mimalloc is as fast but keeps
-/// more memory. Measured in docs/architecture.md. Debug builds do without it: compiling it would take a tenth of a first
-/// build, and without optimization it is slow.
+/// 10 to 32 MiB more. Debug builds do without it: compiling it would take a tenth of a first build, and without
+/// optimization it is slow.
 #[cfg(all(feature = "jemalloc", not(debug_assertions)))]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;

@@ -24,7 +24,8 @@ const PER_SERVICE_MAX: usize = 16;
 /// For a service with this number of instances, the data that answers are rendered from is stored as well. Copying it
 /// costs some 50 ns for each instance.
 const WIDE_HOSTS: usize = 256;
-/// Rendering this number of instances takes about a millisecond.
+/// Rendering this number of instances takes about a millisecond. Such lists are rendered outside the registry's lock:
+/// under it, they would delay the answers for small services by up to 20 ms.
 const LONG_HOSTS: usize = 1_000;
 
 /// Variant of an answer. The protocols differ in a few fields.

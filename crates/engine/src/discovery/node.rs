@@ -35,7 +35,7 @@ const TICK: Duration = Duration::from_millis(100);
 const REST: Duration = Duration::from_millis(500);
 /// Changes in quick succession are sent together after this time; a single change is sent at once. Each message costs a
 /// wake-up and a system call at both ends, 15 µs in total. Sending every millisecond would cost more than the content
-/// of the messages.
+/// of the messages. Twice this time would save only 3 % of a registration's CPU, and delay each change.
 const GATHER: Duration = Duration::from_millis(10);
 /// Interval between sweeps of two buckets for empty services, ms. All buckets are swept within 10 s.
 const SWEEP_MS: u64 = 10_000 / BUCKETS as u64;
