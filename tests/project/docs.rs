@@ -1,5 +1,11 @@
-//! Checks the tables in docs/ that are generated from the code, and the files generated from the list of alarms.
-//! `REWRITE=1` updates them.
+//! Checks the manual against the code. `REWRITE=1` updates the tables in docs/ that are generated from the code, and the
+//! files that are generated from the list of alarms.
+
+mod constants;
+mod limits;
+mod links;
+mod pages;
+mod versions;
 
 use std::fs;
 use std::path::Path;
@@ -22,7 +28,9 @@ fn tables() -> [(&'static str, &'static str, String); 6] {
 
 #[test]
 fn generated_tables_are_up_to_date() {
-    for (page, mark, table) in tables() {
+    let limits = limits::TABLES.iter();
+    let limits = limits.map(|(page, mark, template)| (*page, *mark, constants::filled(template)));
+    for (page, mark, table) in tables().into_iter().chain(limits) {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(page);
         let text = fs::read_to_string(&path).unwrap_or_else(|error| panic!("{page}: {error}"));
         let (begin, end) = (format!("<!-- {mark}:begin -->\n"), format!("<!-- {mark}:end -->"));
@@ -49,7 +57,7 @@ fn alarms_ask_for_metrics_that_there_are() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/operations.md");
     let text = fs::read_to_string(path).expect("docs/operations.md");
     let (_, alarms) = text.split_once("\n## Alarms\n").expect("a section on alarms");
-    let (alarms, _) = alarms.split_once("\n## ").expect("a section behind it");
+    let alarms = alarms.split("\n## ").next().unwrap_or(alarms);
     let words = alarms.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     let mut names: Vec<&str> = words
         .filter(|word| word.starts_with("rnacos_") || word.starts_with("process_"))
@@ -81,7 +89,7 @@ fn rules() -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/operations.md");
     let text = fs::read_to_string(path).expect("docs/operations.md");
     let (_, alarms) = text.split_once("\n| Alarm |").expect("a table of alarms");
-    let (alarms, _) = alarms.split_once("\n\n").expect("an end of it");
+    let alarms = alarms.split("\n\n").next().unwrap_or(alarms);
     let mut rules =
         "# Made from the table of alarms in docs/operations.md: REWRITE=1 cargo test --test project docs\n\
                      groups:\n  - name: rnacos\n    rules:\n"
@@ -140,45 +148,4 @@ fn the_dashboard_asks_for_metrics_that_there_are() {
             .any(|known| known.name == family);
         assert!(!is_metric || known, "there is no metric {word}");
     }
-}
-
-#[test]
-fn files_that_the_manual_names_exist() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let folders = [
-        "console",
-        "crates",
-        "fuzz",
-        "jepsen",
-        "loadtest",
-        "packaging",
-        "proto",
-        "raft",
-        "src",
-        "storage",
-        "tests",
-    ];
-    let pages = fs::read_dir(root.join("docs")).expect("pages");
-    let pages = pages.map(|page| page.expect("a page").path());
-    let pages = pages.filter(|page| page.is_file());
-    let mut checked = 0;
-    for page in pages.chain([root.join("README.md")]) {
-        let text = fs::read_to_string(&page).expect("a page");
-        for word in text.split('`').skip(1).step_by(2).flat_map(str::split_whitespace) {
-            let is_path = word
-                .split_once('/')
-                .is_some_and(|(first, _)| folders.contains(&first));
-            // Capital letters and the other signs stand for a part that the reader fills in.
-            if !is_path
-                || word.contains(['*', '{', '<', '$', ':', '…'])
-                || word.contains("NAME")
-                || word.contains("TARGET")
-            {
-                continue;
-            }
-            checked += 1;
-            assert!(root.join(word).exists(), "{}: there is no {word}", page.display());
-        }
-    }
-    assert!(checked > 30, "{checked} files");
 }

@@ -1,0 +1,117 @@
+//! Whatever a page or a message refers to must exist: links, anchors, headings and files.
+
+use std::fs;
+use std::path::Path;
+
+use regex::Regex;
+
+use super::pages::{anchors, headings, pages, read, root, text_files};
+
+/// Addresses of other sites are not fetched, because the tests need no network.
+#[test]
+fn links_lead_to_files_and_headings() {
+    let link = Regex::new(r#"\]\(([^)\s]+)\)|(?:src|href)="([^"]+)""#).expect("a pattern");
+    let pages = pages();
+    let (mut checked, mut wrong) = (0, Vec::new());
+    for (page, text) in &pages {
+        let targets = link.captures_iter(text).map(|found| found.extract::<1>().1[0]);
+        for target in targets.filter(|target| !target.contains("://")) {
+            let (file, anchor) = target.split_once('#').unwrap_or((target, ""));
+            let file = match file {
+                "" => root().join(page),
+                file => root().join(page).with_file_name(file),
+            };
+            let is_there = fs::canonicalize(&file).is_ok_and(|file| {
+                let is_target = |page: &Path| fs::canonicalize(root().join(page)).is_ok_and(|it| it == file);
+                let mut found = pages.iter().filter(|(page, _)| is_target(page));
+                anchor.is_empty() || found.any(|(_, text)| anchors(text).iter().any(|it| it == anchor))
+            });
+            checked += 1;
+            if !is_there {
+                wrong.push(format!("{}: {target}", page.display()));
+            }
+        }
+    }
+    assert!(checked > 200, "only {checked} links were found");
+    assert!(wrong.is_empty(), "broken links:\n{}", wrong.join("\n"));
+}
+
+#[test]
+fn the_readme_links_to_every_page_of_the_manual() {
+    let readme = read("README.md");
+    let pages = pages().into_keys().filter(|page| page.starts_with("docs"));
+    let missing: Vec<_> = pages
+        .filter(|page| !readme.contains(&format!("]({})", page.display())))
+        .collect();
+    assert!(missing.is_empty(), "README.md has no link to {missing:?}");
+}
+
+/// Messages and comments name a page and put its heading, or the beginning of it, in quotes.
+#[test]
+fn pages_and_headings_that_the_code_names_exist() {
+    let line_break = Regex::new(r"\\?\n\s*(?://[/!]?|#)?\s*").expect("a pattern");
+    let patterns = [
+        r#"docs/(?<page>[a-z-]+\.md)(?<heading>)"#,
+        r#"(?<page>[a-z-]+\.md)(?:, | \(| says \()"(?<heading>[A-Z][^"]+)""#,
+        r#""(?<heading>[A-Z][^"]+)" (?:in|of) docs/(?<page>[a-z-]+\.md)"#,
+    ];
+    let patterns = patterns.map(|pattern| Regex::new(pattern).expect("a pattern"));
+    let pages = pages();
+    let (mut checked, mut wrong) = (0, Vec::new());
+    for (file, text) in text_files().iter().filter(|(_, text)| text.contains(".md")) {
+        let text = line_break.replace_all(text, " ").replace("\\\"", "\"");
+        for found in patterns.iter().flat_map(|pattern| pattern.captures_iter(&text)) {
+            let page = pages.get(&Path::new("docs").join(&found["page"]));
+            checked += 1;
+            if !page.is_some_and(|page| headings(page).any(|it| it.starts_with(&found["heading"]))) {
+                wrong.push(format!("{}: {}", file.display(), &found[0]));
+            }
+        }
+    }
+    assert!(checked > 100, "only {checked} references were found");
+    assert!(wrong.is_empty(), "no such page or heading:\n{}", wrong.join("\n"));
+}
+
+#[test]
+fn files_that_the_pages_name_exist() {
+    let (mut checked, mut wrong) = (0, Vec::new());
+    for page in pages().into_keys() {
+        let text = read(&page);
+        for word in text.split('`').skip(1).step_by(2).flat_map(str::split_whitespace) {
+            let first = word.split_once('/').map_or("", |(first, _)| first);
+            let is_path =
+                !["", ".", "..", "target", "nacos_db"].contains(&first) && root().join(first).is_dir();
+            // Capital letters and the other signs stand for a part that the reader fills in.
+            let is_pattern = word.contains(['*', '{', '<', '$', ':', '…'])
+                || ["NAME", "TARGET"].iter().any(|part| word.contains(part));
+            if is_path && !is_pattern {
+                checked += 1;
+                if !root().join(word).exists() {
+                    wrong.push(format!("{}: {word}", page.display()));
+                }
+            }
+        }
+    }
+    assert!(checked > 100, "only {checked} paths were found");
+    assert!(wrong.is_empty(), "no such files:\n{}", wrong.join("\n"));
+}
+
+#[test]
+fn the_figures_of_the_readme_are_those_of_the_benchmarks() {
+    let (readme, benchmarks) = (read("README.md"), read("docs/benchmarks.md"));
+    let (_, figures) = readme.split_once("\n## Figures\n").expect("a section");
+    let rows: Vec<_> = figures
+        .lines()
+        .take_while(|line| line.starts_with('|'))
+        .skip(2)
+        .collect();
+    assert!(!rows.is_empty());
+    for row in rows {
+        let figures: Vec<_> = row.trim_matches('|').split('|').skip(1).map(str::trim).collect();
+        let has_all = |line: &str| figures.iter().all(|figure| line.contains(&format!(" {figure}")));
+        assert!(
+            benchmarks.lines().any(has_all),
+            "not in docs/benchmarks.md: {row}"
+        );
+    }
+}

@@ -1,0 +1,79 @@
+//! The files of the repository, and its pages as GitHub shows them.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// Folders that tools fill. They are not part of the repository.
+const GENERATED: [&str; 4] = [".git", "target", "node_modules", "nacos_db"];
+
+pub(super) fn root() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+}
+
+pub(super) fn read(file: impl AsRef<Path>) -> String {
+    let file = file.as_ref();
+    fs::read_to_string(root().join(file)).unwrap_or_else(|error| panic!("{}: {error}", file.display()))
+}
+
+/// All text files of the repository with their contents. Paths start at its root.
+pub(super) fn text_files() -> BTreeMap<PathBuf, String> {
+    let mut files = BTreeMap::new();
+    let mut folders = vec![PathBuf::new()];
+    while let Some(folder) = folders.pop() {
+        for entry in fs::read_dir(root().join(&folder)).expect("a folder") {
+            let entry = entry.expect("an entry");
+            let (path, kind) = (folder.join(entry.file_name()), entry.file_type().expect("a type"));
+            if GENERATED.iter().any(|name| entry.file_name() == *name) {
+                continue;
+            } else if kind.is_dir() {
+                folders.push(path);
+            } else if kind.is_file()
+                && let Ok(text) = String::from_utf8(fs::read(entry.path()).expect("a file"))
+            {
+                files.insert(path, text);
+            }
+        }
+    }
+    files
+}
+
+/// All pages in Markdown, without their code blocks.
+pub(super) fn pages() -> BTreeMap<PathBuf, String> {
+    let all = text_files().into_iter();
+    all.filter(|(path, _)| path.extension().is_some_and(|end| end == "md"))
+        .map(|(path, text)| (path, text.split("```").step_by(2).collect()))
+        .collect()
+}
+
+pub(super) fn headings(page: &str) -> impl Iterator<Item = &str> {
+    page.lines()
+        .filter_map(|line| line.strip_prefix('#')?.trim_start_matches('#').strip_prefix(' '))
+}
+
+/// The anchors that GitHub gives to the headings. A repeated heading gets a number.
+pub(super) fn anchors(page: &str) -> Vec<String> {
+    let mut counts = BTreeMap::new();
+    let anchor = |heading: &str| {
+        let mut name = heading.to_lowercase().replace(' ', "-");
+        name.retain(|c| c.is_alphanumeric() || c == '-' || c == '_');
+        match *counts
+            .entry(name.clone())
+            .and_modify(|count| *count += 1)
+            .or_insert(0)
+        {
+            0 => name,
+            count => format!("{name}-{count}"),
+        }
+    };
+    headings(page).map(anchor).collect()
+}
+
+#[test]
+fn anchors_are_those_of_github() {
+    let page = "# Users, roles\n## Fault runs: `jepsen`\n#not\n### New\n## 0.4.0\n### New\n";
+    assert_eq!(
+        anchors(page),
+        ["users-roles", "fault-runs-jepsen", "new", "040", "new-1"]
+    );
+}

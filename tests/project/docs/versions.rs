@@ -1,0 +1,75 @@
+//! Versions are named by their numbers, and the changelog knows each of them.
+
+use std::path::Path;
+
+use engine::settings::SETTINGS;
+use serde_json::Value;
+
+use super::pages::{headings, read, text_files};
+
+/// The released versions and their commits, oldest first.
+const RELEASES: [(&str, &str); 3] = [("0.1", "64e7c5f"), ("0.2", "3f045f5"), ("0.3", "c6013ff")];
+
+const CURRENT: &str = env!("CARGO_PKG_VERSION");
+
+#[test]
+fn the_changelog_has_a_heading_for_each_version() {
+    let changelog = read("CHANGELOG.md");
+    for version in RELEASES.map(|(version, _)| version).into_iter().chain([CURRENT]) {
+        assert!(
+            headings(&changelog).any(|it| it == version),
+            "no heading {version}"
+        );
+    }
+    for (version, commit) in RELEASES {
+        assert!(
+            changelog.contains(&format!("| {version} | {commit} |")),
+            "{version}"
+        );
+    }
+}
+
+#[test]
+fn outside_of_the_tests_only_the_changelog_names_commits() {
+    let mut wrong = Vec::new();
+    for (file, text) in text_files() {
+        if file.starts_with("tests") || file == Path::new("CHANGELOG.md") {
+            continue;
+        }
+        for (version, commit) in RELEASES.iter().filter(|(_, commit)| text.contains(commit)) {
+            wrong.push(format!(
+                "{}: write version {version} for {commit}",
+                file.display()
+            ));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+/// The recorded `--help` of each release says which settings it had.
+#[test]
+fn each_setting_names_the_version_that_brought_it() {
+    let flags = RELEASES.map(|(version, commit)| {
+        let surface = read(format!("tests/fixtures/released/{commit}.surface.json"));
+        let surface: Value = serde_json::from_str(&surface).expect("JSON");
+        (version, surface["names"][""].as_array().expect("flags").clone())
+    });
+    for setting in SETTINGS {
+        let flag = Value::from(format!("--{}", setting.flag));
+        let first = flags.iter().find(|(_, flags)| flags.contains(&flag));
+        assert_eq!(
+            setting.since,
+            first.map_or(CURRENT, |(version, _)| version),
+            "{}",
+            setting.name
+        );
+    }
+}
+
+#[test]
+fn the_console_has_the_version_of_the_server() {
+    for file in ["console/package.json", "console/package-lock.json"] {
+        let package: Value = serde_json::from_str(&read(file)).expect("JSON");
+        assert_eq!(package["version"], CURRENT, "{file}");
+    }
+}
