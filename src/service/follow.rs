@@ -302,6 +302,6 @@ impl Follow {
 }
 
 /// The error for an answer of the other registry.
-fn refused(error: migration::client::ClientError) -> Error {
+fn refused(error: client::ClientError) -> Error {
     Error::Invalid(format!("the followed registry: {error}"))
 }

@@ -15,7 +15,7 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use cli::client::{Attributes, Client, Condition, Login, NewConfig, TlsFiles, Transport};
+use client::{Attributes, Client, Condition, Login, NewConfig, TlsFiles, Transport};
 use engine::backup::Backup;
 use serde_json::Value;
 use tempfile::TempDir;

@@ -15,6 +15,7 @@ const SERVER: &[&str] = &["src", "crates/engine/src", "crates/domain/src"];
 /// Crates that count as one module, and their folders.
 const WHOLE: &[(&str, &str)] = &[
     ("cli", "crates/cli/src"),
+    ("client", "crates/client/src"),
     ("identity", "crates/identity/src"),
     ("migration", "crates/migration/src"),
 ];
@@ -28,6 +29,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         &[
             "ai",
             "migration",
+            "client",
             "backup",
             "cluster",
             "errand",
@@ -40,8 +42,9 @@ const ARROWS: &[(&str, &[&str])] = &[
             "terminal",
         ],
     ),
-    ("identity", &["migration", "settings", "access", "clock", "error"]),
-    ("migration", &["archive", "model", "clock", "error"]),
+    ("identity", &["client", "settings", "access", "clock", "error"]),
+    ("migration", &["client", "archive", "model"]),
+    ("client", &["model", "clock", "error"]),
     ("backup", &["clock", "state", "config", "access"]),
     ("errand", &[]),
     (
@@ -78,6 +81,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "ai",
             "proposal",
             "migration",
+            "client",
             "access",
             "service",
             "api_code",
@@ -125,6 +129,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "proposal",
             "identity",
             "migration",
+            "client",
             "follow",
             "lock",
             "access",
@@ -386,6 +391,7 @@ fn functions_do_not_cross_the_limit() {
     for file in [
         "src",
         "crates/cli/src",
+        "crates/client/src",
         "crates/identity/src",
         "crates/migration/src",
         "crates/domain/src",
@@ -658,7 +664,8 @@ fn used_modules(file: &Path, line: &str) -> Vec<String> {
     let used = crates.filter(|name| {
         let path = format!("{name}::");
         let mut places = code.match_indices(&path);
-        places.any(|(at, _)| !code[..at].ends_with(|c: char| c.is_ascii_alphanumeric() || c == '_'))
+        places
+            .any(|(at, _)| !code[..at].ends_with(|c: char| c.is_ascii_alphanumeric() || c == '_' || c == ':'))
     });
     let used: Vec<_> = used.map(|name| (*name).to_owned()).collect();
     if !used.is_empty() {

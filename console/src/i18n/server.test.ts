@@ -15,6 +15,7 @@ const SHOWN = [
   'crates/engine/src/error.rs',
   'crates/engine/src/consensus/handle.rs',
   'crates/engine/src/probe/plan.rs',
+  'crates/client/src',
   'crates/migration/src',
   'crates/domain/src/follow',
   'raft/src/error.rs',
@@ -28,7 +29,8 @@ const OF_OTHERS = new RegExp(
     'src/http/ai/(a2a|client|lifecycle|mcp|registry)|src/service/ai/(agents|http_clients|mcp|mcp_services|mcp_states|mod)[.]rs',
     'src/http/(cluster|form[.]rs|multipart|config/(capacity|client_metrics|history|listener|reading|v1|v2)|door/listener|naming/(admission|batch|beat|catalog|health|metadata|params|prometheus))',
     'src/service/(fuzzy|naming[.]rs|config/watch|naming/(client|switches)[.]rs)',
-    'crates/migration/src/(archive|mysql|http/tls|r_nacos/(folder|grants|packed|replay|sqlite|writer)|client/(details|grpc|history|limits|listen|writing))',
+    'crates/migration/src/(archive|mysql|r_nacos/(folder|grants|packed|replay|sqlite|writer)|writing)',
+    'crates/client/src/(details|grpc|history|http/tls|limits|listen|variants)',
     'crates/domain/src/(access/token|model/subnet|naming/(registry|replica)[./])',
   ].join('|'),
 );

@@ -1,6 +1,6 @@
 //! What the user can do about errors of connections.
 
-use crate::client::ClientError;
+use client::ClientError;
 
 /// The text of an error, with the flags that may help.
 pub(crate) fn advised(error: &ClientError) -> String {

@@ -184,7 +184,7 @@ async fn exists(context: &mut Context, agent: &str, place: &Place) -> Result<boo
     let found = context.client.own(Method::GET, Kind::Agent.path(), &params).await;
     match found {
         Ok(_) => Ok(true),
-        Err(crate::client::ClientError::NotFound(_)) => Ok(false),
+        Err(client::ClientError::NotFound(_)) => Ok(false),
         Err(error) => Err(error.into()),
     }
 }

@@ -4,10 +4,10 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use crate::arguments::backup::{BackupCommand, BackupQuery, RestoreCommand};
-use crate::client::{Client, Streamed};
 use crate::config::plan::{Desired, How, publish};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure, Output};
+use client::{Client, Streamed};
 use domain::model::{ConfigKey, NamespaceId, date_time};
 use engine::backup::{Backup, BackupError, Counts, Detail, Manifest, Unfinished};
 use engine::settings::Settings;

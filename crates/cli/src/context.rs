@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use crate::arguments::server::Server;
-use crate::client::{Client, Login, TlsFiles, Transport};
 use crate::confirm::{Confirmer, confirm};
 use crate::{Failure, profile, users};
+use client::{Client, Login, TlsFiles, Transport};
 use engine::settings::{self, Settings};
 use engine::terminal::complain;
 

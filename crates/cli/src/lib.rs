@@ -41,11 +41,10 @@ use self::context::Context;
 use self::exit::fail;
 pub use self::exit::{Exit, exit_codes_markdown, refuse};
 use self::output::Output;
+use client::ClientError;
 use engine::backup::BackupError;
 use engine::settings::{Loaded, Settings};
 use engine::terminal::print;
-pub use migration::client;
-use migration::client::ClientError;
 
 /// The next step of the program, after the command line has been read.
 #[derive(Debug)]

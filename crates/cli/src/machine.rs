@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use crate::arguments::naming::MachineCommand;
-use crate::client::Placed;
 use crate::{CommandResult, Context, Output};
+use client::Placed;
 use engine::settings::Settings;
 
 pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> CommandResult {

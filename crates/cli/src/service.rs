@@ -4,8 +4,8 @@ use serde_json::{Map, Value};
 
 use crate::arguments::naming::{ServiceCommand, ServiceName};
 use crate::arguments::server::Server;
-use crate::client::Instance;
 use crate::{CommandResult, Context, Failure, Output, surroundings, watch};
+use client::Instance;
 use engine::settings::Settings;
 
 pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> CommandResult {

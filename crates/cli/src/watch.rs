@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::client::{Client, ClientError, Instance, Listening, News};
 use crate::config::difference;
 use crate::output::one_line;
 use crate::{CommandResult, Context, Failure, Output};
+use client::{Client, ClientError, Instance, Listening, News};
 use domain::model::{Md5, date_time};
 use engine::{clock, terminal};
 

@@ -5,9 +5,9 @@ use std::path::Path;
 
 use domain::archive::{About, Archive, Unreadable, kind_of};
 
-use crate::client::Attributes;
 use crate::item::{Config, Found, Item, Left, Name};
 use crate::source::{Each, Result, SourceError};
+use client::Attributes;
 
 /// Maximum size of a config. The server has a lower limit, and says so.
 const CONTENT_BYTES_MAX: usize = 64 << 20;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::client::Attributes;
+use client::Attributes;
 
 /// Something that a registry holds.
 ///

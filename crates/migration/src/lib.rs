@@ -1,8 +1,6 @@
-//! Other registries: how to reach them, and what they hold.
+//! Moves data between registries: the sources, the items that they hold, and the report of an import.
 
 pub mod archive;
-pub mod client;
-pub mod http;
 pub mod intake;
 pub mod item;
 #[cfg(feature = "mysql")]
@@ -11,3 +9,4 @@ pub mod r_nacos;
 pub mod report;
 pub mod running;
 pub mod source;
+pub mod writing;

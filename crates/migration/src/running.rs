@@ -3,10 +3,10 @@
 use serde_json::Value;
 use tokio::sync::mpsc::Sender;
 
-use crate::client::{self, AccessList, Client, ClientError, Instance};
 use crate::intake::Wanted;
 use crate::item::{self, Config, Found, Item, Left, Name, Permission, Role, Rule, Service, User, Variant};
 use crate::source::{Result, SourceError};
+use client::{AccessList, Client, ClientError, Instance};
 
 /// Which server it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,8 +5,8 @@ use std::path::Path;
 
 use tokio::sync::mpsc::Sender;
 
-use crate::client::ClientError;
 use crate::item::Found;
+use client::ClientError;
 
 /// Reason why a source could not be read to its end.
 #[derive(Debug, thiserror::Error)]

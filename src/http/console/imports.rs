@@ -3,7 +3,7 @@
 use std::io::Cursor;
 use std::sync::Arc;
 
-use migration::client::Login;
+use client::Login;
 use migration::intake::Wanted;
 use migration::item::Item;
 use migration::running::Kind;

@@ -7,10 +7,10 @@ use tokio::time::sleep_until;
 
 use super::configs::share_login;
 use super::leader::Follower;
+use client::{Client, ClientError};
 use domain::follow::Registered;
 use domain::model::{Endpoint, ServiceKey};
 use engine::clock;
-use migration::client::{Client, ClientError};
 
 /// Interval of the beats, as SDKs have it. After 15 s without them, a copy is shown as unhealthy.
 const BEAT_EVERY: Duration = Duration::from_secs(5);

@@ -19,11 +19,11 @@ use super::report::Removing;
 use super::site::ONLY_HERE;
 use super::theirs::{Counted, Theirs, is_followed};
 use super::{Followed, Note, Side, source};
+use client::{Client, ClientError};
 use domain::follow::{Agreed, NewNames, Step, Without};
 use domain::model::{ConfigKey, Md5, NamespaceId};
 use domain::state::ReadError;
 use engine::clock;
-use migration::client::{Client, ClientError};
 
 /// Pauses between complete lists without notifications.
 const PAUSES: Pauses = (9, Duration::from_secs(60));

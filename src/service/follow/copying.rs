@@ -8,11 +8,11 @@ use super::configs::{Notes, Work};
 use super::leader::Follower;
 use super::memory::{About, Pair};
 use crate::service::config::{Name, NewConfig, NewGray};
+use client::{Attributes, Client, ClientError, Condition, NewConfig as TheirNewConfig};
 use domain::config::Variant;
 use domain::follow::{Agreed, COPIED_FROM, LOST_FROM, MAPPING_GROUP, Step, merged};
 use domain::model::{ConfigKey, Md5, NamespaceId};
 use engine::error::Error;
-use migration::client::{Attributes, Client, ClientError, Condition, NewConfig as TheirNewConfig};
 
 /// Number of copied configs that are remembered with one command.
 const NOTED_TOGETHER: usize = 64;

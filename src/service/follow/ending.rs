@@ -10,8 +10,8 @@ use super::leader::{AGAIN_AFTER, Follower};
 use super::notices::FOLLOWERS;
 use super::services::{is_copy, withdraw};
 use super::{Edit, Phase, Task, source};
+use client::{Client, ClientError, FullInstance};
 use domain::model::{NamespaceId, ServiceKey};
-use migration::client::{Client, ClientError, FullInstance};
 
 /// Number of services whose subscribers are asked for at the same time.
 const ASKED_TOGETHER: usize = 16;

@@ -18,13 +18,13 @@ use super::relisting::{LISTED_AGAIN, Pauses, Relisting};
 use super::services::{Cache, There, full, withdraw};
 use super::tallies::Tallies;
 use super::{Edit, Followed, Note};
+use client::Client;
 use domain::follow::{Copy, InstanceStep as Step, Registered, Service, Without};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::Sides;
 use domain::state::NAMING_BATCH_MAX;
 use engine::clock;
 use engine::discovery::Readiness;
-use migration::client::Client;
 
 /// Pauses between complete lists without notifications.
 const PAUSES: Pauses = (1, Duration::from_secs(10));

@@ -14,8 +14,8 @@ use super::memory::Memory;
 use super::{Edit, Phase, Report, Task, site, source};
 use crate::service::log::as_follower;
 use crate::service::{Caller, Services};
+use client::Client;
 use engine::clock;
-use migration::client::Client;
 
 /// See the top of this file.
 const TIME: Duration = Duration::from_secs(5);

@@ -15,11 +15,11 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
+use client::{Asker, Client, ClientError, ConfigName, FOLLOWER, News};
 use domain::model::{ConfigKey, Md5, NamespaceId, ServiceKey};
 use domain::naming::RegistryEvent;
 use domain::state::Event;
 use engine::clock;
-use migration::client::{Asker, Client, ClientError, ConfigName, FOLLOWER, News};
 
 /// Maximum number of changed names of one side that wait to be compared. Beyond it, everything is compared.
 const PENDING_MAX: usize = 20_000;

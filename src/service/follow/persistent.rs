@@ -9,10 +9,10 @@ use super::report::Removing;
 use super::services::{There, full};
 use super::site::ONLY_HERE;
 use super::{Followed, Note, Side};
+use client::Client;
 use domain::follow::{Agreed, Registered, Step, Without};
 use domain::model::{Endpoint, Md5, ServiceKey};
 use domain::naming::Sides;
-use migration::client::Client;
 
 type Place = (ServiceKey, Endpoint);
 /// The services of both sides, and the names of those to compare.

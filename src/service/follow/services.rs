@@ -7,10 +7,10 @@ use futures_util::future::try_join_all;
 
 use super::configs::share_login;
 use super::leader::Follower;
+use client::{Client, ClientError, FullInstance};
 use domain::follow::{Listed, Made, Registered};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{Instance, Sides};
-use migration::client::{Client, ClientError, FullInstance};
 
 /// Metadata by which a copy there is recognized. Its value is the id of the cluster that made it.
 const MARK: &str = "rnacos.follow";

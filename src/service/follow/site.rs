@@ -7,8 +7,8 @@ use http::Method;
 use serde::{Deserialize, Serialize};
 
 use super::{Follow, Task};
+use client::{Client, ClientError};
 use domain::model::NamespaceId;
-use migration::client::{Client, ClientError};
 
 /// The route by which a site tells [`Site`].
 const ROUTE: &str = "/v3/console/rnacos/follow/site";

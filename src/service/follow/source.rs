@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use super::Task;
+use client::http::{Limits, Route, Url};
+use client::{Attributes, Client, ClientError, Condition, Login, NewConfig, Transport};
 use engine::error::{Error, Result};
-use migration::client::{Attributes, Client, ClientError, Condition, Login, NewConfig, Transport};
-use migration::http::{Limits, Route, Url};
 
 /// Name of the config there that says which cluster follows.
 pub(super) const MARKER: &str = "rnacos.follow";

@@ -1,6 +1,6 @@
 //! Configs of other registries, with their history and variants.
 
-use migration::client::Attributes;
+use client::Attributes;
 use migration::item::{Config, Operation, PastChange, Variant};
 
 use super::{ImportOptions, Imported, Outcome, Step};

@@ -7,9 +7,9 @@ use tokio::sync::mpsc::Sender;
 
 use crate::service::follow::is_cluster;
 use crate::service::node::ThisNode;
+use client::http::{Route, Url};
+use client::{Client, ClientError, Login, Transport};
 use domain::model::without_login;
-use migration::client::{Client, ClientError, Login, Transport};
-use migration::http::{Route, Url};
 use migration::intake::Wanted;
 use migration::item::Found;
 use migration::r_nacos::{fetch_backup, read_transfer};

@@ -11,9 +11,9 @@ use serde::Serialize;
 use super::forms::{Filled, Form, SECRET_PREFIX, hmac, key};
 use super::hook::Hook;
 use super::message::Message;
+use client::http::{AddressRule, HttpClient, HttpError, Limits, Route, Url};
 use engine::clock;
 use engine::probe::Guard;
-use migration::http::{AddressRule, HttpClient, HttpError, Limits, Route, Url};
 
 /// Time limit for a request with its answer.
 const WITHIN: Duration = Duration::from_secs(20);
@@ -169,7 +169,7 @@ fn shown(error: &HttpError) -> String {
 mod tests {
     use super::*;
 
-    /// `migration::http` asks this rule for each address of a name, as its tests show. Nothing is contacted here.
+    /// `client::http` asks this rule for each address of a name, as its tests show. Nothing is contacted here.
     #[test]
     fn messages_are_sent_under_the_rule_for_addresses() {
         let way = Way {

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::client::{Listener, Listeners};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Output};
+use client::{Listener, Listeners};
 use domain::model::Md5;
 use engine::clock;
 

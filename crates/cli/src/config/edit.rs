@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::arguments::config::ConfigName;
-use crate::client::{ClientError, Condition, Config, NewConfig};
 use crate::config::text_file::read_config;
 use crate::config::{difference, key, shown};
 use crate::{CommandResult, Context, Failure, Output, profile};
+use client::{ClientError, Condition, Config, NewConfig};
 use domain::archive::kind_of;
 
 /// Opens the config in an editor, repeatedly if there are conflicts, until the result is published or nothing was
@@ -100,7 +100,7 @@ async fn publish_over(
     message: &str,
     there: Option<&Config>,
     text: &str,
-) -> crate::client::Result<()> {
+) -> client::Result<()> {
     let now = context.client.config(key(name)).await?;
     if there.map(|there| &there.md5) != now.as_ref().map(|now| &now.md5) {
         return Err(ClientError::Conflict("it was changed meanwhile".to_owned()));

@@ -9,13 +9,13 @@ use std::path::{Path, PathBuf};
 
 use self::list::List;
 use crate::arguments::config::FolderOptions;
-use crate::client::{Attributes, Listed};
 use crate::config::plan::{Desired, How, is_known, publish_noted};
 use crate::config::text_file::{decode, read_config};
 use crate::config::tree::{ConfigFile, Tree, is_file_name, write_file};
 use crate::confirm::{Confirmer, confirm};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure, Output};
+use client::{Attributes, Listed};
 use domain::model::{self, Md5};
 
 pub(super) async fn push(

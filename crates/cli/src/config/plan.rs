@@ -6,10 +6,10 @@ mod together;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::client::{Attributes, ClientError, Condition, Config, Listed, NO_PLACE_FOR_KEYS, NewConfig};
 use crate::config::tree::is_file_name;
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure, Output};
+use client::{Attributes, ClientError, Condition, Config, Listed, NO_PLACE_FOR_KEYS, NewConfig};
 use domain::archive::kind_of;
 use domain::model::{Md5, Md5Hex, validate};
 
@@ -388,7 +388,7 @@ async fn prepared(
     namespace: &str,
     one: &Desired,
     planned: Option<&Listed>,
-) -> crate::client::Result<(Option<Config>, Attributes)> {
+) -> client::Result<(Option<Config>, Attributes)> {
     let key = (namespace, one.group.as_str(), one.data_id.as_str());
     let changed = |what: &str| ClientError::Conflict(format!("it was {what} meanwhile"));
     // Read again, because the other attributes must be sent too, and others may have changed them.
@@ -421,7 +421,7 @@ async fn publish_one(
     one: &Desired,
     planned: Option<&Listed>,
     message: &str,
-) -> crate::client::Result<()> {
+) -> client::Result<()> {
     let (known, attributes) = prepared(context, namespace, one, planned).await?;
     let condition = match &known {
         None => Condition::Absent,
@@ -438,7 +438,7 @@ async fn publish_one(
 }
 
 /// Deletes a config, unless somebody has changed it since it was listed.
-async fn delete_one(context: &mut Context, namespace: &str, one: &Listed) -> crate::client::Result<()> {
+async fn delete_one(context: &mut Context, namespace: &str, one: &Listed) -> client::Result<()> {
     let key = (namespace, one.group.as_str(), one.data_id.as_str());
     match context.client.config(key).await? {
         None => Ok(()),

@@ -2,8 +2,8 @@
 
 use super::plan::{Desired, How, TakenBack, take_back};
 use crate::arguments::config::UndoCommand;
-use crate::client::{Listed, Version};
 use crate::{CommandResult, Context, Failure};
+use client::{Listed, Version};
 
 /// Maximum time between two changes of a release, ms. Older servers write them one after the other.
 const PAUSE_MS: i64 = 2_000;

@@ -5,10 +5,10 @@
 
 use std::iter::Peekable;
 
+use client::Attributes;
 use domain::access::DirectoryChange;
 use domain::model::ConfigKey;
 use engine::backup::{Backup, BackupError, Detail, Gray, History, Operation, Stored, Version};
-use migration::client::Attributes;
 use migration::item::{
     self, Config, Found, Item, Name, Namespace, PastChange, Permission, Role, Rule, User, Variant,
 };

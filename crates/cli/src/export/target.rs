@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use crate::Failure;
-use migration::client::{AccessList, Attributes, Audience, Client, ClientError, Condition, NewConfig};
+use client::{AccessList, Attributes, Audience, Client, ClientError, Condition, NewConfig};
 use migration::item::{Config, Instance, Item, Namespace, Service, Variant, default_as_empty};
 use migration::report::{Imported, Outcome};
 use migration::running::Kind;
+use migration::writing;
 use serde_json::Value;
 
 pub(super) struct Target {
@@ -105,10 +106,10 @@ impl Target {
                 Ok(Outcome::Equal.into())
             }
             Item::Role(_) | Item::Permission(_) if dry_run => Ok(Outcome::Created.into()),
-            Item::Role(it) => self.client.add_role(it).await.map(|()| Outcome::Created.into()),
-            Item::Permission(it) => self
-                .client
-                .add_permission(it)
+            Item::Role(it) => writing::add_role(&mut self.client, it)
+                .await
+                .map(|()| Outcome::Created.into()),
+            Item::Permission(it) => writing::add_permission(&mut self.client, it)
                 .await
                 .map(|()| Outcome::Created.into()),
         };
@@ -235,7 +236,7 @@ impl Target {
             Err(outcome) => return Ok(outcome),
         };
         if !dry_run {
-            self.client.set_service(it, differs.is_none()).await?;
+            writing::set_service(&mut self.client, it, differs.is_none()).await?;
         }
         Ok(Imported::new(done, ""))
     }
@@ -270,7 +271,7 @@ impl Target {
             Err(outcome) => return Ok(outcome),
         };
         if !dry_run {
-            self.client.set_instance(it).await?;
+            writing::set_instance(&mut self.client, it).await?;
         }
         Ok(Imported::new(done, ""))
     }

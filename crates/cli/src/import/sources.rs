@@ -7,10 +7,10 @@ use tokio::sync::mpsc::Sender;
 
 use crate::Failure;
 use crate::arguments::import::Remote;
+use client::http::{Route, Tls, Url};
+use client::{Client, ClientError, Login, TlsFiles, Transport};
 use domain::model::without_login;
 use migration::archive::read_archive;
-use migration::client::{Client, ClientError, Login, TlsFiles, Transport};
-use migration::http::{Route, Tls, Url};
 use migration::intake::Wanted;
 use migration::item::Found;
 use migration::r_nacos::{fetch_backup, read_file, read_folder, read_transfer};

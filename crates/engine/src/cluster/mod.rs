@@ -51,10 +51,10 @@ mod token;
 mod transport;
 mod wire;
 
+pub use self::client::{CallError, PeerClient};
 pub use calls::{
     Call, CallDecodeError, CallRefused, CallReply, MembershipChange, Presence, StatusReport, WhyRefused,
 };
-pub use client::{CallError, PeerClient};
 pub use dial::{Credentials, DialError};
 pub use divergence::Divergence;
 pub use door::{Door, DoorCounts, Exchange, IsLocal, Standing, Visit, is_loopback};

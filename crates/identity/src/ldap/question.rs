@@ -22,11 +22,11 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::dn::{Dn, domain_of};
 use crate::SetUpError;
+use client::http::{Tls, TlsFiles};
 use domain::access::{Account, CompanyLogin, CompanyUser, LDAP};
 use engine::clock;
 use engine::error::with_causes;
 use engine::settings::{self, LdapLogin, LdapUrl};
-use migration::http::{Tls, TlsFiles};
 
 /// Maximum number of questions at the same time. Directories serve whole companies.
 const PLACES: usize = 16;

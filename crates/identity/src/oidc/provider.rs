@@ -14,8 +14,8 @@ use tokio::time::timeout;
 
 use super::keys::Keys;
 use super::published::Published;
+use client::http::{HttpClient, Limits, Route, Tls, TlsFiles, Url};
 use engine::settings::{self, Oidc, StoredSecret};
-use migration::http::{HttpClient, Limits, Route, Tls, TlsFiles, Url};
 
 /// Time limit for a request and its whole answer.
 const WITHIN: Duration = Duration::from_secs(5);

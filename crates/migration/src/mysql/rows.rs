@@ -2,8 +2,8 @@
 
 use mysql_async::Row;
 
-use crate::client::Attributes;
 use crate::item::{Operation, PastChange, Rule};
+use client::Attributes;
 
 /// The text in a column; empty for NULL, and if there is no such column.
 pub(super) fn text(row: &Row, column: &str) -> String {

@@ -2,8 +2,8 @@
 
 use std::io::{self, Write};
 
-use crate::client::{ClientError, Login, Transport};
-use crate::http::Route;
+use client::http::Route;
+use client::{ClientError, Login, Transport};
 
 /// The route. It lies beside those of Nacos.
 const BACKUP: &str = "/backup";

@@ -4,9 +4,9 @@ use prost::Message;
 
 use super::accounts::Accounts;
 use super::messages::{Config, Instance, Namespace, User, Version};
-use crate::client::Attributes;
 use crate::item::{self, Found, Item, Left, Name, Operation, PastChange};
 use crate::source::{Each, Result, SourceError};
+use client::Attributes;
 
 /// Tables with data that only r-nacos itself needs: counters, logins and caches.
 const INTERNAL: &[&str] = &["T_SEQUENCE", "T_CACHE", "T_DIRECT_CACHE", ""];

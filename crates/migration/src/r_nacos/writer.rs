@@ -10,8 +10,8 @@ use super::messages::{
     Config, Instance, Namespace, TableName, TransferHeader, TransferRecord, User, VERSIONS_MAX, Version,
 };
 use super::transfer::MAGIC;
-use crate::client::{Attributes, NO_PLACE_FOR_KEYS};
 use crate::item::{self, Item, Left, Operation, default_as_public};
+use client::{Attributes, NO_PLACE_FOR_KEYS};
 
 /// The tables of the file. Records name them by their place here, beginning with 1.
 const TABLES: [&str; 4] = [CONFIGS, NAMESPACES, USERS, INSTANCES];

@@ -9,7 +9,6 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use crate::Failure;
-use crate::client;
 use crate::config::tree::write_file;
 use domain::archive::{About, LIST, read_list, write_list};
 use domain::model::{Attributes, ConfigType};

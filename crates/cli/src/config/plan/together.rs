@@ -1,8 +1,8 @@
 //! Writes a whole plan as one change: clients get all of it or nothing.
 
 use super::{Desired, PublishPlan, prepared};
-use crate::client::{self, Attributes, ClientError, Condition, Config, ConfigChange, NewConfig};
 use crate::{Context, Failure};
+use client::{Attributes, ClientError, Condition, Config, ConfigChange, NewConfig};
 
 /// Maximum number of configs that servers change together.
 const CHANGES_MAX: usize = 1_000;

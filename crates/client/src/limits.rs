@@ -155,7 +155,10 @@ impl Client {
     }
 
     /// The version that the server tells; empty for r-nacos.
-    pub(super) async fn server_version(&mut self) -> Result<String> {
+    ///
+    /// # Errors
+    /// A refusal by the server, or no answer.
+    pub async fn server_version(&mut self) -> Result<String> {
         Ok(text(&self.state().await?, &["version"]))
     }
 

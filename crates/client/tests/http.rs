@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use bytes::Bytes;
+use client::http::{AddressRule, HttpClient, HttpError, Route, Tls, TlsFiles, Url};
 use http::Request;
-use migration::http::{AddressRule, HttpClient, HttpError, Route, Tls, TlsFiles, Url};
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;

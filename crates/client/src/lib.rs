@@ -1,6 +1,7 @@
 //! A client for Nacos-compatible servers over HTTP. It supports this server, Nacos 1 to 3 and r-nacos.
 //!
 //! It begins with API v3. If the server does not support it, the client uses v1 from then on.
+//! [`http`] sends the requests, and serves also those who call other kinds of servers.
 
 mod attributes;
 mod configs;
@@ -9,6 +10,7 @@ mod followed;
 #[cfg(feature = "grpc")]
 mod grpc;
 mod history;
+pub mod http;
 mod limits;
 mod listeners;
 mod listening;
@@ -19,10 +21,10 @@ mod no_grpc;
 mod services;
 mod together;
 mod transport;
-mod writing;
+mod variants;
 
+use ::http::Method;
 use bytes::Bytes;
-use http::Method;
 use serde_json::Value;
 
 pub use self::attributes::Attributes;
@@ -30,6 +32,8 @@ pub use self::configs::{Condition, Config, NewConfig};
 pub use self::details::{AccessList, ServiceSettings, Variant};
 pub use self::followed::{AllServices, Connected, FullInstance};
 pub use self::history::Version;
+use self::http::HttpError;
+pub use self::http::TlsFiles;
 pub use self::limits::{Limits, NO_PLACE_FOR_KEYS};
 pub use self::listeners::{Listener, Listeners};
 pub use self::listening::{Asker, ConfigName, FOLLOWER, Listening, News};
@@ -41,9 +45,7 @@ pub use self::services::{Instance, Placed, Service};
 pub use self::together::ConfigChange;
 use self::transport::Asked;
 pub use self::transport::{HttpAnswer, Login, Streamed, Transport};
-pub use self::writing::Audience;
-use crate::http::HttpError;
-pub use crate::http::TlsFiles;
+pub use self::variants::Audience;
 
 /// Reason why a request failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -127,7 +129,15 @@ impl Client {
     }
 
     /// Sends a request with API v3. `None` if the server does not support it.
-    async fn modern(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<Option<Value>> {
+    ///
+    /// # Errors
+    /// A refusal by the server, or no answer.
+    pub async fn modern(
+        &mut self,
+        verb: Method,
+        path: &str,
+        params: &[(&str, &str)],
+    ) -> Result<Option<Value>> {
         self.modern_with(Asked {
             verb: &verb,
             path,
@@ -218,7 +228,10 @@ impl Client {
     }
 
     /// Sends a request with API v1.
-    async fn old(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<HttpAnswer> {
+    ///
+    /// # Errors
+    /// A refusal by the server, or no answer.
+    pub async fn old(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<HttpAnswer> {
         self.old_with(Asked {
             verb: &verb,
             path,

@@ -1,0 +1,60 @@
+//! Publishes variants of configs.
+
+use http::Method;
+
+use super::configs::{ConfigParts, is_done, modern, old};
+use super::transport::Asked;
+use super::{Attributes, Client, Result};
+
+/// Who sees a variant that is published.
+#[derive(Clone, Copy, Debug)]
+pub enum Audience<'a> {
+    /// Clients with these addresses.
+    Addresses(&'a str),
+    /// Clients with this tag.
+    Tag(&'a str),
+}
+
+impl Client {
+    /// Publishes a variant. r-nacos must never be asked: it would replace the config for everybody.
+    ///
+    /// # Errors
+    /// A refusal, or no answer.
+    pub async fn publish_variant(
+        &mut self,
+        key: ConfigParts<'_>,
+        audience: Audience<'_>,
+        (content, attributes): (&str, &Attributes),
+    ) -> Result<()> {
+        let headers = match audience {
+            Audience::Addresses(addresses) => vec![("betaIps", addresses)],
+            Audience::Tag(_) => Vec::new(),
+        };
+        let with = |mut params: Vec<_>, tags_name: &'static str| {
+            params.push(("content", content));
+            params.extend(attributes.fields(tags_name));
+            if let Audience::Tag(tag) = audience {
+                params.push(("tag", tag));
+            }
+            params
+        };
+        let params = with(modern(key), "configTags");
+        let asked = Asked {
+            verb: &Method::POST,
+            path: "/v3/admin/cs/config",
+            params: &params,
+            headers: &headers,
+        };
+        if let Some(done) = self.modern_with(asked).await? {
+            return is_done(&done, "it was not published");
+        }
+        let params = with(old(key), "config_tags");
+        let asked = Asked {
+            verb: &Method::POST,
+            path: "/v1/cs/configs",
+            params: &params,
+            headers: &headers,
+        };
+        self.old_with(asked).await.map(drop)
+    }
+}

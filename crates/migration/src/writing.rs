@@ -1,0 +1,130 @@
+//! Writes services, instances, roles and permissions to another registry.
+
+use client::{Client, ClientError, Result};
+use http::Method;
+
+use crate::item::{Instance, Permission, Role, Service};
+
+/// Creates a service, or changes its settings.
+///
+/// # Errors
+/// A refusal, or no answer.
+pub async fn set_service(client: &mut Client, service: &Service, is_new: bool) -> Result<()> {
+    let threshold = service.protect_threshold.to_string();
+    let metadata = serde_json::json!(service.metadata).to_string();
+    let params = [
+        ("namespaceId", service.name.public_namespace()),
+        ("groupName", &service.name.group),
+        ("serviceName", &service.name.name),
+        ("ephemeral", if service.ephemeral { "true" } else { "false" }),
+        ("protectThreshold", &threshold),
+        ("metadata", &metadata),
+    ];
+    let verb = if is_new { Method::POST } else { Method::PUT };
+    let done = client
+        .modern(verb.clone(), "/v3/admin/ns/service", &params)
+        .await?;
+    if done.is_some() {
+        return Ok(());
+    }
+    // API v1 of Nacos 2 makes services for persistent instances only, at which no application could register.
+    if is_new && service.ephemeral {
+        match client.old(verb.clone(), "/v2/ns/service", &params).await {
+            Err(ClientError::NotFound(_)) if client.server_version().await?.starts_with("2.") => {
+                let why =
+                    "Nacos before 2.2 cannot set this before an application has registered: repeat it then";
+                return Err(ClientError::Refused(why.to_owned()));
+            }
+            // Nacos 1 has one kind of services.
+            Err(ClientError::NotFound(_)) => {}
+            done => return done.map(drop),
+        }
+    }
+    client.old(verb, "/v1/ns/service", &params).await.map(drop)
+}
+
+/// Registers a persistent instance with all that is known of it.
+///
+/// # Errors
+/// A refusal, or no answer.
+pub async fn set_instance(client: &mut Client, it: &Instance) -> Result<()> {
+    let (port, weight) = (it.port.to_string(), it.weight.to_string());
+    let metadata = serde_json::json!(it.metadata).to_string();
+    let flag = |is: bool| if is { "true" } else { "false" };
+    let params = [
+        ("namespaceId", it.name.public_namespace()),
+        ("groupName", &it.name.group),
+        ("serviceName", &it.name.name),
+        ("clusterName", &it.cluster),
+        ("ip", &it.ip),
+        ("port", &port),
+        ("weight", &weight),
+        ("enabled", flag(it.enabled)),
+        ("healthy", flag(it.healthy)),
+        ("metadata", &metadata),
+        ("ephemeral", "false"),
+    ];
+    write(
+        client,
+        Method::POST,
+        Paths {
+            v3: "/v3/admin/ns/instance",
+            v1: "/v1/ns/instance",
+        },
+        &params,
+    )
+    .await
+}
+
+/// Gives a role to a user.
+///
+/// # Errors
+/// There is no such user; a refusal, or no answer.
+pub async fn add_role(client: &mut Client, it: &Role) -> Result<()> {
+    let params = [("role", it.role.as_str()), ("username", &it.user)];
+    write(
+        client,
+        Method::POST,
+        Paths {
+            v3: "/v3/auth/role",
+            v1: "/v1/auth/roles",
+        },
+        &params,
+    )
+    .await
+}
+
+/// Gives a permission to a role.
+///
+/// # Errors
+/// There is no such role; a refusal, or no answer.
+pub async fn add_permission(client: &mut Client, it: &Permission) -> Result<()> {
+    let params = [
+        ("role", it.role.as_str()),
+        ("resource", &it.resource),
+        ("action", &it.action),
+    ];
+    write(
+        client,
+        Method::POST,
+        Paths {
+            v3: "/v3/auth/permission",
+            v1: "/v1/auth/permissions",
+        },
+        &params,
+    )
+    .await
+}
+
+/// The paths of one request in both APIs.
+struct Paths {
+    v3: &'static str,
+    v1: &'static str,
+}
+
+async fn write(client: &mut Client, verb: Method, paths: Paths, params: &[(&str, &str)]) -> Result<()> {
+    if client.modern(verb.clone(), paths.v3, params).await?.is_none() {
+        client.old(verb, paths.v1, params).await?;
+    }
+    Ok(())
+}
