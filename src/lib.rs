@@ -1,9 +1,80 @@
-//! A Nacos-compatible configuration centre and service registry as a library, so that tests and tools can start servers
-//! within their own process. The binary is `main.rs`. docs/architecture.md describes the modules and which of them may
-//! use which others; `tests/project/tidy.rs` enforces this.
+//! A Nacos-compatible configuration centre and service registry. This library offers one thing: starting a server in
+//! your own process, for example for a test.
+//!
+//! ```
+//! use rnacos::server::Server;
+//! use rnacos::settings::Settings;
+//!
+//! # #[tokio::main]
+//! # async fn main() -> anyhow::Result<()> {
+//! let folder = tempfile::tempdir()?;
+//! let settings = Settings::with(&[
+//!     ("RNACOS_DATA_DIR", &folder.path().to_string_lossy()),
+//!     ("RNACOS_SDK_HOST", "127.0.0.1"),
+//!     // The system chooses free ports.
+//!     ("RNACOS_HTTP_PORT", "0"),
+//! ])?;
+//! let server = Server::start(settings).await?;
+//! println!("clients connect to {} and {}", server.http_address(), server.grpc_address());
+//! assert!(server.stop().await);
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! Later versions keep what this documentation shows. Everything else is internal and may change in any version: the
+//! hidden modules, and the other crates of the workspace. docs/architecture.md describes them.
 
-pub mod api_code;
-pub mod grpc;
-pub mod http;
 pub mod server;
+
+/// The settings of a server. docs/settings.md lists their names and values.
+///
+/// [`Settings::with`](settings::Settings::with) takes them from a list. `from_process` reads them as the program `rnacos`
+/// does, and needs the feature `cli`.
+pub mod settings {
+    #[cfg(feature = "cli")]
+    pub use cli::invocation::{Action, Invocation, Refusal, from_process, read};
+    pub use engine::settings::{
+        Access, Backups, CONTENT_BYTES_MAX, Cluster, Company, Config, Consistency, GRPC_PORT_OFFSET, Guarded,
+        HealthChecks, LogFormat, Mistake, Mistakes, Naming, Network, Operation, SETTINGS, Secret, Setting,
+        Settings, Storage, ValueSource, find,
+    };
+    // The name in version 0.1.
+    #[doc(hidden)]
+    pub use engine::settings::ValueSource as Origin;
+}
+
+/// The state of a running node, from [`Server::consensus`](server::Server::consensus).
+pub mod consensus {
+    pub use engine::consensus::{Counts, Handle, NodeStatus, ProposeError, QueueLengths, ReadError};
+}
+
+/// The time, for the deadlines that [`consensus::Handle`] takes.
+pub mod clock {
+    pub use engine::clock::{now, wall_ms};
+}
+
+/// The text of an error with all its causes.
+pub mod error {
+    pub use engine::error::with_causes;
+}
+
+/// Logging as in the program `rnacos`. Any other subscriber of `tracing` works as well.
+pub mod telemetry {
+    pub use engine::telemetry::{Guard, dropped_lines, set_level, start};
+}
+
+// Internal, but some settings and methods above have types from these modules.
+#[doc(hidden)]
+pub use domain::{access, model, state};
+#[doc(hidden)]
+pub use engine::tls;
+
+// Internal. The tests of this package use them.
+#[doc(hidden)]
+pub mod api_code;
+#[doc(hidden)]
+pub mod grpc;
+#[doc(hidden)]
+pub mod http;
+#[doc(hidden)]
 pub mod service;

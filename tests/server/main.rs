@@ -23,6 +23,7 @@ mod http_door;
 mod http_naming;
 mod http_tls;
 mod importing;
+mod library;
 mod listener;
 mod metrics;
 mod naming_persistent;

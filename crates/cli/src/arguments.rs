@@ -200,51 +200,52 @@ pub(crate) enum Action {
 
 /// A parsed command line, with the settings for it.
 #[derive(Clone, Debug)]
-pub(crate) struct Invocation {
+pub(crate) struct Parsed {
     pub(crate) action: Action,
     pub(crate) loaded: Loaded,
 }
 
 /// Reason why the command line or the settings were refused.
-#[derive(Debug)]
-pub(crate) enum UsageError {
+#[derive(Debug, thiserror::Error)]
+pub enum Refusal {
     /// An invalid command line. `--help` and `--version` are reported in the same way.
+    #[error(transparent)]
     CommandLine(clap::Error),
     /// Invalid settings.
-    Settings(Mistakes),
+    #[error(transparent)]
+    Mistakes(Mistakes),
 }
 
 /// Reads the command line and the settings of this process.
-pub(crate) fn from_process() -> Result<Invocation, UsageError> {
+pub(crate) fn from_process() -> Result<Parsed, Refusal> {
     read(std::env::args_os(), settings::environment(), settings::read_file)
 }
 
 /// Reads the arguments (the first one is the name of the program), and the settings from them, the environment and files.
-fn read<A>(
+pub(crate) fn read<A>(
     arguments: impl IntoIterator<Item = A>,
     environment: BTreeMap<String, String>,
     read_file: impl Fn(&Path) -> io::Result<Vec<u8>>,
-) -> Result<Invocation, UsageError>
+) -> Result<Parsed, Refusal>
 where
     A: Into<OsString> + Clone,
 {
     let matches = grammar()
         .try_get_matches_from(arguments)
-        .map_err(UsageError::CommandLine)?;
-    let arguments = Arguments::from_arg_matches(&matches).map_err(UsageError::CommandLine)?;
+        .map_err(Refusal::CommandLine)?;
+    let arguments = Arguments::from_arg_matches(&matches).map_err(Refusal::CommandLine)?;
     let flags = SETTINGS.iter().filter_map(|setting| {
         let value = deepest(&matches, setting.name)?;
         Some((setting.name.to_owned(), value))
     });
     let file = arguments.env_file.as_deref();
-    let loaded =
-        settings::read(flags.collect(), environment, file, read_file).map_err(UsageError::Settings)?;
+    let loaded = settings::read(flags.collect(), environment, file, read_file).map_err(Refusal::Mistakes)?;
     let action = match arguments.command {
         Some(command) => Action::Run(command),
         None if arguments.print_settings => Action::PrintSettings,
         None => Action::Serve,
     };
-    Ok(Invocation { action, loaded })
+    Ok(Parsed { action, loaded })
 }
 
 /// The commands, and one flag for each setting. Commands accept all settings, but their help only shows the relevant ones.

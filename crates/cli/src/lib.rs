@@ -20,6 +20,7 @@ mod export;
 mod follow;
 mod health;
 mod import;
+pub mod invocation;
 mod machine;
 mod manual;
 mod namespace;
@@ -36,7 +37,7 @@ mod webhook;
 use std::path::Path;
 use std::process::ExitCode;
 
-use self::arguments::{Action, Command, UsageError};
+use self::arguments::{Action, Command, Refusal};
 use self::context::Context;
 use self::exit::fail;
 pub use self::exit::{Exit, exit_codes_markdown, refuse};
@@ -72,15 +73,15 @@ pub fn start() -> Start {
     }
 }
 
-fn refused(refusal: UsageError) -> ExitCode {
+fn refused(refusal: Refusal) -> ExitCode {
     match refusal {
-        UsageError::CommandLine(error) => {
+        Refusal::CommandLine(error) => {
             let is_help = !error.use_stderr();
             // A reader that stops early, as `head` does, is no failure, and nothing can be said about any other.
             drop(error.print());
             if is_help { Exit::Done } else { Exit::WrongArguments }.into()
         }
-        UsageError::Settings(mistakes) => refuse(mistakes),
+        Refusal::Mistakes(mistakes) => refuse(mistakes),
     }
 }
 

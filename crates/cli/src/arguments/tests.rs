@@ -3,7 +3,7 @@
 use super::cluster::ClusterAction;
 use super::*;
 
-fn invoke(arguments: &[&str], environment: &[(&str, &str)]) -> Result<Invocation, UsageError> {
+fn invoke(arguments: &[&str], environment: &[(&str, &str)]) -> Result<Parsed, Refusal> {
     let all = std::iter::once("rnacos").chain(arguments.iter().copied());
     let environment = environment
         .iter()
@@ -17,7 +17,7 @@ fn invoke(arguments: &[&str], environment: &[(&str, &str)]) -> Result<Invocation
 
 fn help(arguments: &[&str]) -> String {
     match invoke(arguments, &[]) {
-        Err(UsageError::CommandLine(help)) => help.to_string(),
+        Err(Refusal::CommandLine(help)) => help.to_string(),
         other => panic!("help expected, got {other:?}"),
     }
 }
@@ -76,7 +76,7 @@ fn cluster_commands_are_read() {
         &["cluster", "status", "--at", "nowhere"],
     ] {
         assert!(
-            matches!(invoke(wrong, &[]), Err(UsageError::CommandLine(_))),
+            matches!(invoke(wrong, &[]), Err(Refusal::CommandLine(_))),
             "{wrong:?}"
         );
     }

@@ -1,0 +1,77 @@
+//! The command line and the settings, for other programs that start a server. The library `rnacos` re-exports this.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::io;
+use std::path::Path;
+
+use crate::arguments;
+pub use crate::arguments::Refusal;
+use engine::settings::{self, Settings};
+
+/// What the command line asks for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Action {
+    /// Run the server.
+    Serve,
+    /// Print the settings in effect.
+    PrintSettings,
+    /// Carry out a command, such as `config get`. Only the program `rnacos` does that.
+    Command,
+}
+
+/// A parsed command line, with the settings for it.
+#[derive(Clone, Debug)]
+pub struct Invocation {
+    /// The requested action.
+    pub action: Action,
+    /// The settings for it.
+    pub settings: Settings,
+    /// Warnings about unknown names and settings without effect.
+    pub warnings: Vec<String>,
+    /// Output of `--print-settings`.
+    pub printed: String,
+}
+
+/// Reads the settings from the flags and the environment of this process, and from its settings file.
+///
+/// # Errors
+/// The command line or the settings are invalid.
+pub fn from_process() -> Result<Invocation, Refusal> {
+    arguments::from_process().map(invocation)
+}
+
+/// Reads the settings from the given arguments (the first one is the name of the program), environment and files.
+///
+/// # Errors
+/// The command line or the settings are invalid.
+pub fn read<A>(
+    arguments: impl IntoIterator<Item = A>,
+    environment: BTreeMap<String, String>,
+    read_file: impl Fn(&Path) -> io::Result<Vec<u8>>,
+) -> Result<Invocation, Refusal>
+where
+    A: Into<OsString> + Clone,
+{
+    arguments::read(arguments, environment, read_file).map(invocation)
+}
+
+fn invocation(parsed: arguments::Parsed) -> Invocation {
+    let settings::Loaded {
+        settings,
+        warnings,
+        printed,
+    } = parsed.loaded;
+    let action = match parsed.action {
+        arguments::Action::Serve => Action::Serve,
+        arguments::Action::PrintSettings => Action::PrintSettings,
+        arguments::Action::Run(_) => Action::Command,
+    };
+    Invocation {
+        action,
+        settings,
+        warnings,
+        printed,
+    }
+}

@@ -1,0 +1,166 @@
+//! Programs that start a server in their own process, each written against the library of a released version.
+//!
+//! They stand for programs of users. If one no longer compiles, mend the library, not the program.
+
+use std::net::SocketAddr;
+
+use support::wait::PATIENCE;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+
+/// Sends a request for one config, and returns the body of the answer.
+async fn ask(at: SocketAddr, method: &str, more: &str) -> String {
+    let request = format!(
+        "{method} /nacos/v1/cs/configs?dataId=d&group=g{more} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
+    );
+    let mut socket = TcpStream::connect(at).await.expect("a connection");
+    socket.write_all(request.as_bytes()).await.expect("sent");
+    let mut answer = String::new();
+    let read = tokio::time::timeout(PATIENCE, socket.read_to_string(&mut answer)).await;
+    read.expect("in time").expect("an answer");
+    answer.split_once("\r\n\r\n").expect("a body").1.to_owned()
+}
+
+async fn publish_and_read(at: SocketAddr) {
+    assert_eq!(ask(at, "POST", "&content=hello").await, "true");
+    assert_eq!(ask(at, "GET", "").await, "hello");
+}
+
+fn on_free_ports(folder: &tempfile::TempDir) -> [(&str, &str); 3] {
+    [
+        ("RNACOS_DATA_DIR", folder.path().to_str().expect("UTF-8")),
+        ("RNACOS_SDK_HOST", "127.0.0.1"),
+        ("RNACOS_HTTP_PORT", "0"),
+    ]
+}
+
+mod version_0_1 {
+    use rnacos::clock;
+    use rnacos::consensus::NodeStatus;
+    use rnacos::error::with_causes;
+    use rnacos::server::{Server, Tuning};
+    use rnacos::settings::{Mistakes, Origin, Settings};
+    use rnacos::state::FEATURE_LEVEL_MAX;
+
+    use super::{PATIENCE, on_free_ports, publish_and_read};
+
+    #[tokio::test]
+    async fn a_program_starts_asks_and_stops_a_server() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let settings = Settings::with(&on_free_ports(&folder)).expect("settings");
+        let tuning = Tuning {
+            feature_level: FEATURE_LEVEL_MAX,
+            ..Tuning::default()
+        };
+        let server = Box::pin(Server::start_tuned(settings.clone(), tuning))
+            .await
+            .expect("it starts");
+        let mut changes = server.consensus().status_changes();
+        let leads = changes.wait_for(|status| NodeStatus::leads(status));
+        drop(
+            tokio::time::timeout(PATIENCE, leads)
+                .await
+                .expect("in time")
+                .expect("it leads"),
+        );
+        publish_and_read(server.http_address()).await;
+        let read = server.consensus().read_index(clock::now() + PATIENCE).await;
+        read.expect("a read index");
+        assert_ne!(server.grpc_address().port(), 0);
+
+        let refused = Server::start(settings).await.expect_err("the folder is in use");
+        assert!(with_causes(refused.as_ref()).contains(&*folder.path().to_string_lossy()));
+        assert!(server.stop().await);
+    }
+
+    #[test]
+    fn a_program_learns_which_setting_is_wrong() {
+        let Mistakes(mistakes) = Settings::with(&[("RNACOS_HTTP_PORT", "x")]).expect_err("not a port");
+        let given: &Option<(String, Origin)> = &mistakes[0].given;
+        assert_eq!(mistakes[0].name, "RNACOS_HTTP_PORT");
+        assert_eq!(given.as_ref().expect("a value").0, "x");
+    }
+}
+
+#[cfg(feature = "cli")]
+mod version_0_2 {
+    use std::collections::BTreeMap;
+    use std::io::ErrorKind;
+
+    use rnacos::server::Server;
+    use rnacos::settings::{self, Action, Invocation, LogFormat, Refusal};
+    use rnacos::telemetry;
+
+    use super::{on_free_ports, publish_and_read};
+
+    // These read or change the whole process, so only their signatures are checked here.
+    const _: fn() -> Result<Invocation, Refusal> = settings::from_process;
+    const _: fn(&str, LogFormat) -> Result<telemetry::Guard, String> = telemetry::start;
+
+    fn read(arguments: &[&str], environment: &[(&str, &str)]) -> Result<Invocation, Refusal> {
+        let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
+        let environment: BTreeMap<_, _> = environment.iter().map(owned).collect();
+        settings::read(arguments, environment, |_| Err(ErrorKind::NotFound.into()))
+    }
+
+    #[tokio::test]
+    async fn a_program_takes_the_settings_from_flags_and_environment() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let invocation = read(&["mine", "--log-format", "json"], &on_free_ports(&folder));
+        let Invocation { action, settings, .. } = invocation.expect("settings");
+        assert_eq!(action, Action::Serve);
+        assert_eq!(settings.operation.log_format, LogFormat::Json);
+        let server = Server::start(settings).await.expect("it starts");
+        tokio::select! {
+            () = publish_and_read(server.http_address()) => {}
+            failure = server.failed() => panic!("{failure}"),
+            seen = server.is_old_copy() => {
+                server.become_suspect(seen).await.expect("it is recorded");
+                panic!("a new folder counts as an old copy");
+            }
+        }
+        assert!(server.stop().await);
+    }
+
+    #[test]
+    fn a_program_learns_what_else_the_command_line_asks_for() {
+        let print = read(&["mine", "--print-settings"], &[]).expect("settings");
+        assert_eq!(print.action, Action::PrintSettings);
+        assert!(print.printed.contains("RNACOS_HTTP_PORT"));
+        assert_ne!(
+            read(&["mine", "health"], &[]).expect("settings").action,
+            Action::Serve
+        );
+        assert!(matches!(
+            read(&["mine", "--nothing"], &[]),
+            Err(Refusal::CommandLine(_))
+        ));
+        let refusal = read(&["mine"], &[("RNACOS_HTTP_PORT", "x")]).expect_err("not a port");
+        assert!(matches!(refusal, Refusal::Mistakes(_)));
+        assert!(refusal.to_string().contains("RNACOS_HTTP_PORT"));
+    }
+}
+
+/// The library of this version had no settings, so programs took them from the crate `engine`.
+mod version_0_3 {
+    use std::collections::BTreeMap;
+
+    use engine::error::with_causes;
+    use engine::settings::{self, Loaded};
+    use rnacos::server::Server;
+
+    use super::{on_free_ports, publish_and_read};
+
+    #[tokio::test]
+    async fn a_program_starts_asks_and_stops_a_server() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let flags = on_free_ports(&folder).map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let loaded = settings::read(flags.into(), BTreeMap::new(), None, settings::read_file);
+        let Loaded { settings, .. } = loaded.expect("settings");
+        let started = Server::start(settings).await;
+        let server = started.unwrap_or_else(|error| panic!("{}", with_causes(error.as_ref())));
+        publish_and_read(server.http_address()).await;
+        assert!(server.consensus().status().leads());
+        assert!(server.stop().await);
+    }
+}
