@@ -182,7 +182,7 @@ pub(super) fn spring_error(
         path: Cow<'a, str>,
     }
     let body = SpringError {
-        timestamp: iso_time(engine::clock::wall_ms()),
+        timestamp: domain::model::iso_time(engine::clock::wall_ms()),
         status: status.as_u16(),
         error: status.canonical_reason().unwrap_or_default(),
         message,
@@ -194,36 +194,4 @@ pub(super) fn spring_error(
 /// An empty text as null, as the Java server shows it.
 pub(super) fn or_null(text: &str) -> Option<&str> {
     (!text.is_empty()).then_some(text)
-}
-
-/// `2026-11-22T10:10:48.589+00:00`
-pub(super) fn iso_time(ms: i64) -> String {
-    let (days, ms_of_day) = (ms.div_euclid(86_400_000), ms.rem_euclid(86_400_000));
-    // Converts days since 1970 to year, month and day by Howard Hinnant's algorithm `civil_from_days`.
-    let z = days + 719_468;
-    let era = z.div_euclid(146_097);
-    let day_of_era = z.rem_euclid(146_097);
-    let year_of_era = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * shifted + 2) / 5 + 1;
-    let month = if shifted < 10 { shifted + 3 } else { shifted - 9 };
-    let year = year_of_era + era * 400 + i64::from(month <= 2);
-    let (seconds, ms) = (ms_of_day / 1_000, ms_of_day % 1_000);
-    let (hour, minute, second) = (seconds / 3_600, seconds / 60 % 60, seconds % 60);
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{ms:03}+00:00")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn times_as_the_java_server_writes_them() {
-        assert_eq!(iso_time(0), "1970-01-01T00:00:00.000+00:00");
-        assert_eq!(iso_time(1_795_342_248_589), "2026-11-22T10:10:48.589+00:00");
-        assert_eq!(iso_time(951_782_399_999), "2000-02-28T23:59:59.999+00:00");
-        assert_eq!(iso_time(951_782_400_000), "2000-02-29T00:00:00.000+00:00");
-        assert_eq!(iso_time(-1), "1969-12-31T23:59:59.999+00:00");
-    }
 }

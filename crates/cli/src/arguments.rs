@@ -11,6 +11,7 @@ pub(crate) mod naming;
 pub(crate) mod server;
 #[cfg(test)]
 mod tests;
+mod time;
 pub(crate) mod webhook;
 
 use std::collections::BTreeMap;

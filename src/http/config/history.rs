@@ -11,11 +11,12 @@ use crate::http::answer::{Answer, List};
 use crate::http::dialect::Dialect;
 use crate::http::form::{self, Params};
 use crate::http::pages::{PageJson, page};
-use crate::http::reply::{self, JSON_UTF8, Lazy, Reply, iso_time};
+use crate::http::reply::{self, JSON_UTF8, Lazy, Reply};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::config::Name;
 use domain::access::Kind;
 use domain::config::{ConfigId, Entry, History, HistoryId, Pattern, Query, Variant};
+use domain::model::iso_time;
 use domain::model::{NamespaceId, PageRequest};
 use engine::error::{Error, Result};
 

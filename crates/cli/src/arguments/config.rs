@@ -273,7 +273,7 @@ pub(crate) struct PutCommand {
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "30")]
     pub(crate) wait: Option<u64>,
     /// Publish it at this time, for example 2027-01-01T02:00+08:00. Until then it is a proposal.
-    #[arg(long, value_name = "TIME", value_parser = crate::config::proposals::moment, conflicts_with_all = ["wait", "if_md5"])]
+    #[arg(long, value_name = "TIME", value_parser = super::time::parse_time, conflicts_with_all = ["wait", "if_md5"])]
     pub(crate) at: Option<i64>,
     #[command(flatten)]
     pub(crate) server: Server,

@@ -17,10 +17,11 @@ mod operation_id;
 mod page;
 mod service_key;
 mod subnet;
+mod time;
 mod url_login;
 pub mod validate;
 
-pub use ascii::{HttpDate, Md5Hex, date_time};
+pub use ascii::{HttpDate, Md5Hex};
 pub use attributes::Attributes;
 pub use config_key::ConfigKey;
 pub use config_type::ConfigType;
@@ -32,4 +33,5 @@ pub use operation_id::OperationId;
 pub use page::{Page, PageRequest};
 pub use service_key::ServiceKey;
 pub use subnet::{Subnet, WrongSubnet};
+pub use time::{date_time, iso_time};
 pub use url_login::without_login;

@@ -1,0 +1,49 @@
+//! Times as text, always in UTC.
+
+use jiff::SignedDuration;
+use jiff::civil::{DateTime, datetime};
+
+const EPOCH: DateTime = datetime(1970, 1, 1, 0, 0, 0, 0);
+const YEAR_ZERO: DateTime = datetime(0, 1, 1, 0, 0, 0, 0);
+
+/// Date and time for ms since the epoch. A time outside of the years 0 to 9999 becomes the nearest one within them.
+pub(super) fn in_utc(ms: i64) -> DateTime {
+    EPOCH
+        .saturating_add(SignedDuration::from_millis(ms))
+        .max(YEAR_ZERO)
+}
+
+/// A time in ms since the epoch as `2026-01-31 23:59:59`.
+pub fn date_time(ms: i64) -> String {
+    in_utc(ms).strftime("%Y-%m-%d %H:%M:%S").to_string()
+}
+
+/// A time in ms since the epoch as the Java server writes it: `2026-11-22T10:10:48.589+00:00`.
+pub fn iso_time(ms: i64) -> String {
+    format!("{:.3}+00:00", in_utc(ms))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn known_times_in_both_formats() {
+        for (ms, plain, fraction) in [
+            (0, "1970-01-01 00:00:00", "000"),
+            (1_795_342_248_589, "2026-11-22 10:10:48", "589"),
+            (951_782_399_999, "2000-02-28 23:59:59", "999"),
+            (951_782_400_000, "2000-02-29 00:00:00", "000"),
+            (4_107_542_400_050, "2100-03-01 00:00:00", "050"),
+            (-1, "1969-12-31 23:59:59", "999"),
+            (i64::MAX, "9999-12-31 23:59:59", "999"),
+            (i64::MIN, "0000-01-01 00:00:00", "000"),
+        ] {
+            assert_eq!(date_time(ms), plain);
+            assert_eq!(
+                iso_time(ms),
+                format!("{}.{fraction}+00:00", plain.replace(' ', "T"))
+            );
+        }
+    }
+}
