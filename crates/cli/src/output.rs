@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 use serde_json::Value;
+use unicode_width::UnicodeWidthStr as _;
 
 use crate::exit::Exit;
 
@@ -69,7 +70,7 @@ pub(crate) fn table_of<T, const N: usize>(
     items: &[T],
     cells: impl Fn(&T) -> [&str; N],
 ) -> String {
-    let mut widths = head.map(str::len);
+    let mut widths = head.map(width_of);
     let mut last_column_bytes = 0;
     for item in items {
         let row = cells(item);
@@ -99,13 +100,13 @@ fn push_row<const N: usize>(text: &mut String, row: [&str; N], widths: [usize; N
     text.push('\n');
 }
 
-/// Number of characters.
+/// Number of columns that a cell takes in a terminal. A Chinese character takes two.
 fn width_of(cell: &str) -> usize {
-    // The count takes much longer, and long tables have hundreds of thousands of cells.
+    // Measuring takes much longer, and long tables have hundreds of thousands of cells.
     if cell.is_ascii() {
         return cell.len();
     }
-    cell.chars().count()
+    one_line(cell).width()
 }
 
 /// Makes a text from the server safe for a terminal: control characters are replaced, so it cannot move the cursor or
@@ -131,5 +132,30 @@ fn push_one_line(line: &mut String, text: &str) {
         if plain.len() < part.len() {
             line.push(' ');
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn columns_line_up_whatever_the_script() {
+        let rows = [
+            ["订单服务", "1"],
+            ["ｶﾅ", "2"],
+            ["cafe\u{301}", "3"],
+            ["名\r\n字", "4"],
+            ["orders", "5"],
+        ];
+        let expected = [
+            "NAME      N",
+            "订单服务  1",
+            "ｶﾅ        2",
+            "cafe\u{301}      3",
+            "名  字    4",
+            "orders    5\n",
+        ];
+        assert_eq!(table_of(["NAME", "N"], &rows, |row| *row), expected.join("\n"));
     }
 }

@@ -14,6 +14,7 @@ use super::Failure;
 use super::advice;
 use super::ask::{Operator, PAUSE, exactly, leader_of};
 use super::obstacle::Obstacle;
+use crate::output::table_of;
 use engine::clock;
 use engine::cluster::{Divergence, StatusReport};
 
@@ -412,24 +413,8 @@ impl fmt::Display for View {
             "cluster {}: {leader}, term {}, committed {}{changing}\n",
             self.cluster, self.term, self.committed
         )?;
-        let mut table = vec![HEAD.map(str::to_owned)];
-        table.extend(self.members.iter().map(MemberView::row));
-        let widths: [usize; HEAD.len()] = std::array::from_fn(|column| {
-            table
-                .iter()
-                .filter_map(|row| row.get(column))
-                .map(String::len)
-                .max()
-                .unwrap_or(0)
-        });
-        for row in &table {
-            let cells: Vec<_> = row
-                .iter()
-                .zip(widths)
-                .map(|(cell, width)| format!("{cell:width$}"))
-                .collect();
-            writeln!(f, "{}", cells.join("  ").trim_end())?;
-        }
+        let rows: Vec<_> = self.members.iter().map(MemberView::row).collect();
+        f.write_str(&table_of(HEAD, &rows, |row| row.each_ref().map(String::as_str)))?;
         if !(self.attention.is_empty() && self.notices.is_empty()) {
             writeln!(f)?;
         }
