@@ -22,7 +22,7 @@ use tokio::time::timeout;
 
 pub use self::body::Body;
 pub use self::tls::{Tls, TlsFiles};
-pub use self::url::Url;
+pub use self::url::{ProxyLogin, Url};
 use engine::error::with_causes;
 
 /// Reason why there is no answer, or no complete one.

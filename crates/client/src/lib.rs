@@ -44,7 +44,7 @@ use self::no_grpc as grpc;
 pub use self::services::{Instance, Placed, Service};
 pub use self::together::ConfigChange;
 use self::transport::Asked;
-pub use self::transport::{HttpAnswer, Login, Streamed, Transport};
+pub use self::transport::{HttpAnswer, Login, Streamed, Transport, nacos_url};
 pub use self::variants::Audience;
 
 /// Reason why a request failed.

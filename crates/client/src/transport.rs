@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue};
 use http::{Method, Request, Response, StatusCode, request};
+use percent_encoding::percent_decode;
 use tokio::time::Instant;
 
 #[cfg(feature = "grpc")]
@@ -79,6 +80,14 @@ impl Streamed {
     }
 }
 
+/// Parses the URL of a Nacos-compatible server. The default port is 8848, or 443 with TLS.
+///
+/// # Errors
+/// The text is not an HTTP URL.
+pub fn nacos_url(text: &str) -> crate::http::Result<Url> {
+    Url::parse_with_port(text, 8848)
+}
+
 /// Access to a server.
 #[derive(Clone, Debug)]
 pub struct Transport {
@@ -101,7 +110,7 @@ impl Transport {
     /// # Errors
     /// The text is not an HTTP URL, or a file for TLS is unusable.
     pub fn new(url: &str, login: Login, files: &TlsFiles) -> Result<Transport> {
-        let url = Url::parse(url)?;
+        let url = nacos_url(url)?;
         let tls = url.is_tls.then(|| Tls::new(files)).transpose()?;
         Transport::by(
             Route {
@@ -194,7 +203,7 @@ impl Transport {
     async fn ask_as_is(&mut self, asked: Asked<'_>) -> Result<HttpAnswer> {
         let answer = whole(self.send(asked).await?).await?;
         if let Some(warning) = answer.headers.get("x-rnacos-warning") {
-            (self.on_warning)(&unescaped(warning.as_bytes()));
+            (self.on_warning)(&percent_decode(warning.as_bytes()).decode_utf8_lossy());
         }
         Ok(answer)
     }
@@ -340,19 +349,6 @@ impl Transport {
         }
         request.body(Bytes::new())
     }
-}
-
-/// Replaces `%` and two digits by a byte.
-fn unescaped(text: &[u8]) -> String {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text;
-    while let [first, more @ ..] = rest {
-        let code = more.get(..2).filter(|_| *first == b'%');
-        let code = code.and_then(|code| u8::from_str_radix(std::str::from_utf8(code).ok()?, 16).ok());
-        bytes.push(code.unwrap_or(*first));
-        rest = more.get(if code.is_some() { 2 } else { 0 }..).unwrap_or_default();
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
 }
 
 fn encoded(params: &[(&str, &str)]) -> String {

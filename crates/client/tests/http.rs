@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use client::http::{AddressRule, HttpClient, HttpError, Route, Tls, TlsFiles, Url};
+use client::nacos_url;
 use http::Request;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -155,7 +156,7 @@ async fn a_proxy_gets_the_whole_url_and_its_login() {
     .await;
     let proxied = Route {
         proxy: Some(Url::parse(&format!("http://me:secret@{at}")).expect("a URL")),
-        ..Route::to(Url::parse("http://nacos.test/nacos").expect("a URL"))
+        ..Route::to(nacos_url("http://nacos.test/nacos").expect("a URL"))
     };
     let answer = HttpClient::new(proxied).expect("a client").ask(get("/v1")).await;
     assert_eq!(answer.expect("an answer").body(), "hello");
@@ -217,16 +218,64 @@ async fn tls_goes_through_a_tunnel_of_the_proxy() {
 }
 
 #[test]
-fn urls_have_ports_and_prefixes_and_keep_passwords_out_of_messages() {
-    for (text, shown) in [
-        ("10.0.0.1", "http://10.0.0.1:8848"),
-        ("https://nacos.test/", "https://nacos.test:443"),
-        ("http://me:secret@[::1]:80/a/b/", "http://[::1]:80/a/b"),
+fn only_nacos_has_the_default_port_8848() {
+    for (text, of_nacos, of_others) in [
+        ("10.0.0.1", 8848, 80),
+        ("http://a.test/", 8848, 80),
+        ("http://a.test:80", 80, 80),
+        ("https://a.test", 443, 443),
+        ("https://a.test:8848", 8848, 8848),
     ] {
-        assert_eq!(format!("{:?}", Url::parse(text).expect("a URL")), shown);
+        assert_eq!(nacos_url(text).expect(text).port, of_nacos, "{text}");
+        assert_eq!(Url::parse(text).expect(text).port, of_others, "{text}");
     }
-    for wrong in ["", "ftp://a", "http://", "http://me:secret@a b"] {
-        let error = Url::parse(wrong).expect_err("no URL").to_string();
+}
+
+#[test]
+fn hosts_and_prefixes_stay_as_written() {
+    for (text, parsed) in [
+        ("localhost:1", "http://localhost:1"),
+        ("HTTPS://Nacos_1.test/", "https://Nacos_1.test:443"),
+        ("http://nacos.1/a%20b/配置?c#d", "http://nacos.1:80/a%20b/配置"),
+        ("http://me:secret@[::1]:80/a/b/", "http://[::1]:80/a/b"),
+        ("me:50%@[fe80::1%eth0]:1/%5D", "http://[fe80::1%eth0]:1/%5D"),
+    ] {
+        assert_eq!(format!("{:?}", Url::parse(text).expect(text)), parsed);
+    }
+}
+
+#[tokio::test]
+async fn the_password_for_a_proxy_is_sent_as_written() {
+    let at = server(|head| {
+        // "me:a;b=%41@c"
+        assert!(head.contains("Basic bWU6YTtiPSU0MUBj"), "{head}");
+        HELLO.to_owned()
+    })
+    .await
+    .0;
+    let proxied = Route {
+        proxy: Some(Url::parse(&format!("http://me:a;b=%41@c@{at}")).expect("a URL")),
+        ..Route::to(Url::parse("http://nacos.test").expect("a URL"))
+    };
+    let answer = HttpClient::new(proxied).expect("a client").ask(get("/")).await;
+    assert_eq!(answer.expect("an answer").body(), "hello");
+}
+
+#[test]
+fn wrong_urls_are_refused_without_their_passwords() {
+    for wrong in [
+        "",
+        "ftp://a",
+        "http://",
+        "http:///a",
+        "a:65536",
+        "a:port",
+        "a\nb",
+        "http://a\\b",
+        "http://[::1",
+        "http://me:secret@a b",
+    ] {
+        let error = Url::parse(wrong).expect_err(wrong).to_string();
         assert!(!error.contains("secret"), "{error}");
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::Task;
-use client::http::{Limits, Route, Url};
+use client::http::{Limits, Route};
 use client::{Attributes, Client, ClientError, Condition, Login, NewConfig, Transport};
 use engine::error::{Error, Result};
 
@@ -29,7 +29,7 @@ pub(super) fn client(task: &Task) -> std::result::Result<Client, ClientError> {
     };
     let route = Route {
         limits: LIMITS,
-        ..Route::to(Url::parse(&task.url)?)
+        ..Route::to(client::nacos_url(&task.url)?)
     };
     Ok(Client::new(Transport::by(route, login)?))
 }

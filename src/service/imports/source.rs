@@ -7,7 +7,7 @@ use tokio::sync::mpsc::Sender;
 
 use crate::service::follow::is_cluster;
 use crate::service::node::ThisNode;
-use client::http::{Route, Url};
+use client::http::Route;
 use client::{Client, ClientError, Login, Transport};
 use domain::model::without_login;
 use migration::intake::Wanted;
@@ -49,7 +49,7 @@ impl Source {
     /// # Errors
     /// The text is not an HTTP URL.
     pub fn running(url: &str, login: Login, kind: Kind) -> std::result::Result<Source, ClientError> {
-        let route = Route::to(Url::parse(url)?);
+        let route = Route::to(client::nacos_url(url)?);
         Ok(Source(From::Running(Box::new(route), login, kind)))
     }
 
@@ -58,7 +58,7 @@ impl Source {
     /// # Errors
     /// The text is not an HTTP URL.
     pub fn backup(url: &str, token: String) -> std::result::Result<Source, ClientError> {
-        let route = Route::to(Url::parse(url)?);
+        let route = Route::to(client::nacos_url(url)?);
         Ok(Source(From::Backup(Box::new(route), token)))
     }
 

@@ -70,7 +70,7 @@ impl Post {
             secret: hook.secret.clone(),
             target: target.to_owned(),
             id: hook.id.clone(),
-            client: client(&hook.url, &uri, way).map_err(|error| shown(&error)),
+            client: client(&hook.url, way).map_err(|error| shown(&error)),
         }
     }
 
@@ -137,12 +137,9 @@ fn signature(secret: &str, id: &str, seconds: i64, body: &[u8]) -> String {
     format!("v1,{}", hmac(&key(secret).unwrap_or_default(), &signed))
 }
 
-fn client(url: &str, uri: &Uri, way: &Way) -> Result<HttpClient, HttpError> {
+fn client(url: &str, way: &Way) -> Result<HttpClient, HttpError> {
     let guard = way.guard.clone();
     let mut url = Url::parse(url)?;
-    if uri.port().is_none() {
-        url.port = if url.is_tls { 443 } else { 80 };
-    }
     // Each request names its whole path.
     url.prefix.clear();
     HttpClient::new(Route {
@@ -177,7 +174,7 @@ mod tests {
             proxy: None,
         };
         let url = "http://receiver.example/hook";
-        let client = client(url, &url.parse().expect("a URL"), &way).expect("a client");
+        let client = client(url, &way).expect("a client");
         let allows = |address: &str| {
             let rule = &client.route().rule;
             rule.allows(address.parse().expect("an address"), 80)

@@ -125,7 +125,7 @@ impl Origin {
 }
 
 pub(crate) fn route(remote: &Remote) -> Result<Route, Failure> {
-    let url = Url::parse(&remote.at).map_err(ClientError::from)?;
+    let url = client::nacos_url(&remote.at).map_err(ClientError::from)?;
     let files = TlsFiles {
         authorities: remote.remote_ca_file.clone(),
         ..TlsFiles::default()

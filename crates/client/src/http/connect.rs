@@ -15,7 +15,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
-use super::{HttpError, Result, Route, Url};
+use super::{HttpError, ProxyLogin, Result, Route, Url};
 
 type Sender = SendRequest<Full<Bytes>>;
 
@@ -146,7 +146,7 @@ async fn shake_hands(
 }
 
 /// The value of the header for a login at a proxy.
-pub(super) fn basic((name, password): &(String, String)) -> Result<HeaderValue> {
+pub(super) fn basic(ProxyLogin { name, password }: &ProxyLogin) -> Result<HeaderValue> {
     let login = BASE64_STANDARD.encode(format!("{name}:{password}"));
     let value = HeaderValue::try_from(format!("Basic {login}"));
     value.map_err(|_| HttpError::NotUrl("the login at the proxy".to_owned()))

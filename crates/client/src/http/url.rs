@@ -1,11 +1,8 @@
 //! The address of a server.
 
-use http::Uri;
+use percent_encoding::percent_decode_str;
 
 use super::{HttpError, Result};
-
-/// Port of Nacos-compatible servers.
-const PORT: u16 = 8848;
 
 /// Address of a server, from an `http` or `https` URL.
 #[derive(Clone, PartialEq, Eq)]
@@ -19,7 +16,14 @@ pub struct Url {
     /// Beginning of all paths of the server, without a slash at the end.
     pub prefix: String,
     /// Name and password before an `@`.
-    pub login: Option<(String, String)>,
+    pub login: Option<ProxyLogin>,
+}
+
+/// Name and password in a URL, as they are written there. Only proxies are sent them.
+#[derive(Clone, PartialEq, Eq)]
+pub struct ProxyLogin {
+    pub(super) name: String,
+    pub(super) password: String,
 }
 
 impl std::fmt::Debug for Url {
@@ -30,39 +34,46 @@ impl std::fmt::Debug for Url {
 }
 
 impl Url {
-    /// Parses a URL. A text without a scheme means `http`. The default port is 8848, or 443 with TLS.
+    /// Parses a URL. A text without a scheme means `http`. The default port is 80, or 443 with TLS.
     ///
     /// # Errors
     /// The text is not an HTTP URL.
     pub fn parse(text: &str) -> Result<Url> {
+        Url::parse_with_port(text, 80)
+    }
+
+    /// As [`Url::parse`], with another default port for `http`.
+    pub(crate) fn parse_with_port(text: &str, http_port: u16) -> Result<Url> {
         let wrong = || {
             // A password must not get into messages.
-            let shown = text.rsplit_once('@').map_or(text, |(_, shown)| shown);
-            HttpError::NotUrl(shown.to_owned())
+            let public = text.rsplit_once('@').map_or(text, |(_, public)| public);
+            HttpError::NotUrl(public.to_owned())
         };
-        let whole = if text.contains("://") {
-            text.to_owned()
-        } else {
-            format!("http://{text}")
-        };
-        let uri: Uri = whole.parse().map_err(|_| wrong())?;
-        let is_tls = match uri.scheme_str() {
-            Some("http") => false,
-            Some("https") => true,
-            _ => return Err(wrong()),
-        };
-        let host = uri.host().filter(|host| !host.is_empty()).ok_or_else(wrong)?;
-        let login = uri.authority().and_then(|all| all.as_str().rsplit_once('@'));
-        let login = login.map(|(login, _)| {
-            let (name, password) = login.split_once(':').unwrap_or((login, ""));
-            (name.to_owned(), password.to_owned())
-        });
+        let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
+        let is_tls = scheme.eq_ignore_ascii_case("https");
+        // The parser would drop some of these characters silently.
+        let has_blanks = rest.contains(|sign: char| sign.is_ascii_whitespace() || sign.is_control());
+        if has_blanks || !(is_tls || scheme.eq_ignore_ascii_case("http")) {
+            return Err(wrong());
+        }
+        let (rest, zone) = split_zone(rest);
+        // For `http` the parser follows browsers: it forgets port 80, and refuses hosts such as `nacos.1`. For a scheme
+        // that it does not know it does neither. Each `%` is escaped, so that decoding gives the parts as written.
+        let url = url::Url::parse(&format!("server://{}", rest.replace('%', "%25"))).map_err(|_| wrong())?;
+        let as_written = |part| percent_decode_str(part).decode_utf8_lossy().into_owned();
+        let host = url
+            .host_str()
+            .filter(|host| !host.is_empty() && !host.contains('%'));
+        let has_login = !url.username().is_empty() || url.password().is_some();
         Ok(Url {
             is_tls,
-            host: host.trim_matches(['[', ']']).to_owned(),
-            port: uri.port_u16().unwrap_or(if is_tls { 443 } else { PORT }),
-            prefix: uri.path().trim_end_matches('/').to_owned(),
-            login,
+            host: host.ok_or_else(wrong)?.trim_matches(['[', ']']).to_owned() + zone,
+            port: url.port().unwrap_or(if is_tls { 443 } else { http_port }),
+            prefix: as_written(url.path().trim_end_matches('/')),
+            login: has_login.then(|| ProxyLogin {
+                name: as_written(url.username()),
+                password: as_written(url.password().unwrap_or_default()),
+            }),
         })
     }
 
@@ -73,5 +84,18 @@ impl Url {
         } else {
             format!("{}:{}", self.host, self.port)
         }
+    }
+}
+
+/// Takes the zone out of an address such as `[fe80::1%eth0]:8848`. The parser does not know zones.
+fn split_zone(text: &str) -> (String, &str) {
+    let server = text.split(['/', '?', '#']).next().unwrap_or_default();
+    let host = server.rfind('@').map_or(0, |at| at + 1);
+    match (server[host..].find('%'), server[host..].find(']')) {
+        (Some(start), Some(end)) if start < end => {
+            let (start, end) = (host + start, host + end);
+            ([&text[..start], &text[end..]].concat(), &text[start..end])
+        }
+        _ => (text.to_owned(), ""),
     }
 }

@@ -278,10 +278,8 @@ impl Description {
 
 /// The server of an address, without the path.
 fn server(url: &str) -> Outcome<Url> {
-    let uri: Uri = url.parse().map_err(|_| format!("{} is no address", plain(url)))?;
-    let server = Url::parse(url).map_err(|error| error.to_string())?;
+    let server = Url::parse(url).map_err(|_| format!("{} is no address", plain(url)))?;
     Ok(Url {
-        port: uri.port_u16().unwrap_or(if server.is_tls { 443 } else { 80 }),
         prefix: String::new(),
         ..server
     })
