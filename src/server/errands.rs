@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use super::blocking;
 use crate::service::Services;
-use engine::errand::{Arrivals, Errand, ErrandAnswer};
 use engine::error::Error;
+use engine::local_command::{Arrivals, LocalAnswer, LocalCommand};
 
 /// Pause after a request that could not be carried out.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
@@ -41,14 +41,14 @@ pub(super) async fn follow(services: Arc<Services>, folder: PathBuf) {
 
 async fn look(services: &Services, folder: &Path) -> Result<(), String> {
     let from = folder.to_path_buf();
-    let found = blocking(move || Errand::find(&from)).await;
+    let found = blocking(move || LocalCommand::find(&from)).await;
     let found = found.map_err(|error| error.to_string())?;
     let Some(errand) = found.map_err(|error| error.to_string())? else {
         return Ok(());
     };
     let answer = match services.access.run(errand.clone()).await {
-        Ok(lines) => ErrandAnswer::Done(lines),
-        Err(Error::Invalid(refusal)) => ErrandAnswer::Refused(refusal),
+        Ok(lines) => LocalAnswer::Done(lines),
+        Err(Error::Invalid(refusal)) => LocalAnswer::Refused(refusal),
         Err(error) => return Err(error.to_string()),
     };
     let to = folder.to_path_buf();

@@ -97,7 +97,7 @@ fn find(
         reader.naming_services().ok()?
     };
     for part in services.chunks(LOOKED_UP) {
-        discovery.look(|registry, _| {
+        discovery.with_registry(|registry, _| {
             let idle = part
                 .iter()
                 .filter(|(service, _)| registry.is_without_instances(service));
@@ -110,7 +110,7 @@ fn find(
     // traffic as soon as they return.
     overridden.retain(|set| set.until_ms.is_none());
     for part in overridden.chunks(LOOKED_UP) {
-        discovery.look(|registry, _| {
+        discovery.with_registry(|registry, _| {
             for set in part {
                 if registry.instance(&set.service, &set.endpoint).is_none() {
                     gone.push(((set.service.clone(), set.endpoint.clone()), set.changed));

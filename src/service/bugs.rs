@@ -104,7 +104,7 @@ pub(super) fn registration(
     endpoint: &Endpoint,
     instance: &mut Instance,
 ) -> bool {
-    repeats_wrong() && discovery.look(|registry, _| repeat(registry, service, endpoint, instance))
+    repeats_wrong() && discovery.with_registry(|registry, _| repeat(registry, service, endpoint, instance))
 }
 
 /// Handles the instances that a connection registers in a service. True if nothing is left to be done (as

@@ -284,7 +284,7 @@ impl ServiceRegistry {
             }
             Kind::Persistent => {
                 let look = |registry: &Registry, _| registry.wherever(&service, &endpoint, kind);
-                for place in self.discovery.look(look) {
+                for place in self.discovery.with_registry(look) {
                     self.deregister_persistent(service.clone(), place).await?;
                 }
                 Ok(())
@@ -295,7 +295,7 @@ impl ServiceRegistry {
     /// The kind of an instance for which the client has named none: that of the existing instance, or that of the
     /// service. `None` if neither is known here.
     fn kind_at(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Kind> {
-        self.discovery.look(|registry, _| {
+        self.discovery.with_registry(|registry, _| {
             let seen = registry.instance(service, endpoint);
             seen.map_or_else(|| registry.kind(service), |seen| Some(Kind::of(seen.ephemeral)))
         })
@@ -346,7 +346,7 @@ impl ServiceRegistry {
     /// # Errors
     /// There is no such persistent instance. The answer "unknown" would make the client register an ephemeral one.
     pub fn beat_in_vain(&self, service: &ServiceKey, endpoint: &Endpoint) -> Result<u64> {
-        let found = self.discovery.look(|registry, _| {
+        let found = self.discovery.with_registry(|registry, _| {
             let place = registry.place_of(service, endpoint);
             registry.instance(service, &place)
         });
@@ -402,7 +402,7 @@ impl ServiceRegistry {
 
     /// `ip:port_healthy` for every instance of a service.
     pub fn statuses(&self, service: &ServiceKey) -> Vec<String> {
-        self.discovery.look(|registry, _| {
+        self.discovery.with_registry(|registry, _| {
             let instances = registry.instances(service);
             instances
                 .map(|(place, seen)| format!("{}:{}_{}", place.ip, place.port, seen.healthy))

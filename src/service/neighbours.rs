@@ -160,7 +160,7 @@ impl Services {
 
     fn own(&self, service: &ServiceKey) -> Own {
         let mut own = Own::default();
-        self.naming.registry.discovery.look(|registry, _| {
+        self.naming.registry.discovery.with_registry(|registry, _| {
             for (endpoint, publisher, _) in registry.publishers(service).take(ASKED_MAX) {
                 match publisher {
                     Publisher::Connection(id) => own.connections.insert(id.to_string()),
@@ -306,7 +306,7 @@ impl Services {
         while found.configs.len() > LISTED_MAX {
             found.configs.pop_last();
         }
-        self.naming.registry.discovery.look(|registry, _| {
+        self.naming.registry.discovery.with_registry(|registry, _| {
             let called = called.into_iter().take(LISTED_MAX);
             found.called = called
                 .map(|service| (service.clone(), registry.tally(&service)))

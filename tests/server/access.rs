@@ -583,11 +583,11 @@ async fn it_is_told_who_changed_what() {
 #[tokio::test(flavor = "multi_thread")]
 async fn users_are_managed_on_the_machine_of_a_node() {
     use domain::access::PasswordHash;
-    use engine::errand::{Errand, ErrandAnswer as Came};
+    use engine::local_command::{LocalAnswer as Came, LocalCommand};
     let folder = Arc::new(tempfile::tempdir().expect("a folder"));
     let door = guarded_in(Arc::clone(&folder)).await;
     let before = token(&door, "nacos").await;
-    let ask = async |errand: Errand| {
+    let ask = async |errand: LocalCommand| {
         errand.leave(folder.path()).expect("the errand is written");
         loop {
             if let Some(answer) = Came::take(folder.path()).expect("the answer is read") {
@@ -600,7 +600,7 @@ async fn users_are_managed_on_the_machine_of_a_node() {
         let hash = PasswordHash::of("battery staple").expect("a hash");
         hash.expose().to_owned()
     };
-    let reset = |user: &str| Errand::ResetPassword {
+    let reset = |user: &str| LocalCommand::ResetPassword {
         user: user.to_owned(),
         hash: hash(),
     };
@@ -608,26 +608,29 @@ async fn users_are_managed_on_the_machine_of_a_node() {
     assert_eq!(ask(reset("nobody")).await, Came::Refused(refusal.to_owned()));
     assert!(matches!(ask(reset("nacos")).await, Came::Done(_)));
     let user = "ann".to_owned();
-    let added = Errand::AddUser {
+    let added = LocalCommand::AddUser {
         user: user.clone(),
         hash: hash(),
     };
     assert!(matches!(ask(added).await, Came::Done(_)));
     let role = "readers".to_owned();
-    let bound = Errand::Bind {
+    let bound = LocalCommand::Bind {
         role: role.clone(),
         user,
     };
     assert!(matches!(ask(bound).await, Came::Done(_)));
-    let grant = Errand::Grant {
+    let grant = LocalCommand::Grant {
         role,
         resource: "dev:*:*".to_owned(),
         actions: "r".to_owned(),
     };
     assert!(matches!(ask(grant).await, Came::Done(_)));
     let lines = |lines: &[&str]| Came::Done(lines.iter().map(|line| (*line).to_owned()).collect());
-    assert_eq!(ask(Errand::Users).await, lines(&["ann", "nacos"]));
-    assert_eq!(ask(Errand::Permissions).await, lines(&["readers dev:*:* r"]));
+    assert_eq!(ask(LocalCommand::Users).await, lines(&["ann", "nacos"]));
+    assert_eq!(
+        ask(LocalCommand::Permissions).await,
+        lines(&["readers dev:*:* r"])
+    );
     let answer = door.post("/nacos/v1/auth/login", &login("nacos")).await;
     assert_eq!(answer.status, 403, "the old password has ended");
     let new = "username=nacos&password=battery staple".replace(' ', "%20");

@@ -37,8 +37,12 @@ pub(super) async fn run(command: &BackupCommand, settings: &Settings) -> Command
                     content = Some(config.entry.content);
                 }
             })?;
-            let none =
-                || Failure::NotDone(format!("the backup has no config {}", crate::config::shown(name)));
+            let none = || {
+                Failure::NotDone(format!(
+                    "the backup has no config {}",
+                    crate::config::full_name(name)
+                ))
+            };
             Ok(Output::text(content.ok_or_else(none)?))
         }
         (None, Some(file)) => make(command, file, settings).await,

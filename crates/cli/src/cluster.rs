@@ -60,7 +60,7 @@ pub(crate) async fn run(command: &ClusterCommand, settings: &Cluster) -> Command
 pub async fn carry_out(command: &ClusterCommand, settings: &Cluster) -> Result<ClusterAnswer, Failure> {
     let operator = operator(command, settings);
     match &command.action {
-        ClusterAction::Status => Ok(ClusterAnswer::View(Box::new(report::look(&operator).await?))),
+        ClusterAction::Status => Ok(ClusterAnswer::View(Box::new(report::gather(&operator).await?))),
         ClusterAction::Add { id, address } => {
             steps::add(&operator, *id, address).await.map(ClusterAnswer::Done)
         }

@@ -208,9 +208,9 @@ async fn diff(mut context: Context, name: &ConfigName, file: Option<&Path>, with
 
 async fn remove(mut context: Context, name: &ConfigName) -> CommandResult {
     find(&mut context, name).await?;
-    context.confirm_write(&format!("delete {}", shown(name)))?;
+    context.confirm_write(&format!("delete {}", full_name(name)))?;
     context.client.delete_config(key(name)).await?;
-    Ok(Output::done(context.json, format!("deleted {}", shown(name))))
+    Ok(Output::done(context.json, format!("deleted {}", full_name(name))))
 }
 
 async fn list(mut context: Context, (namespace, group, pattern): (&str, &str, &str)) -> CommandResult {
@@ -246,14 +246,14 @@ pub(super) fn key(name: &ConfigName) -> (&str, &str, &str) {
     (&name.place.namespace, &name.place.group, &name.data_id)
 }
 
-pub(super) fn shown(name: &ConfigName) -> String {
+pub(super) fn full_name(name: &ConfigName) -> String {
     let (namespace, group, data_id) = key(name);
     format!("{namespace}/{group}/{data_id}")
 }
 
 async fn find(context: &mut Context, name: &ConfigName) -> Result<Config, Failure> {
     let found = context.client.config(key(name)).await?;
-    found.ok_or_else(|| Failure::NotDone(format!("there is no config {}", shown(name))))
+    found.ok_or_else(|| Failure::NotDone(format!("there is no config {}", full_name(name))))
 }
 
 async fn get(mut context: Context, name: &ConfigName) -> CommandResult {
@@ -285,7 +285,7 @@ async fn put(context: &mut Context, name: &ConfigName, new: NewText<'_>) -> Comm
             done => return done,
         }
     }
-    Err(ClientError::Conflict(format!("{} is changed all the time", shown(name))).into())
+    Err(ClientError::Conflict(format!("{} is changed all the time", full_name(name))).into())
 }
 
 async fn try_put(context: &mut Context, name: &ConfigName, new: &NewText<'_>) -> CommandResult {
@@ -295,12 +295,12 @@ async fn try_put(context: &mut Context, name: &ConfigName, new: &NewText<'_>) ->
     if known.is_some() && there.content == new.content && attributes == there.attributes {
         return Ok(Output::done(
             context.json,
-            format!("{} is as it was", shown(name)),
+            format!("{} is as it was", full_name(name)),
         ));
     }
     if known.is_none() && new.if_md5.is_some() {
         // Servers would create the config.
-        return Err(ClientError::Conflict(format!("{} does not exist", shown(name))).into());
+        return Err(ClientError::Conflict(format!("{} does not exist", full_name(name))).into());
     }
     if attributes.kind.is_empty() {
         kind_of(&name.data_id).clone_into(&mut attributes.kind);
@@ -311,7 +311,7 @@ async fn try_put(context: &mut Context, name: &ConfigName, new: &NewText<'_>) ->
     };
     context.confirm_write(&format!(
         "{}{others}\n{}",
-        shown(name),
+        full_name(name),
         difference(&there.content, new.content)
     ))?;
     let condition = match (new.if_md5, &known) {
@@ -326,7 +326,7 @@ async fn try_put(context: &mut Context, name: &ConfigName, new: &NewText<'_>) ->
         condition,
     };
     context.client.publish(key(name), config).await?;
-    let mut done = format!("published {}", shown(name));
+    let mut done = format!("published {}", full_name(name));
     if !new.converted.is_empty() {
         done.push_str(&format!(" {}", new.converted));
     }

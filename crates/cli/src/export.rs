@@ -105,7 +105,7 @@ async fn take(
             Found::Item(item) => {
                 if let Some(why) = target.cannot_hold(&item) {
                     report.leave(Left {
-                        what: item.shown(),
+                        what: item.label(),
                         why: why.to_owned(),
                         is_failure: false,
                     });
@@ -118,7 +118,7 @@ async fn take(
                 let outcome = target
                     .put(&item, how.policy == Policy::Overwrite, dry_run)
                     .await?;
-                report.add(item.shown(), outcome);
+                report.add(item.label(), outcome);
             }
         }
         progress.step();

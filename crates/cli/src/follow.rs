@@ -49,7 +49,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
                 return Ok(Output::json(&status));
             }
             let is_nothing = status.is_null();
-            Ok(Output::text(shown(&status)).no_if(is_nothing))
+            Ok(Output::text(status_text(&status)).no_if(is_nothing))
         }
         FollowCommand::Pause { server } => {
             let mut context = Context::open(server, settings)?;
@@ -131,7 +131,7 @@ fn text(value: &Value, name: &str) -> String {
 }
 
 /// The status as lines: a name and a value.
-fn shown(status: &Value) -> String {
+fn status_text(status: &Value) -> String {
     if status.is_null() {
         return "no other registry is followed\n".to_owned();
     }

@@ -8,7 +8,7 @@ use engine::clock;
 use engine::settings::Settings;
 
 /// Interval of the queries.
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+const POLL_EVERY: Duration = Duration::from_millis(200);
 
 /// Asks whether the server is healthy, until it is or the time limit has passed.
 pub(super) async fn run(command: &HealthCommand, settings: &Settings) -> CommandResult {
@@ -19,7 +19,7 @@ pub(super) async fn run(command: &HealthCommand, settings: &Settings) -> Command
         match context.client.health().await {
             Ok(()) => return Ok(Output::done(context.json, "well")),
             Err(error) if clock::now() >= until => return Err(Failure::from(error)),
-            Err(_) => tokio::time::sleep(LOOK_EVERY).await,
+            Err(_) => tokio::time::sleep(POLL_EVERY).await,
         }
     }
 }

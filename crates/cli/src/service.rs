@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 
 use crate::arguments::naming::{ServiceCommand, ServiceName};
 use crate::arguments::server::Server;
-use crate::{CommandResult, Context, Failure, Output, surroundings, watch};
+use crate::{CommandResult, Context, Failure, Output, callers, watch};
 use client::Instance;
 use engine::settings::Settings;
 
@@ -17,8 +17,8 @@ pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> Comman
             server,
         } => list(open(server)?, namespace, pattern).await,
         ServiceCommand::Get { name, server } => get(open(server)?, name).await,
-        ServiceCommand::Callers { name, server } => surroundings::callers(open(server)?, key(name)).await,
-        ServiceCommand::Lost { server } => surroundings::lost(open(server)?).await,
+        ServiceCommand::Callers { name, server } => callers::callers(open(server)?, key(name)).await,
+        ServiceCommand::Lost { server } => callers::lost(open(server)?).await,
         ServiceCommand::Watch { name, count, server } => {
             watch::service(open(server)?, key(name), *count).await
         }

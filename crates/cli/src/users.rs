@@ -1,6 +1,6 @@
 //! `rnacos user`, `rnacos role` and `rnacos permission`: managing users and their permissions, and setting a new
 //! password for an administrator who has lost it. These commands only work on the machine of a running node, through
-//! its data folder; see `errand`.
+//! its data folder; see `local_command`.
 
 use std::io::Read as _;
 use std::path::Path;
@@ -10,58 +10,58 @@ use crate::arguments::access::{PermissionCommand, RoleCommand, UserCommand};
 use crate::{CommandResult, Failure, Output};
 use domain::access::PasswordHash;
 use engine::clock;
-use engine::errand::{self, Errand, ErrandAnswer};
+use engine::local_command::{self, LocalAnswer, LocalCommand};
 use engine::settings::Settings;
 
 /// Time limit for the answer. A change needs a majority of the nodes.
 const WITHIN: Duration = Duration::from_secs(15);
 /// Interval of the checks for the answer, and for the end of other commands.
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+const POLL_EVERY: Duration = Duration::from_millis(5);
 
 /// Carries out `rnacos user …`.
 pub(crate) fn user(command: UserCommand, settings: &Settings) -> CommandResult {
     let password = |from_input| password(from_input, settings.access.strong_passwords);
     let prepared = match command {
         UserCommand::Add { user, password_stdin } => {
-            password(password_stdin).map(|(hash, made)| (Errand::AddUser { user, hash }, made))
+            password(password_stdin).map(|(hash, made)| (LocalCommand::AddUser { user, hash }, made))
         }
         UserCommand::ResetPassword {
             user,
             password_stdin,
             keep_logins,
         } => password(password_stdin).map(|(hash, made)| {
-            let errand = if keep_logins {
-                Errand::ChangePassword { user, hash }
+            let request = if keep_logins {
+                LocalCommand::ChangePassword { user, hash }
             } else {
-                Errand::ResetPassword { user, hash }
+                LocalCommand::ResetPassword { user, hash }
             };
-            (errand, made)
+            (request, made)
         }),
-        UserCommand::Delete { user } => Ok((Errand::DeleteUser { user }, None)),
-        UserCommand::List => Ok((Errand::Users, None)),
+        UserCommand::Delete { user } => Ok((LocalCommand::DeleteUser { user }, None)),
+        UserCommand::List => Ok((LocalCommand::Users, None)),
     };
-    let (errand, made) = prepared.map_err(Failure::NotDone)?;
-    run(&errand, made, &settings.storage.dir)
+    let (request, made) = prepared.map_err(Failure::NotDone)?;
+    run(&request, made, &settings.storage.dir)
 }
 
 /// Carries out `rnacos role …`.
 pub(crate) fn role(command: RoleCommand, settings: &Settings) -> CommandResult {
-    let errand = match command {
-        RoleCommand::Add { role, user } => Errand::Bind { role, user },
-        RoleCommand::Remove { role, user } => Errand::Unbind { role, user },
-        RoleCommand::List => Errand::Roles,
+    let request = match command {
+        RoleCommand::Add { role, user } => LocalCommand::Bind { role, user },
+        RoleCommand::Remove { role, user } => LocalCommand::Unbind { role, user },
+        RoleCommand::List => LocalCommand::Roles,
     };
-    run(&errand, None, &settings.storage.dir)
+    run(&request, None, &settings.storage.dir)
 }
 
 /// Carries out `rnacos permission …`.
 pub(crate) fn permission(command: PermissionCommand, settings: &Settings) -> CommandResult {
-    let errand = match command {
+    let request = match command {
         PermissionCommand::Grant {
             role,
             resource,
             actions,
-        } => Errand::Grant {
+        } => LocalCommand::Grant {
             role,
             resource,
             actions,
@@ -70,26 +70,26 @@ pub(crate) fn permission(command: PermissionCommand, settings: &Settings) -> Com
             role,
             resource,
             actions,
-        } => Errand::Revoke {
+        } => LocalCommand::Revoke {
             role,
             resource,
             actions,
         },
-        PermissionCommand::List => Errand::Permissions,
+        PermissionCommand::List => LocalCommand::Permissions,
     };
-    run(&errand, None, &settings.storage.dir)
+    run(&request, None, &settings.storage.dir)
 }
 
 /// Sends the request to the node and returns the result. `made` is a newly generated password, which must be shown to the
 /// user.
-fn run(errand: &Errand, made: Option<String>, folder: &Path) -> CommandResult {
-    match ask(errand, folder).map_err(Failure::NotDone)? {
-        Some(ErrandAnswer::Done(mut lines)) => {
+fn run(request: &LocalCommand, made: Option<String>, folder: &Path) -> CommandResult {
+    match ask(request, folder).map_err(Failure::NotDone)? {
+        Some(LocalAnswer::Done(mut lines)) => {
             lines.extend(made.map(|password| format!("password: {password}")));
             let text: String = lines.iter().map(|line| format!("{line}\n")).collect();
             Ok(Output::text(text))
         }
-        Some(ErrandAnswer::Refused(reason)) => Err(Failure::NotDone(reason)),
+        Some(LocalAnswer::Refused(reason)) => Err(Failure::NotDone(reason)),
         None => {
             let made = made.map(|password| format!(" The password will be: {password}"));
             Err(Failure::Unknown(format!(
@@ -105,14 +105,14 @@ fn run(errand: &Errand, made: Option<String>, folder: &Path) -> CommandResult {
 
 /// Requests an administrator's token from the node with this data folder. This requires write access to the folder.
 pub(crate) fn ticket(folder: &Path) -> Option<String> {
-    match ask(&Errand::Ticket, folder) {
-        Ok(Some(ErrandAnswer::Done(lines))) => lines.into_iter().next(),
+    match ask(&LocalCommand::Ticket, folder) {
+        Ok(Some(LocalAnswer::Done(lines))) => lines.into_iter().next(),
         _ => None,
     }
 }
 
 /// Sends a request and returns the node's answer; `None` if there was none in time.
-fn ask(errand: &Errand, folder: &Path) -> Result<Option<ErrandAnswer>, String> {
+fn ask(request: &LocalCommand, folder: &Path) -> Result<Option<LocalAnswer>, String> {
     if !folder.is_dir() {
         return Err(format!(
             "there is no data folder {}: run this on the machine of a node, with its settings (-e FILE or --data-dir DIR)",
@@ -123,21 +123,21 @@ fn ask(errand: &Errand, folder: &Path) -> Result<Option<ErrandAnswer>, String> {
     let begun = clock::now();
     // Held until the answer is read: a second command waits for the first.
     let _reserved = loop {
-        match errand::reserve(folder).map_err(failed)? {
+        match local_command::reserve(folder).map_err(failed)? {
             Some(reserved) => break reserved,
             None if begun.elapsed() >= WITHIN => {
                 return Err("other commands wait for this node, too; try again later".to_owned());
             }
-            None => std::thread::sleep(LOOK_EVERY),
+            None => std::thread::sleep(POLL_EVERY),
         }
     };
-    errand.leave(folder).map_err(failed)?;
+    request.leave(folder).map_err(failed)?;
     let begun = clock::now();
     while begun.elapsed() < WITHIN {
-        if let Some(answer) = ErrandAnswer::take(folder).map_err(failed)? {
+        if let Some(answer) = LocalAnswer::take(folder).map_err(failed)? {
             return Ok(Some(answer));
         }
-        std::thread::sleep(LOOK_EVERY);
+        std::thread::sleep(POLL_EVERY);
     }
     Ok(None)
 }

@@ -159,7 +159,7 @@ fn in_this_crate(directive: &str) -> Option<String> {
 }
 
 /// The name under which log lines show a module of this crate; see [`in_this_crate`].
-fn shown_target(target: &str) -> Option<String> {
+fn public_target(target: &str) -> Option<String> {
     let inner = target.strip_prefix("engine::")?;
     let place = if inner.starts_with("listener") {
         "grpc::"
@@ -220,7 +220,7 @@ impl<'a> MakeWriter<'a> for Writer {
         let target = event.target();
         Line {
             lines: self.lines.clone(),
-            renamed: shown_target(target).map(|shown| (target.to_owned(), shown)),
+            renamed: public_target(target).map(|shown| (target.to_owned(), shown)),
         }
     }
 }
@@ -352,14 +352,14 @@ mod tests {
             assert_eq!(with_defaults(given), format!("h2=error,{given},{added}"));
         }
         assert_eq!(
-            shown_target("engine::cluster::door").as_deref(),
+            public_target("engine::cluster::door").as_deref(),
             Some("rnacos::cluster::door")
         );
         assert_eq!(
-            shown_target("engine::listener").as_deref(),
+            public_target("engine::listener").as_deref(),
             Some("rnacos::grpc::listener")
         );
-        assert_eq!(shown_target("rnacos::http"), None);
+        assert_eq!(public_target("rnacos::http"), None);
     }
 
     #[test]

@@ -2,25 +2,24 @@
 //!
 //! | part | what it does |
 //! |---|---|
-//! | `question` | asks the directory: finds the entry, proves the password, reads the groups |
-//! | `memory` | answers that count for a while, so that an application with many processes asks once |
+//! | `query` | asks the directory: finds the entry, proves the password, reads the groups |
+//! | `cache` | answers that count for a while, so that an application with many processes asks once |
+//! | `single_flight` | lets equal queries wait for the first one, whose answer they then find in the cache |
 //! | `dn` | compares names of entries |
-//!
-//! Equal questions wait for the first one, and find its answer in the memory.
 
+mod cache;
 mod dn;
-mod memory;
-mod question;
-mod turns;
+mod query;
+mod single_flight;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
 
-use self::memory::{Known, Memory};
-use self::question::{Directory, DirectoryAnswer, NoAnswer};
-use self::turns::Turns;
+use self::cache::{Cache, Cached};
+use self::query::{Directory, DirectoryAnswer, NoAnswer};
+use self::single_flight::SingleFlight;
 use crate::SetUpError;
 use domain::access::CompanyLogin;
 use engine::clock;
@@ -30,14 +29,14 @@ use engine::settings::Ldap;
 const WITHIN: Duration = Duration::from_secs(5);
 
 /// Time for which a directory that did not answer is not asked again. Otherwise each login would wait for it.
-const REST: Duration = Duration::from_secs(10);
+const BACKOFF: Duration = Duration::from_secs(10);
 
 /// Logins through the directory.
 #[derive(Debug)]
 pub struct LdapLogins {
     directory: Arc<Directory>,
-    memory: Mutex<Memory>,
-    turns: Turns,
+    cache: Mutex<Cache>,
+    single_flight: SingleFlight,
     /// When the directory has last failed to answer, and why. `None` while it answers.
     silence: Mutex<Option<(Instant, String)>>,
 }
@@ -61,8 +60,8 @@ impl LdapLogins {
     pub fn new(settings: &Ldap) -> Result<LdapLogins, SetUpError> {
         Ok(LdapLogins {
             directory: Arc::new(Directory::new(settings)?),
-            memory: Mutex::default(),
-            turns: Turns::default(),
+            cache: Mutex::default(),
+            single_flight: SingleFlight::default(),
             silence: Mutex::default(),
         })
     }
@@ -85,19 +84,19 @@ impl LdapLogins {
         if password.is_empty() || !is_possible(user) {
             return Ok(Verdict::Refused);
         }
-        if let Some(verdict) = self.recall(user, password) {
+        if let Some(verdict) = self.cached_verdict(user, password) {
             return Ok(verdict);
         }
         let deadline = clock::now() + WITHIN;
-        let turn = self.turns.of(self.memory().mark(user, password));
-        let Ok(_turn) = timeout_at(deadline, turn.begin()).await else {
+        let waiter = self.single_flight.join(self.cache().key_of(user, password));
+        let Ok(_turn) = timeout_at(deadline, waiter.turn()).await else {
             return Ok(self.without_answer(user, password));
         };
         // Whoever had the turn before may have got the answer.
-        if let Some(verdict) = self.recall(user, password) {
+        if let Some(verdict) = self.cached_verdict(user, password) {
             return Ok(verdict);
         }
-        if self.rests() {
+        if self.is_backing_off() {
             return Ok(self.without_answer(user, password));
         }
         match self.directory.ask(user, password, deadline).await {
@@ -105,12 +104,12 @@ impl LdapLogins {
                 self.has_answered();
                 let id: Box<str> = login.company.account.id.as_ref().into();
                 enter(login).await?;
-                self.memory().note_right(user, password, &id, clock::now());
+                self.cache().insert_right(user, password, &id, clock::now());
                 Ok(Verdict::Proven(id))
             }
             Ok(DirectoryAnswer::Refused) => {
                 self.has_answered();
-                self.memory().note_wrong(user, password, clock::now());
+                self.cache().insert_wrong(user, password, clock::now());
                 Ok(Verdict::Refused)
             }
             Err(NoAnswer::Busy) => Ok(self.without_answer(user, password)),
@@ -121,14 +120,14 @@ impl LdapLogins {
         }
     }
 
-    /// True if the answer is known without a question to the directory.
+    /// True if the answer is known without a query to the directory.
     pub fn knows(&self, user: &str, password: &str) -> bool {
-        password.is_empty() || !is_possible(user) || self.recall(user, password).is_some()
+        password.is_empty() || !is_possible(user) || self.cached_verdict(user, password).is_some()
     }
 
     /// Forgets a pair. The caller does not know its account any more.
     pub fn forget(&self, user: &str, password: &str) {
-        self.memory().forget(user, password);
+        self.cache().forget(user, password);
     }
 
     /// Why the directory does not answer; `None` if it does, or was not asked yet.
@@ -136,28 +135,28 @@ impl LdapLogins {
         self.silence().as_ref().map(|(_, why)| why.clone())
     }
 
-    fn recall(&self, user: &str, password: &str) -> Option<Verdict> {
-        match self.memory().recall(user, password, clock::now())? {
-            Known::Right(id) => Some(Verdict::Proven(id)),
-            Known::Wrong => Some(Verdict::Refused),
-            Known::Old(_) => None,
+    fn cached_verdict(&self, user: &str, password: &str) -> Option<Verdict> {
+        match self.cache().get(user, password, clock::now())? {
+            Cached::Right(id) => Some(Verdict::Proven(id)),
+            Cached::Wrong => Some(Verdict::Refused),
+            Cached::Old(_) => None,
         }
     }
 
     /// The answer while the directory gives none: what it said earlier.
     fn without_answer(&self, user: &str, password: &str) -> Verdict {
-        match self.memory().recall(user, password, clock::now()) {
-            Some(Known::Right(id) | Known::Old(id)) => Verdict::Proven(id),
-            Some(Known::Wrong) => Verdict::Refused,
+        match self.cache().get(user, password, clock::now()) {
+            Some(Cached::Right(id) | Cached::Old(id)) => Verdict::Proven(id),
+            Some(Cached::Wrong) => Verdict::Refused,
             None => Verdict::Silent,
         }
     }
 
-    fn rests(&self) -> bool {
+    fn is_backing_off(&self) -> bool {
         let silence = self.silence();
         silence
             .as_ref()
-            .is_some_and(|(since, _)| clock::now() < *since + REST)
+            .is_some_and(|(since, _)| clock::now() < *since + BACKOFF)
     }
 
     fn has_answered(&self) {
@@ -177,8 +176,8 @@ impl LdapLogins {
         *silence = Some((clock::now(), why));
     }
 
-    fn memory(&self) -> MutexGuard<'_, Memory> {
-        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+    fn cache(&self) -> MutexGuard<'_, Cache> {
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn silence(&self) -> MutexGuard<'_, Option<(Instant, String)>> {

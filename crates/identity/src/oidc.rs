@@ -292,7 +292,7 @@ impl OidcLogins {
                 plain(user)
             );
         }
-        let shown = text(&self.settings.shown_claim).unwrap_or(user);
+        let shown = text(&self.settings.display_name_claim).unwrap_or(user);
         Ok(CompanyLogin {
             user: user.trim().to_lowercase().into(),
             company: CompanyUser {

@@ -59,7 +59,7 @@ impl Wanted {
 pub struct Batch {
     /// The items.
     pub items: Vec<Item>,
-    shown: Vec<String>,
+    labels: Vec<String>,
 }
 
 /// Takes what a source hands over, and gives it back in batches.
@@ -107,7 +107,7 @@ impl Intake {
         self.taken += 1;
         match &mut item {
             Item::Namespace(it) => drop(self.declared.insert(it.id.clone())),
-            Item::Config(it) => self.look_at(it),
+            Item::Config(it) => self.prepare_config(it),
             _ => {}
         }
         if let Some(name) = name_of(&item).filter(|name| !self.used.contains(&name.namespace)) {
@@ -150,13 +150,13 @@ impl Intake {
     }
 
     /// Notes the results for the items of a batch.
-    pub fn note(&mut self, shown: Vec<String>, results: Vec<Imported>) {
-        for (shown, imported) in shown.into_iter().zip(results) {
-            self.report.add(shown, imported);
+    pub fn note(&mut self, labels: Vec<String>, results: Vec<Imported>) {
+        for (label, imported) in labels.into_iter().zip(results) {
+            self.report.add(label, imported);
         }
     }
 
-    fn look_at(&mut self, config: &mut Config) {
+    fn prepare_config(&mut self, config: &mut Config) {
         let dropped = config.limit_history(HISTORY_MAX);
         if dropped > 0 {
             self.report.leave(Left {
@@ -178,7 +178,7 @@ impl Intake {
             std::mem::take(&mut self.batch)
         });
         self.batch_bytes += bytes;
-        self.batch.shown.push(item.shown());
+        self.batch.labels.push(item.label());
         self.batch.items.push(item);
         full
     }
@@ -187,7 +187,7 @@ impl Intake {
 impl Batch {
     /// The items, and their names for [`Intake::note`].
     pub fn into_parts(self) -> (Vec<Item>, Vec<String>) {
-        (self.items, self.shown)
+        (self.items, self.labels)
     }
 }
 
@@ -269,10 +269,10 @@ mod tests {
         ] {
             assert!(intake.take(found).is_none());
         }
-        let (items, shown) = intake.end().pop().expect("a batch").into_parts();
+        let (items, labels) = intake.end().pop().expect("a batch").into_parts();
         // Nobody has declared the namespace.
-        assert_eq!(shown, ["config dev/g/a", "namespace dev"]);
-        intake.note(shown, items.iter().map(|_| Outcome::Created.into()).collect());
+        assert_eq!(labels, ["config dev/g/a", "namespace dev"]);
+        intake.note(labels, items.iter().map(|_| Outcome::Created.into()).collect());
         assert_eq!(intake.report.count(Outcome::Created), 2);
         let left: Vec<_> = intake
             .report

@@ -274,7 +274,7 @@ pub struct Instance {
 
 impl Item {
     /// Kind and name, for people.
-    pub fn shown(&self) -> String {
+    pub fn label(&self) -> String {
         match self {
             Item::Namespace(it) => format!("namespace {}", it.id),
             Item::Config(it) => format!("config {}", it.name),

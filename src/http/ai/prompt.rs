@@ -48,7 +48,7 @@ fn summary(name: &str, resource: &Resource) -> Value {
         "editingVersion": resource.draft().map(|stored| &stored.version),
         "reviewingVersion": null,
         "onlineCnt": resource.online().count(),
-        "labels": resource.shown_labels(),
+        "labels": resource.labels_with_latest(),
         "downloadCount": 0,
     })
 }

@@ -45,7 +45,7 @@ fn summary(namespace: &NamespaceId, name: &str, resource: &Resource) -> Value {
         "bizTags": resource.tags.join(","),
         "from": "rnacos",
         "scope": if resource.is_public { "PUBLIC" } else { "PRIVATE" },
-        "labels": resource.shown_labels(),
+        "labels": resource.labels_with_latest(),
         "editingVersion": resource.draft().map(|stored| &stored.version),
         "reviewingVersion": null,
         "onlineCnt": resource.online().count(),

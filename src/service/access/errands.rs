@@ -6,8 +6,8 @@ use super::accounts::AccessFilter;
 use super::{Access, Identity};
 use domain::access::{ADMINISTRATOR, Edit, PasswordHash};
 use domain::model::PageRequest;
-use engine::errand::Errand;
 use engine::error::{Error, Result};
+use engine::local_command::LocalCommand;
 
 /// Address shown in the audit log.
 const HERE: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
@@ -22,40 +22,40 @@ impl Access {
     ///
     /// # Errors
     /// [`Error::Invalid`]: it is impossible. Any other error: trying again may help.
-    pub async fn run(&self, errand: Errand) -> Result<Vec<String>> {
+    pub async fn run(&self, errand: LocalCommand) -> Result<Vec<String>> {
         let who = Identity::Machine;
         let done = match errand {
-            Errand::ResetPassword { user, hash } => {
+            LocalCommand::ResetPassword { user, hash } => {
                 self.replace_hash(&user, &hash, false).await?;
                 format!("the password of {user} was reset")
             }
-            Errand::ChangePassword { user, hash } => {
+            LocalCommand::ChangePassword { user, hash } => {
                 self.replace_hash(&user, &hash, true).await?;
                 format!("the password of {user} was changed, and logins stay valid until they expire")
             }
-            Errand::AddUser { user, hash } => {
+            LocalCommand::AddUser { user, hash } => {
                 self.accounts
                     .add_user(&user, PasswordHash::stored(&hash), &who, HERE)
                     .await?;
                 format!("the user {user} was made")
             }
-            Errand::DeleteUser { user } => {
+            LocalCommand::DeleteUser { user } => {
                 self.must_be_there(&user)?;
                 self.accounts.delete_user(&user, &who, HERE).await?;
                 format!("the user {user} was deleted")
             }
-            Errand::Bind { role, user } => {
+            LocalCommand::Bind { role, user } => {
                 self.accounts.bind(&role, &user, &who, HERE).await?;
                 format!("the role {role} was given to {user}")
             }
-            Errand::Unbind { role, user } => {
+            LocalCommand::Unbind { role, user } => {
                 self.accounts.unbind(&role, user.as_deref(), &who, HERE).await?;
                 format!(
                     "the role {role} was taken from {}",
                     user.as_deref().unwrap_or("everybody")
                 )
             }
-            Errand::Grant {
+            LocalCommand::Grant {
                 role,
                 resource,
                 actions,
@@ -65,7 +65,7 @@ impl Access {
                     .await?;
                 format!("{role} may {actions} {resource}")
             }
-            Errand::Revoke {
+            LocalCommand::Revoke {
                 role,
                 resource,
                 actions,
@@ -75,10 +75,12 @@ impl Access {
                     .await?;
                 format!("{role} may not {actions} {resource} any more")
             }
-            Errand::Ticket => return Ok(vec![self.tickets.give()]),
-            Errand::Users => return Ok(self.accounts.users(&AccessFilter::default(), EVERYTHING).items),
-            Errand::Roles => return Ok(self.binding_lines()),
-            Errand::Permissions => return Ok(self.permission_lines()),
+            LocalCommand::Ticket => return Ok(vec![self.tickets.give()]),
+            LocalCommand::Users => {
+                return Ok(self.accounts.users(&AccessFilter::default(), EVERYTHING).items);
+            }
+            LocalCommand::Roles => return Ok(self.binding_lines()),
+            LocalCommand::Permissions => return Ok(self.permission_lines()),
         };
         tracing::warn!(target: "rnacos::audit", "on this machine: {done}");
         Ok(vec![done])

@@ -98,7 +98,7 @@ impl Follower {
             copy.wrote.clone()
         };
         let discovery = &self.services.naming.registry.discovery;
-        let seen = discovery.look(|registry, _| registry.instance(service, endpoint));
+        let seen = discovery.with_registry(|registry, _| registry.instance(service, endpoint));
         let seen = seen.map(|seen| Registered {
             instance: seen.instance,
             healthy: seen.healthy,

@@ -20,7 +20,7 @@ use super::site::ONLY_HERE;
 use super::theirs::{Counted, Theirs, is_followed};
 use super::{Followed, Note, Side, source};
 use client::{Client, ClientError};
-use domain::follow::{Agreed, NewNames, Step, Without};
+use domain::follow::{Agreed, NewNames, RemovalEffect, Step};
 use domain::model::{ConfigKey, Md5, NamespaceId};
 use domain::state::ReadError;
 use engine::clock;
@@ -401,8 +401,8 @@ impl Follower {
                 }
                 Step::Forget => notes.push((key, None)),
                 Step::OnlyHere => memory.fail(About::Config(key), pair, ONLY_HERE.to_owned()),
-                Step::RemoveFrom(Side::Theirs) => gone_here.push((key, Without::Others)),
-                Step::RemoveFrom(Side::Ours) => gone_there.push((key, Without::Others)),
+                Step::RemoveFrom(Side::Theirs) => gone_here.push((key, RemovalEffect::LeavesOthers)),
+                Step::RemoveFrom(Side::Ours) => gone_there.push((key, RemovalEffect::LeavesOthers)),
                 Step::CopyTo(_) | Step::Settle(_) if memory.has_just_failed(&key, pair) => {}
                 step @ (Step::CopyTo(_) | Step::Settle(_)) => work.push((key, step, pair)),
             }

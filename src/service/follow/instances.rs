@@ -19,7 +19,7 @@ use super::services::{Cache, There, full, withdraw};
 use super::tallies::Tallies;
 use super::{Edit, Followed, Note};
 use client::Client;
-use domain::follow::{Copy, InstanceStep as Step, Registered, Service, Without};
+use domain::follow::{Copy, InstanceStep as Step, Registered, RemovalEffect, Service};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::Sides;
 use domain::state::NAMING_BATCH_MAX;
@@ -82,7 +82,7 @@ struct Found {
     /// Copies here to remove at once.
     replaced: Vec<CopyHere>,
     /// Copies here that are no longer listed, and what their service has without them.
-    gone: Vec<((ServiceKey, Endpoint), Without)>,
+    gone: Vec<((ServiceKey, Endpoint), RemovalEffect)>,
     /// Services that are for different kinds of instances.
     skipped: BTreeSet<ServiceKey>,
 }
@@ -670,11 +670,11 @@ impl Found {
             }
         }
         let without = if !gone.is_empty() && here.clients.len() >= gone.len() {
-            Without::Successors
+            RemovalEffect::Replaced
         } else if !is_kept && gone.len() == here.copies.len() {
-            Without::Nothing
+            RemovalEffect::EmptiesService
         } else {
-            Without::Others
+            RemovalEffect::LeavesOthers
         };
         self.gone.extend(gone.into_iter().map(|place| (place, without)));
         if !there.is_empty() {

@@ -10,7 +10,7 @@ use super::services::{There, full};
 use super::site::ONLY_HERE;
 use super::{Followed, Note, Side};
 use client::Client;
-use domain::follow::{Agreed, Registered, Step, Without};
+use domain::follow::{Agreed, Registered, RemovalEffect, Step};
 use domain::model::{Endpoint, Md5, ServiceKey};
 use domain::naming::Sides;
 
@@ -47,8 +47,8 @@ impl Follower {
                 match self.task.step(pair.0, pair.1, known) {
                     Step::Nothing => memory.succeed_with(|| about(&place)),
                     Step::OnlyHere => memory.fail(about(&place), pair, ONLY_HERE.to_owned()),
-                    Step::RemoveFrom(Side::Theirs) => gone_here.push((place, Without::Others)),
-                    Step::RemoveFrom(Side::Ours) => gone_there.push((place, Without::Others)),
+                    Step::RemoveFrom(Side::Theirs) => gone_here.push((place, RemovalEffect::LeavesOthers)),
+                    Step::RemoveFrom(Side::Ours) => gone_there.push((place, RemovalEffect::LeavesOthers)),
                     step => work.push((place, step)),
                 }
             }

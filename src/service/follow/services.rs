@@ -183,11 +183,15 @@ impl Follower {
         let mut found = BTreeMap::new();
         let names: Vec<&ServiceKey> = names.iter().collect();
         for part in names.chunks(READ_TOGETHER) {
-            self.services.naming.registry.discovery.look(|registry, _| {
-                for name in part {
-                    found.insert((*name).clone(), registry.sides(name));
-                }
-            });
+            self.services
+                .naming
+                .registry
+                .discovery
+                .with_registry(|registry, _| {
+                    for name in part {
+                        found.insert((*name).clone(), registry.sides(name));
+                    }
+                });
         }
         found
     }
@@ -198,7 +202,7 @@ impl Follower {
         let mut after: Option<ServiceKey> = None;
         let discovery = &self.services.naming.registry.discovery;
         loop {
-            let count = discovery.look(|registry, _| {
+            let count = discovery.with_registry(|registry, _| {
                 let names = registry.services(after.as_ref()).take(READ_TOGETHER);
                 let names: Vec<ServiceKey> = names.map(|(name, _)| name.clone()).collect();
                 for name in &names {

@@ -83,7 +83,7 @@ impl Watchable for ServiceKey {
             .naming
             .registry
             .discovery
-            .look(|registry, _| registry.has_instances(key))
+            .with_registry(|registry, _| registry.has_instances(key))
     }
 
     fn look(services: &Services, pattern: &FuzzyPattern) -> Vec<ServiceKey> {
@@ -92,7 +92,7 @@ impl Watchable for ServiceKey {
         let mut found = Vec::new();
         loop {
             let look = |registry: &Registry, _| registry.populated_after(&after, LOOKED_AT);
-            let (names, last) = services.naming.registry.discovery.look(look);
+            let (names, last) = services.naming.registry.discovery.with_registry(look);
             let ours = names.into_iter().filter(|name| pattern.matches(name));
             found.extend(ours.take(MATCHES_MAX + 1 - found.len()));
             match last {

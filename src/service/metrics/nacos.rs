@@ -15,7 +15,7 @@ impl Services {
             .naming
             .registry
             .discovery
-            .look(|registry, _| (registry.listed_count(), registry.instance_count()));
+            .with_registry(|registry, _| (registry.listed_count(), registry.instance_count()));
         let pushes = self.naming.subscribers.naming_push.metrics.state(false);
         let leads = self.cluster.log.consensus().status().leads();
         let long_polls = (waiting as f64 - connections as f64).max(0.0);

@@ -92,7 +92,7 @@ impl ServiceRegistry {
         // An address has one instance in a service (nacos-protocol.md, "Data"). Its previous one in another cluster is
         // removed only after this, so that readers never see the service without it.
         let before = |registry: &Registry, _| registry.persistent_elsewhere(&service, &endpoint);
-        let before = self.discovery.look(before);
+        let before = self.discovery.with_registry(before);
         let command = Command::Naming(NamingCommand::InstancePut {
             service: service.clone(),
             endpoint,
@@ -304,7 +304,7 @@ impl ServiceRegistry {
         let endpoint = self.place_of(&service, &endpoint);
         let known = self
             .discovery
-            .look(|registry, _| registry.instance(&service, &endpoint).is_some());
+            .with_registry(|registry, _| registry.instance(&service, &endpoint).is_some());
         if !known {
             return Err(Error::NotFound("no matched ip found!".to_owned()));
         }
@@ -338,7 +338,7 @@ impl ServiceRegistry {
     /// # Errors
     /// The service has ephemeral instances, or this server checks the cluster; otherwise as for any write.
     pub async fn set_health(&self, service: ServiceKey, endpoint: Endpoint, healthy: bool) -> Result<()> {
-        let (place, cluster, unchecked) = self.discovery.look(|registry, _| {
+        let (place, cluster, unchecked) = self.discovery.with_registry(|registry, _| {
             let place = registry.place_of(&service, &endpoint);
             // As recorded from Nacos, a cluster named in the request decides whether there are checks, even if the
             // instance is in another one.
@@ -409,17 +409,18 @@ impl ServiceRegistry {
     /// As [`Registry::place_of`].
     fn place_of(&self, service: &ServiceKey, there: &Endpoint) -> Endpoint {
         self.discovery
-            .look(|registry, _| registry.place_of(service, there))
+            .with_registry(|registry, _| registry.place_of(service, there))
     }
 
     /// As [`Registry::listed_kind`].
     fn listed_kind(&self, service: &ServiceKey) -> Option<Kind> {
-        self.discovery.look(|registry, _| registry.listed_kind(service))
+        self.discovery
+            .with_registry(|registry, _| registry.listed_kind(service))
     }
 
     /// The kind of instances of a service; `None` for one without instances and settings.
     pub(in crate::service) fn kind(&self, service: &ServiceKey) -> Option<Kind> {
-        self.discovery.look(|registry, _| registry.kind(service))
+        self.discovery.with_registry(|registry, _| registry.kind(service))
     }
 
     fn all_of(&self, service: &ServiceKey, chosen: &Chosen) -> Vec<(Endpoint, Kind)> {
@@ -429,7 +430,7 @@ impl ServiceRegistry {
         };
         let view = self
             .discovery
-            .look(|registry, _| registry.view(service, &everything));
+            .with_registry(|registry, _| registry.view(service, &everything));
         let hosts = view.unwrap_or_default().hosts.into_iter();
         let hosts = hosts.map(|(endpoint, seen)| (endpoint, Kind::of(seen.ephemeral)));
         hosts

@@ -249,7 +249,8 @@ impl NamingClient {
 
     /// Services in which the connection has registered instances.
     pub fn registered(&self) -> Vec<ServiceKey> {
-        self.discovery.look(|registry, _| registry.services_of(&self.id))
+        self.discovery
+            .with_registry(|registry, _| registry.services_of(&self.id))
     }
 
     /// Number of subscriptions.

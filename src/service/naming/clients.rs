@@ -187,7 +187,7 @@ impl Subscribers {
         ip: Option<&str>,
         port: Option<u16>,
     ) -> Vec<(String, Endpoint)> {
-        let found: BTreeSet<_> = self.registry.discovery.look(|registry, _| {
+        let found: BTreeSet<_> = self.registry.discovery.with_registry(|registry, _| {
             let all = registry.publishers(service);
             let meant = all.filter(|(endpoint, ..)| {
                 ip.is_none_or(|ip| *endpoint.ip == *ip) && port.is_none_or(|port| endpoint.port == port)

@@ -164,7 +164,7 @@ impl HealthReports {
     fn here(&self, instances: &[InstanceKey]) -> Vec<HealthReport> {
         let mut reports = Vec::with_capacity(instances.len());
         for some in instances.chunks(LOOK_AT_ONCE) {
-            self.registry.discovery.look(|registry, now_ms| {
+            self.registry.discovery.with_registry(|registry, now_ms| {
                 reports.extend(some.iter().map(|(service, endpoint)| {
                     let facts = registry.health_facts(service, endpoint);
                     let age = |at_ms: u64| now_ms.saturating_sub(at_ms);

@@ -136,7 +136,7 @@ impl ServiceRegistry {
         visible: &Visible,
     ) -> (usize, Vec<ServiceKey>) {
         bugs::page(&mut window);
-        self.discovery.look(|registry, _| {
+        self.discovery.with_registry(|registry, _| {
             let Some(services) = registry.listed_in(namespace, group) else {
                 return (0, Vec::new());
             };
@@ -180,7 +180,7 @@ impl ServiceRegistry {
         // A longer page is collected below, so that requests of clients are served in between.
         let is_short = window.take <= SCAN_AT_ONCE;
         if is_short && wanted.takes_all() && visible.is_everything() {
-            return self.discovery.look(|registry, _| {
+            return self.discovery.with_registry(|registry, _| {
                 let shown = registry.listed_from(namespace, window.skip).take(window.take);
                 let shown = shown.map(|service| listed(registry, service));
                 (registry.listed_count_of(namespace), shown.collect())
@@ -216,7 +216,7 @@ impl ServiceRegistry {
             Some(namespace) => vec![namespace.clone()],
             None => {
                 let look = |registry: &Registry, _| registry.listed_namespaces().collect();
-                self.discovery.look(look)
+                self.discovery.with_registry(look)
             }
         };
         let part = NamePart::new(part, false);
@@ -235,7 +235,7 @@ impl ServiceRegistry {
     /// Visits every listed service.
     pub(in crate::service) fn scan_all(&self, mut visit: impl FnMut(&Registry, &ServiceKey)) {
         let look = |registry: &Registry, _| registry.listed_namespaces().collect::<Vec<_>>();
-        for namespace in self.discovery.look(look) {
+        for namespace in self.discovery.with_registry(look) {
             self.scan(&namespace, &mut visit);
         }
     }
@@ -243,7 +243,7 @@ impl ServiceRegistry {
     fn scan(&self, namespace: &NamespaceId, mut visit: impl FnMut(&Registry, &ServiceKey)) {
         let mut last: Option<ServiceKey> = None;
         loop {
-            let (seen, next) = self.discovery.look(|registry, _| {
+            let (seen, next) = self.discovery.with_registry(|registry, _| {
                 let (mut seen, mut next) = (0, None);
                 for service in registry.listed_after(namespace, last.as_ref()).take(SCAN_AT_ONCE) {
                     visit(registry, service);
@@ -261,7 +261,7 @@ impl ServiceRegistry {
 
     /// A service with its settings and clusters; `None` if it is not listed.
     pub fn describe(&self, service: &ServiceKey) -> Option<Described> {
-        self.discovery.look(|registry, _| {
+        self.discovery.with_registry(|registry, _| {
             if !registry.is_listed(service) {
                 return None;
             }
@@ -309,7 +309,7 @@ impl ServiceRegistry {
         cluster: Option<&str>,
         window: Window,
     ) -> Result<(usize, Vec<ListedInstance>)> {
-        self.discovery.look(|registry, _| {
+        self.discovery.with_registry(|registry, _| {
             if !registry.is_listed(service) {
                 let text = format!("service {} is not found!", service.grouped());
                 return Err(Error::NotFound(text));

@@ -24,7 +24,7 @@ impl ServiceRegistry {
                 .needs_level(ACCESS_LEVEL, "an end of the time out needs")?;
         }
         let mut services = BTreeMap::<ServiceKey, Vec<Endpoint>>::new();
-        self.discovery.look(|registry, _| {
+        self.discovery.with_registry(|registry, _| {
             for (service, endpoint) in chosen {
                 let place = registry.place_of(&service, &endpoint);
                 if registry.instance(&service, &place).is_some() {
@@ -49,7 +49,7 @@ impl ServiceRegistry {
 
     /// Times at which these instances are enabled again automatically, ms since 1970.
     pub fn put_back_times(&self, service: &ServiceKey, places: &[&Endpoint]) -> Vec<Option<i64>> {
-        self.discovery.look(|registry, _| {
+        self.discovery.with_registry(|registry, _| {
             let set = registry.overlay(service);
             let until = |place: &&Endpoint| set?.instances.get(*place)?.until_ms;
             places.iter().map(until).collect()

@@ -44,12 +44,13 @@ impl ServiceRegistry {
 impl Subscribers {
     /// Collects all numbers. Visits all services.
     pub fn naming_metrics(&self) -> NamingMetrics {
-        let (services, instances, connections, kept, own) = self.registry.discovery.look(|registry, _| {
-            let (connections, kept) = registry.connection_counts();
-            let own = registry.own_records();
-            let (services, instances) = (registry.listed_count(), registry.instance_count());
-            (services, instances, connections, kept, own)
-        });
+        let (services, instances, connections, kept, own) =
+            self.registry.discovery.with_registry(|registry, _| {
+                let (connections, kept) = registry.connection_counts();
+                let own = registry.own_records();
+                let (services, instances) = (registry.listed_count(), registry.instance_count());
+                (services, instances, connections, kept, own)
+            });
         let mut of_services = Vec::new();
         self.registry.scan_all(|registry, service| {
             let all = registry.instances(service);
@@ -88,7 +89,7 @@ impl Subscribers {
         let (services, instances) = self
             .registry
             .discovery
-            .look(|registry, _| (registry.listed_count(), registry.instance_count()));
+            .with_registry(|registry, _| (registry.listed_count(), registry.instance_count()));
         let figures = self.registry.discovery.figures();
         for (family, value) in [
             (&names::NAMING_SERVICES, services),

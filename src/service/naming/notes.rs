@@ -47,7 +47,7 @@ impl Services {
         let note = |service: &ServiceKey| {
             let over_grpc = subscribers.naming_push.subscribers_of(service).len();
             let over_udp = subscribers.udp_push.subscribers_of(now, service).len();
-            let oldest_ms = self.naming.registry.discovery.look(|registry, now_ms| {
+            let oldest_ms = self.naming.registry.discovery.with_registry(|registry, now_ms| {
                 let failing = registry
                     .instances(service)
                     .filter(|(_, seen)| !seen.healthy && seen.instance.enabled);

@@ -12,7 +12,9 @@ impl ServiceRegistry {
     /// This node does not know all instances yet. The query can safely be repeated.
     pub fn view(&self, service: &ServiceKey, filter: &Filter) -> Result<View> {
         self.is_ready_for(service)?;
-        let view = self.discovery.look(|registry, _| registry.view(service, filter));
+        let view = self
+            .discovery
+            .with_registry(|registry, _| registry.view(service, filter));
         Ok(view.unwrap_or_default())
     }
 
@@ -21,7 +23,7 @@ impl ServiceRegistry {
     /// # Errors
     /// There is no such instance.
     pub fn instance(&self, service: &ServiceKey, endpoint: &Endpoint) -> Result<InstanceView> {
-        let found = self.discovery.look(|registry, _| {
+        let found = self.discovery.with_registry(|registry, _| {
             registry.instance(service, endpoint).ok_or_else(|| {
                 let filter = Filter {
                     clusters: (&*endpoint.cluster).into(),
@@ -47,7 +49,7 @@ impl ServiceRegistry {
 
     /// True if an ephemeral instance has this address.
     pub fn has_ephemeral(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
-        self.discovery.look(|registry, _| {
+        self.discovery.with_registry(|registry, _| {
             let found = registry.instance(service, &registry.place_of(service, endpoint));
             found.is_some_and(|seen| seen.ephemeral)
         })

@@ -155,7 +155,7 @@ impl Courier {
         };
         let registry = &services.naming.registry.discovery;
         let has_instances =
-            |service: &ServiceKey| registry.look(|registry, _| registry.has_instances(service));
+            |service: &ServiceKey| registry.with_registry(|registry, _| registry.has_instances(service));
         let reported = &self.progress.troubles;
         let (news, after) = troubles::news(&self.hook.filter, reported, &present, has_instances);
         if after == *reported {

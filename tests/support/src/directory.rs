@@ -193,7 +193,7 @@ fn search(request: &[u8], shared: &Shared) -> Vec<Vec<u8>> {
     };
     let mut answers: Vec<_> = found[..shown]
         .iter()
-        .map(|entry| shown_entry(entry, &wanted))
+        .map(|entry| encode_entry(entry, &wanted))
         .collect();
     let code = match (shown < found.len(), scope == 0 && found.is_empty()) {
         (true, _) => 4,
@@ -204,7 +204,7 @@ fn search(request: &[u8], shared: &Shared) -> Vec<Vec<u8>> {
     answers
 }
 
-fn shown_entry(entry: &MockEntry, wanted: &[String]) -> Vec<u8> {
+fn encode_entry(entry: &MockEntry, wanted: &[String]) -> Vec<u8> {
     let names: BTreeSet<&str> = entry.attributes.iter().map(|(name, _)| name.as_str()).collect();
     let is_wanted = |name: &&str| wanted.iter().any(|one| one.eq_ignore_ascii_case(name));
     let attributes = names.into_iter().filter(is_wanted).map(|name| {

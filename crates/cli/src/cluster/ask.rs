@@ -19,7 +19,7 @@ use engine::error::with_causes;
 const DIAL_WITHIN: Duration = Duration::from_secs(2);
 
 /// Time limit for a status query.
-const LOOK_WITHIN: Duration = Duration::from_secs(3);
+const STATUS_WITHIN: Duration = Duration::from_secs(3);
 
 /// Time limit for one attempt at a change. The called node works on it for up to 10 s.
 const CHANGE_WITHIN: Duration = Duration::from_secs(12);
@@ -68,7 +68,7 @@ impl Operator {
 
     /// The status of the node at `address`.
     pub(super) async fn status(&self, address: &str, target: Target) -> Result<StatusReport, Obstacle> {
-        let (kind, sentence) = match self.call(address, target, &Call::Status, LOOK_WITHIN).await {
+        let (kind, sentence) = match self.call(address, target, &Call::Status, STATUS_WITHIN).await {
             Ok(CallReply::Status(report)) => return Ok(*report),
             Ok(CallReply::Refused(refused)) => (ObstacleKind::Busy, refused.sentence),
             Ok(_) => (

@@ -84,7 +84,7 @@ pub struct MemberView {
 }
 
 /// Asks one member, then the leader it reports, then all members.
-pub(super) async fn look(operator: &Operator) -> Result<View, Failure> {
+pub(super) async fn gather(operator: &Operator) -> Result<View, Failure> {
     let first = operator.first_status().await?;
     let mut base = first.clone();
     // Only the leader knows the current membership; an isolated or removed member has an outdated one. If a member

@@ -10,7 +10,7 @@ use domain::model::Md5;
 use engine::clock;
 
 /// Interval of the queries.
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+const POLL_EVERY: Duration = Duration::from_millis(200);
 
 /// Waits until every client has the content. Lists those that do not have it in time. `before` are the clients that
 /// listened before the content was published: one that has stopped listening does not have it.
@@ -35,7 +35,7 @@ pub(super) async fn wait(
             drop(progress);
             return Ok(Output::done(context.json, sentence(&now, &late)).no_if(!has_all));
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_EVERY).await;
     }
 }
 

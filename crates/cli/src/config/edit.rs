@@ -8,7 +8,7 @@ use std::process::Command;
 
 use crate::arguments::config::ConfigName;
 use crate::config::text_file::read_config;
-use crate::config::{difference, key, shown};
+use crate::config::{difference, full_name, key};
 use crate::{CommandResult, Context, Failure, Output, profile};
 use client::{ClientError, Condition, Config, NewConfig};
 use domain::archive::kind_of;
@@ -65,18 +65,22 @@ async fn publish(
     let mut was_merged = false;
     loop {
         if text == content(there) {
-            return Ok(Published::Done(format!("{} is as it was", shown(name))));
+            return Ok(Published::Done(format!("{} is as it was", full_name(name))));
         }
-        context.confirm_write(&format!("{}\n{}", shown(name), difference(content(there), text)))?;
+        context.confirm_write(&format!(
+            "{}\n{}",
+            full_name(name),
+            difference(content(there), text)
+        ))?;
         match publish_over(context, name, message, there.as_ref(), text).await {
             Ok(()) if was_merged => {
                 let sentence = format!(
                     "published {}, merged with what somebody else had changed meanwhile",
-                    shown(name)
+                    full_name(name)
                 );
                 return Ok(Published::Done(sentence));
             }
-            Ok(()) => return Ok(Published::Done(format!("published {}", shown(name)))),
+            Ok(()) => return Ok(Published::Done(format!("published {}", full_name(name)))),
             Err(ClientError::Conflict(_)) => {}
             Err(error) => return Err(error.into()),
         }

@@ -169,7 +169,7 @@ impl PublishPlan {
     }
 
     /// One line for each write.
-    fn shown(&self) -> String {
+    fn describe(&self) -> String {
         let new = self.new.iter().map(|it| match it.doubt() {
             None => format!("+ {}\n", it.name()),
             Some(doubt) => format!("+ {} ({doubt})\n", it.name()),
@@ -326,7 +326,7 @@ async fn write(
     notes: &str,
 ) -> CommandResult {
     let (all, mut counts) = (plan.writes(), plan.counts(namespace));
-    let shown = format!("{notes}{}", plan.shown());
+    let shown = format!("{notes}{}", plan.describe());
     // Servers accept configs in a namespace that does not exist, and then no list shows them.
     let is_new = all > 0 && !is_known(&mut context, namespace).await?;
     if is_new {

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use self::review::{Review, escape_lines};
 use super::text_file::read_config;
-use super::{difference, key, shown};
+use super::{difference, full_name, key};
 use crate::arguments::config::ConfigName;
 use crate::confirm::{Confirmer, confirm};
 use crate::output::field;
@@ -58,7 +58,7 @@ pub(super) async fn propose(mut context: Context, proposed: Proposed<'_>) -> Com
         Some(text) => escape_lines(&difference(live, text)),
         None => "it would be deleted".to_owned(),
     };
-    context.confirm_write(&format!("propose {}{when}\n{effect}", shown(name)))?;
+    context.confirm_write(&format!("propose {}{when}\n{effect}", full_name(name)))?;
     let mut change = json!({
         "namespaceId": namespace,
         "groupName": group,
@@ -85,7 +85,7 @@ pub(super) async fn propose(mut context: Context, proposed: Proposed<'_>) -> Com
     let id = made["id"].as_u64().unwrap_or_default();
     Ok(Output::done(
         context.json,
-        format!("proposed {} with number {id}{when}", shown(name)),
+        format!("proposed {} with number {id}{when}", full_name(name)),
     ))
 }
 

@@ -115,7 +115,7 @@ impl Target {
         };
         match done {
             Err(error @ (ClientError::Unreachable(_) | ClientError::NotAllowed(_))) => {
-                Err(Failure::NotDone(format!("{}: {error}", item.shown())))
+                Err(Failure::NotDone(format!("{}: {error}", item.label())))
             }
             Err(error) => Ok(Imported::new(Outcome::Refused, error.to_string())),
             Ok(outcome) => Ok(outcome),

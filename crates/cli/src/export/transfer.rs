@@ -79,7 +79,7 @@ async fn take(mut found: Receiver<Found>, file: &File) -> io::Result<Report> {
             Found::Left(left) => report.leave(left),
             Found::Configs(_) => continue,
             Found::Item(item) => {
-                let shown = item.shown();
+                let shown = item.label();
                 if let Some(written) = writer.take(item)? {
                     add(&mut report, shown, written);
                 }

@@ -21,11 +21,11 @@ pub(crate) fn output(report: &Report, json: bool, is_dry_run: bool) -> Output {
     if json {
         return Output::json(&report.json(is_dry_run));
     }
-    Output::text(shown(report, is_dry_run))
+    Output::text(report_text(report, is_dry_run))
 }
 
 /// The items, a line each, and their counts.
-fn shown(report: &Report, is_dry_run: bool) -> String {
+fn report_text(report: &Report, is_dry_run: bool) -> String {
     let mut text = String::new();
     let mut line = |sign: char, what: &str, why: &str| {
         let why = if why.is_empty() {

@@ -22,7 +22,7 @@ type Sender = SendRequest<Full<Bytes>>;
 /// Opens a connection over which requests can be sent.
 pub(super) async fn connect(route: &Route) -> Result<Sender> {
     let within = route.limits.connect;
-    match timeout(within, connect_at_leisure(route)).await {
+    match timeout(within, connect_without_timeout(route)).await {
         Ok(connected) => connected,
         Err(_) => Err(unreachable(
             &route.url,
@@ -31,7 +31,7 @@ pub(super) async fn connect(route: &Route) -> Result<Sender> {
     }
 }
 
-async fn connect_at_leisure(route: &Route) -> Result<Sender> {
+async fn connect_without_timeout(route: &Route) -> Result<Sender> {
     let url = &route.url;
     let tls = route.tls.as_ref().filter(|_| url.is_tls);
     let why = |why: String| unreachable(url, why);

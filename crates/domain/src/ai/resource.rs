@@ -461,7 +461,7 @@ impl Resource {
     }
 
     /// The labels as clients see them, with [`LATEST`].
-    pub fn shown_labels(&self) -> BTreeMap<Box<str>, Box<str>> {
+    pub fn labels_with_latest(&self) -> BTreeMap<Box<str>, Box<str>> {
         let latest = self
             .latest()
             .map(|stored| (LATEST.into(), stored.version.clone()));
@@ -524,11 +524,14 @@ mod tests {
         assert_eq!(resource.latest().map(|stored| &*stored.version), Some("1.0.0"));
         resource.take_offline("1.0.0", 5).expect("it was published");
         assert_eq!(
-            resource.shown_labels().get(LATEST).map(|version| &**version),
+            resource
+                .labels_with_latest()
+                .get(LATEST)
+                .map(|version| &**version),
             Some("0.0.1")
         );
         resource.take_offline("0.0.1", 5).expect("it was published");
-        assert!(resource.shown_labels().is_empty());
+        assert!(resource.labels_with_latest().is_empty());
         assert_eq!(
             resource.make_draft(Some("1.0.0"), false, content("z")),
             Err(ResourceRefusal::Exists("1.0.0".into()))

@@ -183,7 +183,7 @@ impl Store {
         let mut from = Some(ConfigId(0));
         while let Some(id) = from {
             let mut keys = Vec::new();
-            from = self.look(&query.namespace, id, |piece| {
+            from = self.visit_piece(&query.namespace, id, |piece| {
                 let wanted = piece.iter().filter(|name| names.meet(name));
                 keys.extend(wanted.map(|name| name.key.clone()));
             });
@@ -209,7 +209,7 @@ impl Store {
     pub fn for_each_key(&self, namespace: &NamespaceId, mut found: impl FnMut(&ConfigKey)) {
         let mut from = Some(ConfigId(0));
         while let Some(id) = from {
-            from = self.look(namespace, id, |piece| {
+            from = self.visit_piece(namespace, id, |piece| {
                 piece.iter().for_each(|name| found(&name.key))
             });
         }
@@ -266,7 +266,7 @@ impl Store {
                 break;
             }
             let mut keys = Vec::new();
-            from = self.look(&query.namespace, id, |piece| {
+            from = self.visit_piece(&query.namespace, id, |piece| {
                 for name in piece.iter().filter(|name| names.meet(name)) {
                     if count >= wanted.start && items.len() + keys.len() < wanted.len() {
                         keys.push(name.key.clone());
@@ -301,7 +301,12 @@ impl Store {
 
     /// Calls `seen` with the names of one piece from an id on, and returns the id at which the next piece begins. The
     /// lock is released in between, so that the applier can continue.
-    fn look(&self, namespace: &NamespaceId, from: ConfigId, seen: impl FnOnce(&[Name])) -> Option<ConfigId> {
+    fn visit_piece(
+        &self,
+        namespace: &NamespaceId,
+        from: ConfigId,
+        seen: impl FnOnce(&[Name]),
+    ) -> Option<ConfigId> {
         let index = read(&self.index);
         let piece = index.get(namespace)?.from(from);
         seen(piece);

@@ -33,7 +33,7 @@ pub use instances::{Copy, Listed, Made, Service, Step as InstanceStep, changes};
 pub use mapping::{GROUP as MAPPING_GROUP, merged};
 pub use new_names::NewNames;
 pub use pauses::pause;
-pub use removals::{Judged, Removals, Without};
+pub use removals::{Judged, RemovalEffect, Removals};
 pub use sides::{Agreed, Side, Step, compare, mirror};
 pub use task::{Edit, FollowRefusal, Followed, Note, Phase, Report, TEXT_BYTES_MAX, Task};
 

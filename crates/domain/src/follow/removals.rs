@@ -19,16 +19,16 @@ const AGAIN_MS: u64 = 30_000;
 /// Time within which removals count together, ms.
 const TOGETHER_MS: u64 = 60_000;
 
-/// What readers have without a missing thing.
+/// What a removal means for readers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Without {
-    /// Other things.
-    Others,
-    /// A service without instances.
-    Nothing,
-    /// At least as many instances of applications here as the service misses copies. They have probably moved, and have
-    /// another address here.
-    Successors,
+pub enum RemovalEffect {
+    /// Other configs or instances remain.
+    LeavesOthers,
+    /// A service is left without instances.
+    EmptiesService,
+    /// At least as many instances have registered here as the service misses copies. The applications have probably
+    /// moved, and have another address here.
+    Replaced,
 }
 
 /// What was missing and what was removed a moment ago, for one kind of things on one side.
@@ -45,7 +45,7 @@ pub struct Removals<K> {
 struct Removed {
     at_ms: u64,
     count: usize,
-    /// Those of them that have no successors.
+    /// Those of them that were not replaced.
     lost: usize,
 }
 
@@ -83,7 +83,7 @@ impl<K: Ord + Clone> Removals<K> {
     pub fn judge(
         &mut self,
         now_ms: u64,
-        missing: Vec<(K, Without)>,
+        missing: Vec<(K, RemovalEffect)>,
         kept: usize,
         confirmed: Option<u64>,
     ) -> Judged<K> {
@@ -92,8 +92,8 @@ impl<K: Ord + Clone> Removals<K> {
         {
             self.recent.pop_front();
         }
-        let is_lost = |without: Without| without != Without::Successors;
-        let lost_now = missing.iter().filter(|(_, without)| is_lost(*without)).count();
+        let is_lost = |effect: RemovalEffect| effect != RemovalEffect::Replaced;
+        let lost_now = missing.iter().filter(|(_, effect)| is_lost(*effect)).count();
         let is_confirmed = confirmed.is_some_and(|confirmed| lost_now as u64 <= confirmed);
         let lost = lost_now + self.recent.iter().map(|removed| removed.lost).sum::<usize>();
         let together = missing.len() + self.recent.iter().map(|removed| removed.count).sum::<usize>();
@@ -101,13 +101,13 @@ impl<K: Ord + Clone> Removals<K> {
         let is_much = together > 1 && together * 10 > kept + together;
         let before = std::mem::take(&mut self.waiting);
         let (mut remove, mut lost, mut asked) = (Vec::new(), 0, 0);
-        for (thing, without) in missing {
+        for (thing, effect) in missing {
             let since_ms = before.get(&thing).copied().unwrap_or(now_ms);
             let is_listed_again = confirmed.is_some() && now_ms - since_ms >= AGAIN_MS;
-            let is_sure = is_listed_again || !(is_much || without == Without::Nothing);
-            let needs_operator = is_most && is_lost(without);
-            if (is_confirmed && is_lost(without)) || (is_sure && !needs_operator) {
-                lost += usize::from(is_lost(without));
+            let is_sure = is_listed_again || !(is_much || effect == RemovalEffect::EmptiesService);
+            let needs_operator = is_most && is_lost(effect);
+            if (is_confirmed && is_lost(effect)) || (is_sure && !needs_operator) {
+                lost += usize::from(is_lost(effect));
                 remove.push(thing);
             } else {
                 asked += usize::from(needs_operator);
@@ -133,10 +133,10 @@ impl<K: Ord + Clone> Removals<K> {
 mod tests {
     use super::*;
 
-    use super::Without::{Nothing, Others, Successors};
+    use super::RemovalEffect::{EmptiesService, LeavesOthers, Replaced};
 
-    fn missing(range: std::ops::Range<u32>, without: Without) -> Vec<(u32, Without)> {
-        range.map(|thing| (thing, without)).collect()
+    fn missing(range: std::ops::Range<u32>, effect: RemovalEffect) -> Vec<(u32, RemovalEffect)> {
+        range.map(|thing| (thing, effect)).collect()
     }
 
     fn counts(judged: &Judged<u32>) -> (usize, usize, usize) {
@@ -146,11 +146,11 @@ mod tests {
     #[test]
     fn a_single_removal_is_carried_out_at_once() {
         let mut removals = Removals::default();
-        let judged = removals.judge(0, missing(0..1, Others), 1, Some(0));
+        let judged = removals.judge(0, missing(0..1, LeavesOthers), 1, Some(0));
         assert_eq!(judged.remove, [0]);
         let mut removals = Removals::default();
         assert_eq!(
-            counts(&removals.judge(0, missing(0..10, Others), 90, Some(0))),
+            counts(&removals.judge(0, missing(0..10, LeavesOthers), 90, Some(0))),
             (10, 0, 0)
         );
     }
@@ -159,26 +159,26 @@ mod tests {
     fn what_empties_a_service_must_be_missing_for_half_a_minute() {
         let mut removals = Removals::default();
         assert_eq!(
-            counts(&removals.judge(0, missing(0..1, Nothing), 99, Some(0))),
+            counts(&removals.judge(0, missing(0..1, EmptiesService), 99, Some(0))),
             (0, 1, 0)
         );
         assert_eq!(
-            counts(&removals.judge(29_999, missing(0..1, Nothing), 99, Some(0))),
+            counts(&removals.judge(29_999, missing(0..1, EmptiesService), 99, Some(0))),
             (0, 1, 0)
         );
         assert_eq!(
-            counts(&removals.judge(30_000, missing(0..1, Nothing), 99, Some(0))),
+            counts(&removals.judge(30_000, missing(0..1, EmptiesService), 99, Some(0))),
             (1, 0, 0)
         );
         // It was there again in between.
         let mut removals = Removals::default();
         assert_eq!(
-            counts(&removals.judge(0, missing(0..1, Nothing), 99, Some(0))),
+            counts(&removals.judge(0, missing(0..1, EmptiesService), 99, Some(0))),
             (0, 1, 0)
         );
         assert_eq!(counts(&removals.judge(10_000, vec![], 100, Some(0))), (0, 0, 0));
         assert_eq!(
-            counts(&removals.judge(30_000, missing(0..1, Nothing), 99, Some(0))),
+            counts(&removals.judge(30_000, missing(0..1, EmptiesService), 99, Some(0))),
             (0, 1, 0)
         );
     }
@@ -187,17 +187,17 @@ mod tests {
     fn only_a_complete_list_is_another_list() {
         let mut removals = Removals::default();
         assert_eq!(
-            counts(&removals.judge(0, missing(0..1, Nothing), 99, Some(0))),
+            counts(&removals.judge(0, missing(0..1, EmptiesService), 99, Some(0))),
             (0, 1, 0)
         );
         assert_eq!(
-            counts(&removals.judge(31_000, missing(0..1, Nothing), 99, None)),
+            counts(&removals.judge(31_000, missing(0..1, EmptiesService), 99, None)),
             (0, 1, 0)
         );
-        let one_more = [missing(0..1, Nothing), missing(1..2, Others)].concat();
+        let one_more = [missing(0..1, EmptiesService), missing(1..2, LeavesOthers)].concat();
         assert_eq!(counts(&removals.judge(32_000, one_more, 98, None)), (1, 1, 0));
         assert_eq!(
-            counts(&removals.judge(33_000, missing(0..1, Nothing), 98, Some(0))),
+            counts(&removals.judge(33_000, missing(0..1, EmptiesService), 98, Some(0))),
             (1, 0, 0)
         );
     }
@@ -206,19 +206,19 @@ mod tests {
     fn more_than_a_tenth_within_a_minute_waits() {
         let mut removals = Removals::default();
         assert_eq!(
-            counts(&removals.judge(0, missing(0..10, Others), 90, Some(0))),
+            counts(&removals.judge(0, missing(0..10, LeavesOthers), 90, Some(0))),
             (10, 0, 0)
         );
         assert_eq!(
-            counts(&removals.judge(1_000, missing(10..11, Others), 89, Some(0))),
+            counts(&removals.judge(1_000, missing(10..11, LeavesOthers), 89, Some(0))),
             (0, 1, 0)
         );
         assert_eq!(
-            counts(&removals.judge(31_000, missing(10..11, Others), 89, Some(0))),
+            counts(&removals.judge(31_000, missing(10..11, LeavesOthers), 89, Some(0))),
             (1, 0, 0)
         );
         assert_eq!(
-            counts(&removals.judge(92_000, missing(11..15, Others), 85, Some(0))),
+            counts(&removals.judge(92_000, missing(11..15, LeavesOthers), 85, Some(0))),
             (4, 0, 0)
         );
     }
@@ -226,18 +226,18 @@ mod tests {
     #[test]
     fn the_last_applications_can_move_to_other_addresses() {
         let mut removals = Removals::default();
-        let last = || missing(0..5, Successors);
+        let last = || missing(0..5, Replaced);
         assert_eq!(counts(&removals.judge(0, last(), 0, Some(0))), (0, 5, 0));
         assert_eq!(counts(&removals.judge(30_000, last(), 0, Some(0))), (5, 0, 0));
         // What has no successors still needs an operator, and does not keep the others waiting.
         let mut removals = Removals::default();
-        let both = || [last(), missing(5..8, Others)].concat();
+        let both = || [last(), missing(5..8, LeavesOthers)].concat();
         assert_eq!(counts(&removals.judge(0, both(), 1, Some(0))), (0, 5, 3));
         assert_eq!(counts(&removals.judge(30_000, both(), 1, Some(0))), (5, 0, 3));
         // One of many goes at once, as before.
         let mut removals = Removals::default();
         assert_eq!(
-            counts(&removals.judge(0, missing(0..1, Successors), 20, Some(0))),
+            counts(&removals.judge(0, missing(0..1, Replaced), 20, Some(0))),
             (1, 0, 0)
         );
     }
@@ -247,23 +247,23 @@ mod tests {
         let mut removals = Removals::default();
         for now_ms in [0, 40_000, 3_600_000] {
             assert_eq!(
-                counts(&removals.judge(now_ms, missing(0..51, Others), 49, Some(0))),
+                counts(&removals.judge(now_ms, missing(0..51, LeavesOthers), 49, Some(0))),
                 (0, 0, 51)
             );
         }
         // What is missing besides was not confirmed.
-        let judged = removals.judge(3_600_001, missing(0..52, Others), 48, Some(51));
+        let judged = removals.judge(3_600_001, missing(0..52, LeavesOthers), 48, Some(51));
         assert_eq!(counts(&judged), (0, 0, 52));
-        let judged = removals.judge(3_600_002, missing(0..51, Others), 49, Some(51));
+        let judged = removals.judge(3_600_002, missing(0..51, LeavesOthers), 49, Some(51));
         assert_eq!(counts(&judged), (51, 0, 0));
         // Most of it came back by itself.
         let mut removals = Removals::default();
         assert_eq!(
-            counts(&removals.judge(0, missing(0..51, Others), 49, Some(0))),
+            counts(&removals.judge(0, missing(0..51, LeavesOthers), 49, Some(0))),
             (0, 0, 51)
         );
         assert_eq!(
-            counts(&removals.judge(60_000, missing(0..20, Others), 80, Some(0))),
+            counts(&removals.judge(60_000, missing(0..20, LeavesOthers), 80, Some(0))),
             (20, 0, 0)
         );
     }

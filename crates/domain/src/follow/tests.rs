@@ -196,7 +196,7 @@ impl World {
                 }
                 Step::CopyHere(endpoint, what) => drop(self.copies.insert(endpoint, what)),
                 Step::Replaced(endpoint) => drop(self.copies.remove(&endpoint)),
-                Step::Gone(endpoint) => gone.push((endpoint, Without::Others)),
+                Step::Gone(endpoint) => gone.push((endpoint, RemovalEffect::LeavesOthers)),
                 Step::ChangeHere(..) | Step::ChangeThere(..) | Step::Arrived(_) => {
                     panic!("no operator changes anything: {step:?}")
                 }

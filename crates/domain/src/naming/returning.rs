@@ -44,9 +44,9 @@ const PARTING_MS: u64 = 10_000;
 /// removal before they receive the newer record, and would show no instance in between.
 const NEWER_ARRIVES_MS: u64 = 2_000;
 /// Interval at which expired records are looked for, ms.
-const LOOK_MS: u64 = 1_000;
+const SWEEP_MS: u64 = 1_000;
 /// Maximum number of entries that are visited under one lock. Each takes about 0.1 µs.
-const LOOK_COUNT: usize = 20_000;
+const SCAN_COUNT: usize = 20_000;
 /// Maximum number of records that are taken over or dropped in one call. Each takes about 3 µs.
 const DROP_COUNT: usize = 1_000;
 /// A node with this many records of its own takes over no others: its own clients need the space.
@@ -65,10 +65,10 @@ pub(super) struct Returning {
     /// Connections of lost nodes whose records this node keeps.
     kept: HashMap<Arc<str>, Kept>,
     /// Progress of the search through the records of each lost node.
-    looks: HashMap<Origin, Look>,
+    scans: HashMap<Origin, Scan>,
     /// Instances of which another node has reported something newer, and when their kept records are dropped.
     superseded: HashMap<(ServiceKey, Endpoint), u64>,
-    looked_ms: u64,
+    swept_ms: u64,
 }
 
 /// The clients of one address.
@@ -91,7 +91,7 @@ struct Kept {
 
 /// A search through all buckets.
 #[derive(Debug)]
-struct Look {
+struct Scan {
     bucket: usize,
     /// Value of [`Returning::arrivals`] when the search began.
     arrivals: u64,
@@ -139,16 +139,16 @@ impl Registry {
             return;
         }
         let arrivals = self.returning.arrivals;
-        let first = Look { bucket: 0, arrivals };
-        let look = self.returning.looks.entry(lost).or_insert(first);
-        if look.bucket == BUCKETS {
-            if look.arrivals == arrivals {
+        let first = Scan { bucket: 0, arrivals };
+        let scan = self.returning.scans.entry(lost).or_insert(first);
+        if scan.bucket == BUCKETS {
+            if scan.arrivals == arrivals {
                 return;
             }
-            *look = Look { bucket: 0, arrivals };
+            *scan = Scan { bucket: 0, arrivals };
         }
-        let (mut bucket, mut seen, mut found) = (look.bucket, 0, Vec::new());
-        while bucket < BUCKETS && seen < LOOK_COUNT && found.len() < DROP_COUNT {
+        let (mut bucket, mut seen, mut found) = (scan.bucket, 0, Vec::new());
+        while bucket < BUCKETS && seen < SCAN_COUNT && found.len() < DROP_COUNT {
             for service in self.services.in_bucket(bucket) {
                 seen += service.entries.len();
                 let entries = service.entries.iter();
@@ -160,8 +160,8 @@ impl Registry {
             }
             bucket += 1;
         }
-        if let Some(look) = self.returning.looks.get_mut(&lost) {
-            look.bucket = bucket;
+        if let Some(scan) = self.returning.scans.get_mut(&lost) {
+            scan.bucket = bucket;
         }
         let room = OWN_MAX.saturating_sub(self.own.len());
         for (service, endpoint, record) in found.into_iter().take(room) {
@@ -203,19 +203,19 @@ impl Registry {
 
     /// Drops records whose clients have registered again or are not returning.
     pub(super) fn give_up_kept(&mut self, now_ms: u64) {
-        if now_ms < self.returning.looked_ms + LOOK_MS {
+        if now_ms < self.returning.swept_ms + SWEEP_MS {
             return;
         }
-        self.returning.looked_ms = now_ms;
+        self.returning.swept_ms = now_ms;
         self.drop_superseded(now_ms);
         let Returning {
             addresses,
             kept,
-            looks,
+            scans,
             ..
         } = &mut self.returning;
         addresses.retain(|_, address| address.until_ms > now_ms);
-        looks.retain(|lost, _| self.copies.contains_key(lost));
+        scans.retain(|lost, _| self.copies.contains_key(lost));
         let is_over = |id: &str, until_ms: u64| {
             until_ms <= now_ms || address_of(id).is_none_or(|address| !addresses.contains_key(address))
         };

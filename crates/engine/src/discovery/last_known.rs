@@ -131,8 +131,8 @@ impl Keeper {
     }
 
     fn is_due(&self, node: &Discovery) -> bool {
-        let look = |registry: &Registry, now_ms| (registry.me(), registry.newest(), now_ms);
-        let (me, newest, now_ms) = node.look(look);
+        let read = |registry: &Registry, now_ms| (registry.me(), registry.newest(), now_ms);
+        let (me, newest, now_ms) = node.with_registry(read);
         match self.file {
             Some(_) => self.of != Some(me) || self.known != newest || now_ms >= self.anew_ms,
             None => !self.failed || now_ms >= self.anew_ms,
@@ -140,7 +140,7 @@ impl Keeper {
     }
 
     fn write(&mut self, node: &Discovery) -> io::Result<()> {
-        let me = node.look(|registry, _| registry.me());
+        let me = node.with_registry(|registry, _| registry.me());
         let first = self.of.is_none();
         if self.of.replace(me) != Some(me) {
             self.known = Revision::default();
@@ -153,7 +153,7 @@ impl Keeper {
         };
         loop {
             let known = self.known;
-            let Some(batch) = node.look(|registry, _| registry.batch(known, BATCH_COUNT)) else {
+            let Some(batch) = node.with_registry(|registry, _| registry.batch(known, BATCH_COUNT)) else {
                 // Removals that the file lacks have been forgotten.
                 file = self.write_anew(node)?;
                 break;
@@ -172,16 +172,16 @@ impl Keeper {
     /// True if a large part of the file is outdated.
     fn is_long(&self, file: &FrameFile, node: &Discovery) -> bool {
         let is_longer = file.bytes() > 2 * self.whole_bytes + SLACK_BYTES;
-        is_longer && self.changes > 2 * node.look(|registry, _| registry.own_records())
+        is_longer && self.changes > 2 * node.with_registry(|registry, _| registry.own_records())
     }
 
     fn write_anew(&mut self, node: &Discovery) -> io::Result<FrameFile> {
         let mut file = FrameFile::draft(&self.path)?;
-        let all = node.look(|registry, _| registry.newest());
+        let all = node.with_registry(|registry, _| registry.newest());
         let mut known = Revision::default();
         self.changes = 0;
         while known < all {
-            let batch = node.look(|registry, _| registry.written_batch(known, all, BATCH_COUNT));
+            let batch = node.with_registry(|registry, _| registry.written_batch(known, all, BATCH_COUNT));
             known = batch.through;
             self.changes += batch.deltas.len();
             append(&mut file, batch)?;

@@ -306,10 +306,10 @@ impl Discovery {
         done
     }
 
-    /// Reads the registry.
-    pub fn look<T>(&self, look: impl FnOnce(&Registry, u64) -> T) -> T {
+    /// Calls `read` with the registry and the time in ms, while the registry is locked.
+    pub fn with_registry<T>(&self, read: impl FnOnce(&Registry, u64) -> T) -> T {
         let shared = self.lock();
-        look(&shared.registry, self.now_ms())
+        read(&shared.registry, self.now_ms())
     }
 
     /// Executes an operation on this node, whichever node is responsible.
@@ -466,7 +466,7 @@ impl Discovery {
     pub fn readiness_of(&self, service: &ServiceKey) -> Readiness {
         match self.readiness() {
             Readiness::Provisional => {
-                let held = self.look(|registry, _| registry.instances(service).next().is_some());
+                let held = self.with_registry(|registry, _| registry.instances(service).next().is_some());
                 if held {
                     Readiness::Ready
                 } else {

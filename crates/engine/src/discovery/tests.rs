@@ -92,7 +92,7 @@ async fn nothing_goes_while_an_operator_keeps_it() {
     let running = tokio::spawn(Arc::clone(&node).run());
     let healthy = || {
         let endpoint = Endpoint::new("10.0.0.1", 80, "");
-        let seen = node.look(|registry, _| registry.instance(&service(), &endpoint));
+        let seen = node.with_registry(|registry, _| registry.instance(&service(), &endpoint));
         seen.map(|seen| seen.healthy)
     };
     assert_eq!(node.execute(register()), OperationResult::Yes);
@@ -248,12 +248,12 @@ async fn who_forwards_an_act_is_told_what_came_of_it_and_nothing_of_beats_that_c
     let node = open(folder.path());
     node.turn();
     let says = |what: OperationKind| {
-        let asked = node.look(|registry, now_ms| registry.times(now_ms).records);
+        let asked = node.with_registry(|registry, now_ms| registry.times(now_ms).records);
         let reply = node
             .execute_in_time(forwarded(asked, operation(what)))
             .expect("in time");
         let record = reply.record.map(|(origin, delta)| {
-            assert_eq!(origin, node.look(|registry, _| registry.me()));
+            assert_eq!(origin, node.with_registry(|registry, _| registry.me()));
             delta.written.expect("a record").1
         });
         (reply.done, record)
@@ -281,7 +281,7 @@ async fn an_act_that_was_long_under_way_is_not_done() {
     let folder = tempfile::tempdir().unwrap();
     let node = open(folder.path());
     let running = tokio::spawn(Arc::clone(&node).run());
-    let now = || node.look(|registry, now_ms| registry.times(now_ms).records);
+    let now = || node.with_registry(|registry, now_ms| registry.times(now_ms).records);
     let asked = now();
     tokio::time::sleep(Duration::from_millis(1_500)).await;
     assert_eq!(
@@ -312,7 +312,7 @@ async fn a_registration_stands_above_what_its_forwarder_knows() {
     let folder = tempfile::tempdir().unwrap();
     let node = open(folder.path());
     node.execute(register());
-    let highest = || node.look(|registry, _| registry.highest(&service(), &register().endpoint));
+    let highest = || node.with_registry(|registry, _| registry.highest(&service(), &register().endpoint));
     let first = highest();
     let above = domain::naming::Stamp(first.0 + 5);
     let again = forward::Request {
@@ -329,7 +329,7 @@ async fn a_registration_stands_above_what_its_forwarder_knows() {
 /// The clusters in which an address is registered, and whether beats keep it alive.
 fn clusters(node: &Discovery) -> Vec<String> {
     let service = service();
-    node.look(|registry, _| {
+    node.with_registry(|registry, _| {
         let places = registry.instances(&service).map(|(place, _)| place);
         places.map(|place| place.cluster.to_string()).collect()
     })
@@ -375,7 +375,7 @@ async fn who_names_no_cluster_goes_from_where_it_is() {
     let folder = tempfile::tempdir().unwrap();
     let node = open(folder.path());
     let running = tokio::spawn(Arc::clone(&node).run());
-    let now = || node.look(|registry, now_ms| registry.times(now_ms).records);
+    let now = || node.with_registry(|registry, now_ms| registry.times(now_ms).records);
     let before = now();
     tokio::time::sleep(Duration::from_millis(10)).await;
     let in_c = InstanceOperation {
@@ -663,7 +663,7 @@ async fn in_a_cluster_that_begins_a_beat_confirms_no_word_of_the_last_run() {
     node.set_members([1, 2, 3].into());
     let running = tokio::spawn(Arc::clone(&node).run());
     tokio::time::sleep(Duration::from_secs(8)).await;
-    let known = node.look(|registry, _| registry.instance(&service(), &register().endpoint));
+    let known = node.with_registry(|registry, _| registry.instance(&service(), &register().endpoint));
     assert!(known.is_some());
     let beat = || node.execute(operation(OperationKind::Beat { full: None }));
     assert_eq!(beat(), OperationResult::UnknownBeat);
@@ -687,7 +687,7 @@ async fn who_begins_anew_answers_only_with_what_the_log_keeps() {
     let node = open_with(folder.path(), Box::new(rows));
     let running = tokio::spawn(Arc::clone(&node).run());
     let ports = || {
-        let view = node.look(|registry, _| registry.view(&service(), &Filter::default()));
+        let view = node.with_registry(|registry, _| registry.view(&service(), &Filter::default()));
         let hosts = view.unwrap_or_default().hosts.into_iter();
         hosts.map(|(endpoint, _)| endpoint.port).collect::<Vec<_>>()
     };
@@ -717,7 +717,7 @@ async fn a_lone_node_that_stood_still_goes_on_where_it_was() {
     let running = tokio::spawn(Arc::clone(&node).run());
     let healthy = || {
         let endpoint = Endpoint::new("10.0.0.1", 80, "");
-        let seen = node.look(|registry, _| registry.instance(&service(), &endpoint));
+        let seen = node.with_registry(|registry, _| registry.instance(&service(), &endpoint));
         seen.map(|seen| seen.healthy)
     };
     tokio::time::sleep(Duration::from_secs(1)).await;
@@ -748,11 +748,11 @@ async fn without_expiry_instances_stay_and_tombstones_end() {
     assert_eq!(node.execute(gone.clone()), OperationResult::Yes);
     gone.what = OperationKind::Deregister;
     assert_eq!(node.execute(gone), OperationResult::Yes);
-    let records = || node.look(|registry, _| registry.own_records());
+    let records = || node.with_registry(|registry, _| registry.own_records());
     assert_eq!(records(), 2);
     tokio::time::sleep(Duration::from_secs(1_200)).await;
     assert_eq!(records(), 1);
-    let seen = node.look(|registry, _| registry.instance(&service(), &register().endpoint));
+    let seen = node.with_registry(|registry, _| registry.instance(&service(), &register().endpoint));
     assert!(seen.expect("it stays").healthy);
     running.abort();
 }
@@ -791,7 +791,7 @@ async fn what_is_applied_during_a_read_stands_above_it() {
     while !matches!(node.lock().fed, Fed::Yes) {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    let view = node.look(|registry, _| registry.view(&service(), &Filter::default()));
+    let view = node.with_registry(|registry, _| registry.view(&service(), &Filter::default()));
     let hosts = view.unwrap_or_default().hosts.into_iter();
     assert_eq!(
         hosts.map(|(endpoint, _)| endpoint.port).collect::<Vec<_>>(),

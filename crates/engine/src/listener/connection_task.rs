@@ -103,7 +103,7 @@ impl ConnectionTask {
     fn obey(&mut self) {
         let orders = self.line.take_orders();
         if orders.has(Order::LookAtStanding) {
-            self.look_at_standing();
+            self.poll_standing();
         }
         if orders.has(Order::AllGo) {
             self.drain(self.server.limits.drain_within);
@@ -134,7 +134,7 @@ impl ConnectionTask {
         }
     }
 
-    fn look_at_standing(&mut self) {
+    fn poll_standing(&mut self) {
         let Some(standing) = &mut self.standing else {
             return;
         };
@@ -266,7 +266,7 @@ impl Future for ConnectionTask {
         let waker = Waker::from(this.own.clone());
         let own = &mut Context::from_waker(&waker);
         for _ in 0..REQUESTS_PER_TURN {
-            this.own.look();
+            this.own.clear_wakeups();
             this.obey();
             if let Some(deadline) = &mut this.deadline
                 && deadline.as_mut().poll(own).is_ready()

@@ -10,7 +10,7 @@ use std::task::{Wake, Waker};
 
 /// The task runs.
 const RUNS: u8 = 1;
-/// The task was woken since it last looked.
+/// The task was woken since [`Self::clear_wakeups`].
 const WOKEN: u8 = 2;
 
 /// See the module.
@@ -33,11 +33,11 @@ impl OwnWaker {
         let mut known = self.task.lock().unwrap_or_else(PoisonError::into_inner);
         known.clone_from(task);
         drop(known);
-        self.look();
+        self.clear_wakeups();
     }
 
     /// To be called before the task polls anything: only what happens afterwards has to wake it.
-    pub(super) fn look(&self) {
+    pub(super) fn clear_wakeups(&self) {
         self.state.swap(RUNS, Ordering::AcqRel);
     }
 
@@ -93,7 +93,7 @@ mod tests {
         own.begin(&task);
         waker.wake_by_ref();
         assert!(!own.rest(), "something has happened");
-        own.look();
+        own.clear_wakeups();
         assert!(own.rest());
         assert_eq!(times(), 0);
         waker.wake_by_ref();
@@ -123,7 +123,7 @@ mod tests {
         while seen < EVENTS {
             own.begin(&task);
             loop {
-                own.look();
+                own.clear_wakeups();
                 seen = events.load(Ordering::Relaxed);
                 if own.rest() {
                     break;

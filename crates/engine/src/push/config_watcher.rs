@@ -65,9 +65,9 @@ impl ConfigWatcher {
 
     /// Calls `look` with the properties of the client that decide which version of a config it sees. `look` must not
     /// block.
-    pub fn as_client<R>(&self, look: impl FnOnce(&Client<'_>) -> R) -> R {
+    pub fn as_client<R>(&self, read: impl FnOnce(&Client<'_>) -> R) -> R {
         let tag = self.tag();
-        look(&Client {
+        read(&Client {
             ip: &self.ip,
             tag: tag.as_deref(),
             labels: self.labels.as_deref(),

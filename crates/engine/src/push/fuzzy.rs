@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 
-use super::patterns::{FuzzyIndex, FuzzyPattern, Look, TooManyPatterns};
+use super::patterns::{FuzzyIndex, FuzzyPattern, SearchId, TooManyPatterns};
 use domain::model::Named;
 use domain::seeded::{self, Bug};
 
@@ -187,12 +187,12 @@ impl<K: Named> FuzzyPush<K> {
     }
 
     /// To be called before searching for matching names; `None` if no search is needed, see [`FuzzyIndex`].
-    pub fn begin_look(&self, text: &str) -> Option<Look> {
-        self.index().begin_look(text)
+    pub fn begin_search(&self, text: &str) -> Option<SearchId> {
+        self.index().begin_search(text)
     }
 
     /// Stores the result of a search.
-    pub fn found(&self, text: &str, began: Look, keys: Vec<K>) {
+    pub fn found(&self, text: &str, began: SearchId, keys: Vec<K>) {
         self.index().found(text, began, keys);
     }
 

@@ -49,7 +49,7 @@ pub use naming::{Clusters, NamingPush, NamingWatch, NamingWatcher, TooManySubscr
 pub use newcomers::Newcomer;
 pub use outbox::{Failed, Outbox, Retries};
 pub use pacing::{Pacing, window};
-pub use patterns::{FuzzyIndex, FuzzyPattern, Look, MATCHES_MAX, TooManyPatterns};
+pub use patterns::{FuzzyIndex, FuzzyPattern, MATCHES_MAX, SearchId, TooManyPatterns};
 pub use reminders::Reminders;
 pub use running_pushes::RunningPushes;
 pub use udp::{UdpDue, UdpPush, UdpTarget, UdpWho};

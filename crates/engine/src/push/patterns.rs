@@ -119,7 +119,7 @@ pub struct FuzzyIndex<K, T> {
     /// Texts of the patterns by namespace and group. No list is empty.
     by_place: HashMap<PatternScope, Vec<Box<str>>>,
     /// Number of searches so far.
-    looks: u64,
+    searches: u64,
 }
 
 #[derive(Debug)]
@@ -140,7 +140,7 @@ enum Knowledge<K> {
     None,
     /// One or more searches are in progress. Results of a search with another number are outdated.
     Sought {
-        look: Look,
+        search: SearchId,
         /// Names created or deleted since the search began. They override its result.
         touched: HashMap<K, bool>,
     },
@@ -150,7 +150,7 @@ enum Knowledge<K> {
 
 /// Identifies a search for the matches of a pattern.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Look(u64);
+pub struct SearchId(u64);
 
 /// Error: there are too many patterns on this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -161,13 +161,13 @@ impl<K, T> Default for FuzzyIndex<K, T> {
         FuzzyIndex {
             patterns: HashMap::new(),
             by_place: HashMap::new(),
-            looks: 0,
+            searches: 0,
         }
     }
 }
 
 impl<K: Named, T: Clone> FuzzyIndex<K, T> {
-    /// Adds a pattern for a watcher. True if the caller must search for matches: call [`FuzzyIndex::begin_look`],
+    /// Adds a pattern for a watcher. True if the caller must search for matches: call [`FuzzyIndex::begin_search`],
     /// search, and pass the result to [`FuzzyIndex::found`].
     ///
     /// # Errors
@@ -219,31 +219,31 @@ impl<K: Named, T: Clone> FuzzyIndex<K, T> {
     }
 
     /// To be called before a search for matches. `None` if no search is needed or the pattern is not watched.
-    pub fn begin_look(&mut self, text: &str) -> Option<Look> {
+    pub fn begin_search(&mut self, text: &str) -> Option<SearchId> {
         let watched = self.patterns.get_mut(text)?;
         match &watched.knowledge {
             Knowledge::Found => None,
-            Knowledge::Sought { look, .. } => Some(*look),
+            Knowledge::Sought { search, .. } => Some(*search),
             Knowledge::None => {
-                self.looks += 1;
-                let look = Look(self.looks);
+                self.searches += 1;
+                let search = SearchId(self.searches);
                 let touched = HashMap::new();
-                watched.knowledge = Knowledge::Sought { look, touched };
-                Some(look)
+                watched.knowledge = Knowledge::Sought { search, touched };
+                Some(search)
             }
         }
     }
 
-    /// Stores the result of a search that began after [`FuzzyIndex::begin_look`]. An outdated result is ignored;
+    /// Stores the result of a search that began after [`FuzzyIndex::begin_search`]. An outdated result is ignored;
     /// whoever needs the matches must search again.
-    pub fn found(&mut self, text: &str, began: Look, keys: Vec<K>) {
+    pub fn found(&mut self, text: &str, began: SearchId, keys: Vec<K>) {
         let Some(watched) = self.patterns.get_mut(text) else {
             return;
         };
-        let Knowledge::Sought { look, touched } = &mut watched.knowledge else {
+        let Knowledge::Sought { search, touched } = &mut watched.knowledge else {
             return;
         };
-        if *look != began {
+        if *search != began {
             return;
         }
         // With more results than the limit, the search was not complete.
@@ -386,8 +386,8 @@ mod tests {
         index.watch(text, &pattern, (watcher, watcher)).expect("room")
     }
 
-    fn look(index: &mut FuzzyIndex<ConfigKey, u64>, text: &str, found: Vec<ConfigKey>) {
-        let began = index.begin_look(text).expect("nobody has looked");
+    fn search(index: &mut FuzzyIndex<ConfigKey, u64>, text: &str, found: Vec<ConfigKey>) {
+        let began = index.begin_search(text).expect("nobody has looked");
         index.found(text, began, found);
     }
 
@@ -401,8 +401,8 @@ mod tests {
         let mut index = FuzzyIndex::default();
         assert!(watch(&mut index, "public>>g>>*", 1));
         assert!(watch(&mut index, "public>>*>>a*", 2));
-        look(&mut index, "public>>g>>*", vec![]);
-        look(&mut index, "public>>*>>a*", vec![]);
+        search(&mut index, "public>>g>>*", vec![]);
+        search(&mut index, "public>>*>>a*", vec![]);
         assert!(!watch(&mut index, "public>>g>>*", 3));
         let notified = |index: &mut FuzzyIndex<ConfigKey, u64>, name: ConfigKey, exists| {
             let mut watchers = index.touched(&name, exists);
@@ -429,7 +429,7 @@ mod tests {
         let mut index = FuzzyIndex::default();
         let text = "public>>g>>*";
         assert!(watch(&mut index, text, 1));
-        let began = index.begin_look(text).expect("nobody has looked");
+        let began = index.begin_search(text).expect("nobody has looked");
         index.touched(&key("", "g", "new"), true);
         index.touched(&key("", "g", "old"), false);
         index.found(text, began, vec![key("", "g", "old"), key("", "g", "same")]);
@@ -441,11 +441,11 @@ mod tests {
         let mut index = FuzzyIndex::default();
         let text = "public>>g>>*";
         assert!(watch(&mut index, text, 1) && watch(&mut index, text, 2));
-        let (fast, slow) = (index.begin_look(text), index.begin_look(text));
+        let (fast, slow) = (index.begin_search(text), index.begin_search(text));
         let seen = vec![key("", "g", "a")];
-        index.found(text, fast.expect("a look"), seen.clone());
+        index.found(text, fast.expect("a search"), seen.clone());
         index.touched(&key("", "g", "b"), true);
-        index.found(text, slow.expect("a look"), seen);
+        index.found(text, slow.expect("a search"), seen);
         assert_eq!(names(&index, text), ["a", "b"]);
     }
 
@@ -454,11 +454,11 @@ mod tests {
         let mut index = FuzzyIndex::default();
         let text = "public>>g>>*";
         assert!(watch(&mut index, text, 1));
-        let before = index.begin_look(text).expect("a look");
+        let before = index.begin_search(text).expect("a search");
         index.forget_found();
         index.found(text, before, vec![key("", "g", "gone")]);
         assert_eq!(index.matched(text), None);
-        let after = index.begin_look(text).expect("a look");
+        let after = index.begin_search(text).expect("a search");
         index.found(text, before, vec![key("", "g", "gone")]);
         assert_eq!(index.matched(text), None);
         index.found(text, after, vec![key("", "g", "here")]);
@@ -466,7 +466,7 @@ mod tests {
         // The same for a pattern that was removed in the meantime and then added again.
         index.unwatch(text, 1);
         assert!(watch(&mut index, text, 2));
-        assert!(index.begin_look(text).is_some());
+        assert!(index.begin_search(text).is_some());
         index.found(text, after, vec![key("", "g", "gone")]);
         assert_eq!(index.matched(text), None);
     }
@@ -486,7 +486,7 @@ mod tests {
             "it is told all the same"
         );
         assert_eq!(kept(&index), 0);
-        let slow = index.begin_look(text).expect("a look");
+        let slow = index.begin_search(text).expect("a search");
         for number in 0..=TOUCHED_MAX {
             index.touched(&key("", "g", &number.to_string()), true);
             assert!(kept(&index) <= TOUCHED_MAX);
@@ -504,7 +504,7 @@ mod tests {
         let mut index = FuzzyIndex::default();
         let text = "public>>g>>*";
         assert!(watch(&mut index, text, 1));
-        let began = index.begin_look(text).expect("a look");
+        let began = index.begin_search(text).expect("a search");
         let all: Vec<_> = (0..=MATCHES_MAX)
             .map(|n| key("", "g", &format!("d{n:03}")))
             .collect();
@@ -525,7 +525,7 @@ mod tests {
         let all: Vec<_> = (0..MATCHES_MAX)
             .map(|n| key("", "g", &format!("d{n:03}")))
             .collect();
-        look(&mut index, text, all);
+        search(&mut index, text, all);
         assert_eq!(
             index.matched(text).map(|(keys, over)| (keys.len(), over)),
             Some((500, false))

@@ -16,14 +16,14 @@ use tokio::time::{MissedTickBehavior, interval, sleep};
 use tracing::{error, info};
 
 /// Interval at which the files are checked for changes.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
+const CHECK_EVERY: Duration = Duration::from_secs(10);
 
 /// Files that belong together may be replaced one after the other. So new files that are unusable are read once more
 /// after this time, before anything is logged.
-const SECOND_LOOK_AFTER: Duration = Duration::from_secs(1);
+const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// Interval at which it is logged that the files are still unusable.
-const REPEAT_EVERY: u32 = 24 * 3_600 / LOOK_EVERY.as_secs() as u32;
+const REPEAT_EVERY: u32 = 24 * 3_600 / CHECK_EVERY.as_secs() as u32;
 
 /// Makes the value from the files. The error says what is wrong with which file.
 type Read<T> = dyn Fn() -> Result<T, String> + Send + Sync;
@@ -114,7 +114,7 @@ impl<T: Send + Sync + 'static> Reread<T> {
         name: &'static str,
         on_new: impl Fn() + Clone + Send + 'static,
     ) {
-        let mut ticks = interval(LOOK_EVERY);
+        let mut ticks = interval(CHECK_EVERY);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut hangup = signal(SignalKind::hangup()).ok();
         let mut seen = self.stamps.clone();
@@ -124,7 +124,7 @@ impl<T: Send + Sync + 'static> Reread<T> {
                 _ = ticks.tick() => false,
                 () = next(&mut hangup) => true,
             };
-            let now = self.clone().look().await;
+            let now = self.clone().read_stamps().await;
             let has_changed = now != seen;
             if !has_changed && !asked && self.failure().is_none() {
                 continue;
@@ -132,7 +132,7 @@ impl<T: Send + Sync + 'static> Reread<T> {
             seen = now;
             let mut result = self.clone().try_reload(on_new.clone()).await;
             if has_changed && result.is_err() {
-                sleep(SECOND_LOOK_AFTER).await;
+                sleep(RETRY_AFTER).await;
                 result = self.clone().try_reload(on_new.clone()).await;
             }
             match result {
@@ -161,7 +161,7 @@ impl<T: Send + Sync + 'static> Reread<T> {
         reloaded.unwrap_or_else(|_| Err("reading it panicked".to_owned()))
     }
 
-    async fn look(self: Arc<Reread<T>>) -> Vec<Option<Stamp>> {
+    async fn read_stamps(self: Arc<Reread<T>>) -> Vec<Option<Stamp>> {
         let stamps = move || self.files.iter().map(|file| Stamp::of(file)).collect();
         tokio::task::spawn_blocking(stamps).await.unwrap_or_default()
     }
@@ -264,10 +264,10 @@ mod tests {
         let (told, mut news) = tokio::sync::watch::channel(());
         let following = value.clone().follow("the number", move || told.send_replace(()));
         let follower = tokio::task::spawn(following);
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(CHECK_EVERY).await;
         std::fs::write(&file, "x").expect("a file");
         while value.failure().is_none() {
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(CHECK_EVERY).await;
         }
         assert_eq!(*value.get(), 1);
         std::fs::write(&file, "22").expect("a file");

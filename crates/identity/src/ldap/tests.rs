@@ -186,7 +186,7 @@ async fn one_name_is_one_entry() {
 async fn a_fleet_asks_once() {
     let directory = MockDirectory::with(&[person("shop", "1", &[])]).await;
     let logins = Arc::new(logins(&directory, &[]));
-    for (password, expected, questions) in [
+    for (password, expected, queries) in [
         ("password of 1", Verdict::Proven("1".into()), (3, 1)),
         ("an old one", Verdict::Refused, (5, 2)),
     ] {
@@ -197,7 +197,7 @@ async fn a_fleet_asks_once() {
         }
         let verdicts = fleet.join_all().await;
         assert!(verdicts.iter().all(|verdict| *verdict == expected));
-        assert_eq!(directory.asked(), questions);
+        assert_eq!(directory.asked(), queries);
     }
 }
 

@@ -85,7 +85,7 @@ impl<W: Write> TransferWriter<W> {
     /// # Errors
     /// The file cannot be written.
     pub fn take(&mut self, item: Item) -> io::Result<Option<Written>> {
-        let what = item.shown();
+        let what = item.label();
         let left = |why: &str| Written::Left(left(what, why));
         Ok(Some(match item {
             Item::Namespace(it) => {
@@ -314,7 +314,7 @@ mod tests {
         let kinds: Vec<_> = found
             .iter()
             .filter_map(|it| match it {
-                item::Found::Item(item) => Some(item.shown()),
+                item::Found::Item(item) => Some(item.label()),
                 _ => None,
             })
             .collect();

@@ -318,7 +318,7 @@ impl World {
             }
             self.collect(id);
         }
-        self.look();
+        self.check_views();
     }
 
     /// Sends the messages of a node.
@@ -532,7 +532,7 @@ impl World {
                 assert!(
                     !told
                         || beat != Beat::Unknown
-                        || World::shown(&self.nodes[&id], &service).contains_key(&endpoint.port),
+                        || World::view_of(&self.nodes[&id], &service).contains_key(&endpoint.port),
                     "seed {}: {endpoint} does not see at node {id} that node {handler} has registered it",
                     self.seed
                 );
@@ -657,7 +657,7 @@ impl World {
     // Invariants.
 
     /// The instances that a node shows.
-    fn shown(node: &Node, service: &ServiceKey) -> Shown {
+    fn view_of(node: &Node, service: &ServiceKey) -> Shown {
         let view = node.registry.view(service, &Filter::default());
         let hosts = view.unwrap_or_default().hosts;
         hosts.iter().map(|(at, seen)| (at.port, seen.healthy)).collect()
@@ -686,7 +686,7 @@ impl World {
                 .iter()
                 .filter(|(id, node)| node.answers(self.clock(**id)))
             {
-                let shown = World::shown(node, &client.service);
+                let shown = World::view_of(node, &client.service);
                 if shown.contains_key(&client.endpoint.port) {
                     self.tell_records(client);
                 }
@@ -724,12 +724,12 @@ impl World {
             }
             for (id, node) in &self.nodes {
                 if node.answers(self.clock(*id)) {
-                    let shown = World::shown(node, &client.service);
+                    let shown = World::view_of(node, &client.service);
                     if shown.get(&client.endpoint.port) != Some(&true) {
                         self.tell_records(client);
                     }
                     assert!(
-                        World::shown(node, &client.service).get(&client.endpoint.port) == Some(&true),
+                        World::view_of(node, &client.service).get(&client.endpoint.port) == Some(&true),
                         "seed {} at {} ms: node {id} does not show {} of {}",
                         self.seed,
                         self.now_ms,
@@ -742,7 +742,7 @@ impl World {
     }
 
     /// Records the lists that are shown at present.
-    fn look(&mut self) {
+    fn check_views(&mut self) {
         for (id, node) in &self.nodes {
             if !node.answers(self.clock(*id)) {
                 continue;
@@ -754,7 +754,7 @@ impl World {
                     continue;
                 }
                 let ever = self.ever.entry(service.clone()).or_default();
-                let highest = ever.entry(World::shown(node, service)).or_default();
+                let highest = ever.entry(World::view_of(node, service)).or_default();
                 *highest = stamp.max(*highest);
             }
         }
@@ -767,7 +767,7 @@ impl World {
                 let Some((_, stamp)) = node.registry.version(service) else {
                     continue;
                 };
-                let shown = World::shown(node, service);
+                let shown = World::view_of(node, service);
                 let others = ever.iter().filter(|(other, _)| **other != shown);
                 let highest = others.map(|(_, stamp)| *stamp).max().unwrap_or_default();
                 assert!(
@@ -795,7 +795,7 @@ impl World {
             );
             for (service, ports) in &expected {
                 assert_eq!(
-                    &World::shown(node, service),
+                    &World::view_of(node, service),
                     ports,
                     "seed {}: node {id} shows something else of {service}",
                     self.seed

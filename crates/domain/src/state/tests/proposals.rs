@@ -444,7 +444,7 @@ fn a_rule_is_lowered_by_an_approved_proposal() {
 }
 
 /// What pages show of a proposal: how many must approve, and how many have.
-fn shown(node: &Node, id: u64) -> (u32, u32) {
+fn approvals_of(node: &Node, id: u64) -> (u32, u32) {
     let reader = node.reader();
     let proposal = reader.proposal(id).expect("reads").expect("a proposal");
     let Approvals { needed, given } = proposal.approvals_at(&reader.approval_rules(), &reader.access(), 9);
@@ -469,7 +469,7 @@ fn pages_show_the_approvals_that_publishing_asks_for() {
     let Outcome::ProposalDone(stricter) = edit(one, two, &person("ann"), open, vec![]) else {
         panic!("it is not opened");
     };
-    assert_eq!(shown(one, stricter), (0, 0));
+    assert_eq!(approvals_of(one, stricter), (0, 0));
     assert_eq!(
         edit(one, two, &person("ann"), publish(stricter), vec![]),
         Outcome::ProposalDone(stricter)
@@ -482,14 +482,14 @@ fn pages_show_the_approvals_that_publishing_asks_for() {
             edit(one, two, &person(user), approve, vec![]),
             Outcome::ProposalDone(id)
         );
-        assert_eq!(shown(one, id), (2, given));
+        assert_eq!(approvals_of(one, id), (2, given));
     }
     let unbind = AccessEdit::Unbind {
         role: "dev".into(),
         user: "cat".into(),
     };
     access(one, two, unbind);
-    assert_eq!(shown(one, id), (2, 1));
+    assert_eq!(approvals_of(one, id), (2, 1));
     assert_eq!(
         edit(one, two, &person("ann"), publish(id), vec![]),
         Outcome::ProposalRefused(ProposalRefusal::NotApproved)

@@ -110,7 +110,7 @@ pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
         redirect_url: redirect_url?,
         scopes: texts.scopes.unwrap_or_else(|| "openid profile".to_owned()),
         user_claims: vec![texts.username_claim.unwrap_or_else(|| "username".to_owned())],
-        shown_claim: texts.nickname_claim.unwrap_or_else(|| "name".to_owned()),
+        display_name_claim: texts.nickname_claim.unwrap_or_else(|| "name".to_owned()),
         groups_claim: "groups".to_owned(),
         roles,
         button: texts.button,

@@ -34,7 +34,7 @@ pub struct Oidc {
     /// Claims that name a user; the first one that is there counts.
     pub user_claims: Vec<String>,
     /// Claim with the name for people.
-    pub shown_claim: String,
+    pub display_name_claim: String,
     /// Claim with the groups, or a path to it.
     pub groups_claim: String,
     /// Roles by group, or by `client:NAME` for programs.
@@ -177,7 +177,7 @@ pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
             Some(claim) => vec![claim],
             None => ["preferred_username", "email", "sub"].map(str::to_owned).to_vec(),
         },
-        shown_claim: "name".to_owned(),
+        display_name_claim: "name".to_owned(),
         groups_claim: texts.groups_claim.unwrap_or_else(|| "groups".to_owned()),
         roles: texts.roles.unwrap_or_default(),
         button: texts.button,

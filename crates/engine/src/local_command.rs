@@ -14,14 +14,14 @@ use serde::{Deserialize, Serialize};
 pub use self::arrivals::Arrivals;
 
 /// File with the request, written by the command. The node removes it after it has answered.
-const ERRAND: &str = "errand";
+const REQUEST: &str = "errand";
 /// File with the answer, written by the node. The command removes it after it has read it.
 const ANSWER: &str = "errand.answer";
 
 /// A request to the node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Errand {
+pub enum LocalCommand {
     /// Set a new password for a user.
     ResetPassword {
         /// Name of the user.
@@ -29,7 +29,7 @@ pub enum Errand {
         /// Hash of the password.
         hash: String,
     },
-    /// As [`Errand::ResetPassword`], but those who are logged in stay so until their tokens expire.
+    /// As [`LocalCommand::ResetPassword`], but those who are logged in stay so until their tokens expire.
     ChangePassword {
         /// Name of the user.
         user: String,
@@ -93,7 +93,7 @@ pub enum Errand {
 /// The node's answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum ErrandAnswer {
+pub enum LocalAnswer {
     /// The request was carried out. Contains the lines of a list, if one was requested.
     Done(Vec<String>),
     /// The request was refused, with the reason.
@@ -113,45 +113,45 @@ pub fn reserve(folder: &Path) -> io::Result<Option<File>> {
     }
 }
 
-impl Errand {
+impl LocalCommand {
     /// Writes the request for the node, replacing an earlier one.
     ///
     /// # Errors
     /// The folder is not writable.
     pub fn leave(&self, folder: &Path) -> io::Result<()> {
         remove(&folder.join(ANSWER))?;
-        write(folder, ERRAND, &serde_json::to_string(self)?)
+        write(folder, REQUEST, &serde_json::to_string(self)?)
     }
 
     /// The request waiting for the node, if there is one.
     ///
     /// # Errors
     /// The file cannot be read or is not a valid request.
-    pub fn find(folder: &Path) -> io::Result<Option<Errand>> {
-        let text = read(&folder.join(ERRAND))?;
+    pub fn find(folder: &Path) -> io::Result<Option<LocalCommand>> {
+        let text = read(&folder.join(REQUEST))?;
         Ok(text.map(|text| serde_json::from_str(&text)).transpose()?)
     }
 }
 
-impl ErrandAnswer {
+impl LocalAnswer {
     /// Writes the answer for the command and removes the request. Does nothing if another request has replaced it
     /// meanwhile, because the command that waits now would take the answer for its own.
     ///
     /// # Errors
     /// The folder is not writable.
-    pub fn give(&self, to: &Errand, folder: &Path) -> io::Result<()> {
-        if Errand::find(folder)?.as_ref() != Some(to) {
+    pub fn give(&self, to: &LocalCommand, folder: &Path) -> io::Result<()> {
+        if LocalCommand::find(folder)?.as_ref() != Some(to) {
             return Ok(());
         }
         write(folder, ANSWER, &serde_json::to_string(self)?)?;
-        remove(&folder.join(ERRAND))
+        remove(&folder.join(REQUEST))
     }
 
     /// Reads and removes the node's answer, if there is one.
     ///
     /// # Errors
     /// The file cannot be read or removed.
-    pub fn take(folder: &Path) -> io::Result<Option<ErrandAnswer>> {
+    pub fn take(folder: &Path) -> io::Result<Option<LocalAnswer>> {
         let path = folder.join(ANSWER);
         let Some(text) = read(&path)? else { return Ok(None) };
         remove(&path)?;
@@ -200,23 +200,23 @@ mod tests {
     fn an_errand_and_its_answer_are_read_once() {
         let folder = tempfile::tempdir().unwrap();
         let folder = folder.path();
-        assert_eq!(Errand::find(folder).unwrap(), None);
-        let errand = Errand::ResetPassword {
+        assert_eq!(LocalCommand::find(folder).unwrap(), None);
+        let request = LocalCommand::ResetPassword {
             user: "nacos\n".to_owned(),
             hash: "hash".to_owned(),
         };
-        errand.leave(folder).unwrap();
-        assert_eq!(Errand::find(folder).unwrap().as_ref(), Some(&errand));
-        let mode = fs::metadata(folder.join(ERRAND)).unwrap().mode();
+        request.leave(folder).unwrap();
+        assert_eq!(LocalCommand::find(folder).unwrap().as_ref(), Some(&request));
+        let mode = fs::metadata(folder.join(REQUEST)).unwrap().mode();
         assert_eq!(mode & 0o777, 0o600);
-        let answer = ErrandAnswer::Done(vec!["a".to_owned()]);
-        let other = Errand::Users;
+        let answer = LocalAnswer::Done(vec!["a".to_owned()]);
+        let other = LocalCommand::Users;
         answer.give(&other, folder).unwrap();
-        assert_eq!(ErrandAnswer::take(folder).unwrap(), None);
-        answer.give(&errand, folder).unwrap();
-        assert_eq!(Errand::find(folder).unwrap(), None);
-        assert_eq!(ErrandAnswer::take(folder).unwrap(), Some(answer));
-        assert_eq!(ErrandAnswer::take(folder).unwrap(), None);
+        assert_eq!(LocalAnswer::take(folder).unwrap(), None);
+        answer.give(&request, folder).unwrap();
+        assert_eq!(LocalCommand::find(folder).unwrap(), None);
+        assert_eq!(LocalAnswer::take(folder).unwrap(), Some(answer));
+        assert_eq!(LocalAnswer::take(folder).unwrap(), None);
     }
 
     #[test]
@@ -231,8 +231,8 @@ mod tests {
     #[test]
     fn a_file_of_somebody_else_is_no_errand() {
         let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join(ERRAND), "nacos").unwrap();
-        let error = Errand::find(folder.path()).unwrap_err();
+        fs::write(folder.path().join(REQUEST), "nacos").unwrap();
+        let error = LocalCommand::find(folder.path()).unwrap_err();
         assert_eq!(error.kind(), ErrorKind::InvalidData);
     }
 }

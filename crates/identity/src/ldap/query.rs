@@ -28,8 +28,8 @@ use engine::clock;
 use engine::error::with_causes;
 use engine::settings::{self, LdapLogin, LdapUrl};
 
-/// Maximum number of questions at the same time. Directories serve whole companies.
-const PLACES: usize = 16;
+/// Maximum number of queries at the same time. Directories serve whole companies.
+const QUERIES_MAX: usize = 16;
 
 /// Time limit for a connection to one server of the directory, TLS included.
 const CONNECT_WITHIN: Duration = Duration::from_secs(2);
@@ -70,7 +70,7 @@ pub(super) enum DirectoryAnswer {
 /// Why there is no answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum NoAnswer {
-    /// Too many questions are under way.
+    /// Too many queries are under way.
     Busy,
     /// The directory does not answer, or not as it must.
     Silent(String),
@@ -83,7 +83,7 @@ pub(super) struct Directory {
     tls: Option<Tls>,
     /// The groups that the settings name, by their text there.
     groups: HashMap<Box<str>, Dn>,
-    places: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     /// The server that has answered last. It is asked first.
     first: AtomicUsize,
 }
@@ -122,7 +122,7 @@ impl Directory {
             tls: tls.map_err(|error| SetUpError(error.to_string()))?,
             groups: groups(settings)?,
             settings: settings.clone(),
-            places: Arc::new(Semaphore::new(PLACES)),
+            permits: Arc::new(Semaphore::new(QUERIES_MAX)),
             first: AtomicUsize::new(0),
         })
     }
@@ -134,17 +134,17 @@ impl Directory {
         password: &str,
         deadline: Instant,
     ) -> Result<DirectoryAnswer, NoAnswer> {
-        let place = timeout_at(deadline, Arc::clone(&self.places).acquire_owned()).await;
-        let Ok(Ok(place)) = place else {
+        let permit = timeout_at(deadline, Arc::clone(&self.permits).acquire_owned()).await;
+        let Ok(Ok(permit)) = permit else {
             return Err(NoAnswer::Busy);
         };
         let (here, user, password) = (Arc::clone(self), user.to_owned(), password.to_owned());
-        // The LDAP library panics on some malformed answers. That must end nothing but this question.
-        let question = AbortOnDropHandle::new(tokio::task::spawn(async move {
-            let _place = place;
+        // The LDAP library panics on some malformed answers. That must end nothing but this query.
+        let query = AbortOnDropHandle::new(tokio::task::spawn(async move {
+            let _permit = permit;
             here.answer(&user, &password).await
         }));
-        match timeout_at(deadline, question).await {
+        match timeout_at(deadline, query).await {
             Ok(Ok(answer)) => answer.map_err(NoAnswer::Silent),
             Ok(Err(_)) => Err(NoAnswer::Silent("its answer is malformed".to_owned())),
             Err(_) => Err(NoAnswer::Silent("no answer in time".to_owned())),
@@ -215,7 +215,7 @@ impl Directory {
             connected.map_err(|_| format!("no connection within {} s", CONNECT_WITHIN.as_secs()))?;
         let (connection, ldap) = connected.map_err(said)?;
         let driver = tokio::task::spawn(async move {
-            // Its error is also that of the question under way.
+            // Its error is also that of the query under way.
             let _ended = connection.drive().await;
         });
         Ok(Connection {
