@@ -8,6 +8,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
+use engine::listener::GrpcStatus;
 use flate2::read::GzDecoder;
 use h2::RecvStream;
 use http::{HeaderMap, header::HeaderName};
@@ -129,9 +130,9 @@ pub(super) enum BodyError {
 }
 
 impl BodyError {
-    /// Number and text of the corresponding gRPC status.
-    pub(super) fn status(&self) -> (&'static str, &'static str) {
-        match self {
+    /// The corresponding gRPC status.
+    pub(super) fn status(&self) -> GrpcStatus {
+        let (code, message) = match self {
             BodyError::Gone => ("1", "cancelled"),
             BodyError::Late => ("4", "the request was not whole in time"),
             BodyError::Frame(FrameError::TooLong { .. }) | BodyError::Compressed(_) => {
@@ -140,7 +141,8 @@ impl BodyError {
             BodyError::Frame(FrameError::Flag(_)) => ("13", "not a gRPC message"),
             BodyError::Encoding => ("12", "only gzip is understood"),
             BodyError::NoRoom => ("8", "too many large requests at a time"),
-        }
+        };
+        GrpcStatus { code, message }
     }
 }
 

@@ -23,7 +23,7 @@ use super::{stream, unserved};
 use engine::clock;
 use engine::cluster::{BoxFuture, Exchange};
 use engine::listener::Line;
-use engine::listener::{Guest, UNIMPLEMENTED, refuse};
+use engine::listener::{GrpcStatus, Guest, UNIMPLEMENTED, refuse};
 
 pub(super) const UNARY_PATH: &str = "/Request/request";
 pub(super) const STREAM_PATH: &str = "/BiRequestStream/requestBiStream";
@@ -375,7 +375,10 @@ impl Drop for RequestGuard<'_> {
 /// Maximum number of unary requests handled at a time, for all clients. Beyond it, requests are answered with 503 and
 /// not carried out.
 const REQUESTS_MAX: u64 = 32_768;
-const NOT_A_PAYLOAD: (&str, &str) = ("3", "the message is not a Nacos payload");
+const NOT_A_PAYLOAD: GrpcStatus = GrpcStatus {
+    code: "3",
+    message: "the message is not a Nacos payload",
+};
 
 /// The headers of every answer.
 pub(super) fn head() -> Response<()> {

@@ -25,7 +25,7 @@ use super::conversation::{Conversation, head};
 use super::message_queue::MessageQueue;
 use domain::config::ClientLabels;
 use engine::cluster::BoxFuture;
-use engine::listener::refuse;
+use engine::listener::{GrpcStatus, refuse};
 
 /// Incomplete messages are counted in the budget as for unary requests, but only beyond this size. Regular messages on
 /// this stream are smaller, and must not be refused because others have used up the budget when they arrive in two
@@ -336,4 +336,7 @@ fn cut(text: &str) -> &str {
     text.get(..end).unwrap_or_default()
 }
 
-const SECOND_STREAM: (&str, &str) = ("8", "a connection has one stream");
+const SECOND_STREAM: GrpcStatus = GrpcStatus {
+    code: "8",
+    message: "a connection has one stream",
+};

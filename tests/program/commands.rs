@@ -15,7 +15,7 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use client::{Attributes, Client, Condition, Login, NewConfig, TlsFiles, Transport};
+use client::{Address, Attributes, Client, Condition, Login, NewConfig, TlsFiles, Transport};
 use engine::backup::Backup;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -519,8 +519,12 @@ async fn servers_that_know_v1_only_are_asked_with_it() {
         Client::new(transport()).namespaces().await
     );
     let key = ("public", "g", "shop");
+    let address = Address {
+        ip: "10.0.0.1",
+        port: "80",
+    };
     client
-        .register(key, ("10.0.0.1", "80"), ("2", "{\"zone\":\"a\"}"))
+        .register(key, address, "2", "{\"zone\":\"a\"}")
         .await
         .expect("it is registered");
     assert_eq!(
@@ -531,10 +535,7 @@ async fn servers_that_know_v1_only_are_asked_with_it() {
         client.instances(key).await.expect("instances")[0].metadata["zone"],
         "a"
     );
-    client
-        .deregister(key, ("10.0.0.1", "80"))
-        .await
-        .expect("it is deregistered");
+    client.deregister(key, address).await.expect("it is deregistered");
     assert_eq!(client.instances(key).await.expect("instances").len(), 0);
     node.stop();
 }

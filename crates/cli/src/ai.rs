@@ -258,7 +258,7 @@ pub(super) async fn prompt(command: &PromptCommand, settings: &Settings) -> Comm
             let path = |end: &str| format!("{}/{end}", kind.path());
             let made = context.client.own(Method::POST, &path("draft"), &params).await?;
             let version = made.as_str().unwrap_or_default();
-            submit(&mut context, kind, (place, name), version).await?;
+            submit(&mut context, kind, place, name, version).await?;
             Ok(Output::done(
                 context.json,
                 format!("published version {version} of the prompt {name}"),
@@ -271,7 +271,8 @@ pub(super) async fn prompt(command: &PromptCommand, settings: &Settings) -> Comm
 async fn submit(
     context: &mut Context,
     kind: Kind,
-    (place, name): (&Place, &str),
+    place: &Place,
+    name: &str,
     version: &str,
 ) -> Result<(), Failure> {
     let params = [

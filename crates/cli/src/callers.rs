@@ -10,7 +10,7 @@ use domain::model::date_time;
 /// Shows who calls a service, what its instances call, and which configs they read.
 pub(super) async fn callers(
     mut context: Context,
-    (namespace, group, service): (&str, &str, &str),
+    (namespace, group, service): client::Key<'_>,
 ) -> CommandResult {
     let params = [
         ("namespaceId", namespace),

@@ -101,7 +101,7 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             namespace,
             group,
             server,
-        } => list(open(server)?, (namespace, group, pattern)).await,
+        } => list(open(server)?, namespace, group, pattern).await,
         ConfigCommand::Search {
             text: part,
             namespace,
@@ -213,7 +213,7 @@ async fn remove(mut context: Context, name: &ConfigName) -> CommandResult {
     Ok(Output::done(context.json, format!("deleted {}", full_name(name))))
 }
 
-async fn list(mut context: Context, (namespace, group, pattern): (&str, &str, &str)) -> CommandResult {
+async fn list(mut context: Context, namespace: &str, group: &str, pattern: &str) -> CommandResult {
     let found = context.client.find_configs(namespace, group, pattern).await?;
     if context.json {
         return Ok(Output::json(&found));
@@ -242,7 +242,7 @@ async fn rollback(
     put(&mut context, name, new).await
 }
 
-pub(super) fn key(name: &ConfigName) -> (&str, &str, &str) {
+pub(super) fn key(name: &ConfigName) -> client::Key<'_> {
     (&name.place.namespace, &name.place.group, &name.data_id)
 }
 

@@ -40,7 +40,10 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
             remote_password,
             how,
         } => {
-            let login = remote_user.map(|user| (user, remote_password.unwrap_or_default()));
+            let login = remote_user.map(|user| migration::mysql::Login {
+                user,
+                password: remote_password.unwrap_or_default(),
+            });
             (Origin::Mysql(database, login), how)
         }
         ImportCommand::RNacos { remote, how } => (Origin::r_nacos(&remote)?, how),

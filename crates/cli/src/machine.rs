@@ -32,13 +32,13 @@ pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> Comman
                 let shown = format!("{}take {address} out", alone.concat());
                 context.confirm_changes(&shown, *yes)?;
             }
-            set(context, address, found, (false, *time)).await
+            set(context, address, found, false, *time).await
         }
         MachineCommand::PutBack { address, server } => {
             let mut context = Context::open(server, settings)?;
             context.confirm_write(&format!("put {address} back"))?;
             let found = context.client.instances_at(address).await?;
-            set(context, address, found, (true, None)).await
+            set(context, address, found, true, None).await
         }
     }
 }
@@ -57,7 +57,8 @@ async fn set(
     mut context: Context,
     address: &str,
     found: Vec<Placed>,
-    (is_enabled, time): (bool, Option<Duration>),
+    is_enabled: bool,
+    time: Option<Duration>,
 ) -> CommandResult {
     // With a new duration, machines that are already disabled are included, to change their end time.
     let differ = |it: &&Placed| it.is_enabled != is_enabled || time.is_some();

@@ -44,7 +44,7 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
         } => {
             let context = Context::open(server, settings)?;
             match count {
-                Some(count) => set_approvals(context, id, *count, (of_group, of_name)).await,
+                Some(count) => set_approvals(context, id, *count, of_group, of_name).await,
                 None => approvals(context, id).await,
             }
         }
@@ -113,12 +113,7 @@ async fn approvals(mut context: Context, id: &str) -> CommandResult {
 }
 
 /// Sets the rule for a pattern. The others stay.
-async fn set_approvals(
-    mut context: Context,
-    id: &str,
-    count: u32,
-    (group, name): (&str, &str),
-) -> CommandResult {
+async fn set_approvals(mut context: Context, id: &str, count: u32, group: &str, name: &str) -> CommandResult {
     let params = [("namespaceId", id)];
     let found = context.client.own(Method::GET, APPROVALS, &params).await?;
     let mut rules = found["rules"].as_array().cloned().unwrap_or_default();

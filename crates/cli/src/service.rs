@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use crate::arguments::naming::{ServiceCommand, ServiceName};
 use crate::arguments::server::Server;
 use crate::{CommandResult, Context, Failure, Output, callers, watch};
-use client::Instance;
+use client::{Address, Instance};
 use engine::settings::Settings;
 
 pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> CommandResult {
@@ -32,8 +32,10 @@ pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> Comman
             let metadata = object(metadata)?;
             let mut context = open(server)?;
             context.confirm_write(&format!("register {address} for {}", name.service))?;
-            let more = (weight.as_str(), metadata.as_str());
-            context.client.register(key(name), split(address), more).await?;
+            context
+                .client
+                .register(key(name), split(address), weight, &metadata)
+                .await?;
             Ok(Output::done(
                 context.json,
                 format!("registered {address} for {}", name.service),
@@ -110,12 +112,15 @@ fn object(pairs: &[String]) -> Result<String, Failure> {
     Ok(Value::Object(object).to_string())
 }
 
-fn key(name: &ServiceName) -> (&str, &str, &str) {
+fn key(name: &ServiceName) -> client::Key<'_> {
     (&name.place.namespace, &name.place.group, &name.service)
 }
 
 /// Splits an address into host and port.
-fn split(address: &str) -> (&str, &str) {
+fn split(address: &str) -> Address<'_> {
     let (host, port) = address.rsplit_once(':').unwrap_or((address, ""));
-    (host.trim_matches(['[', ']']), port)
+    Address {
+        ip: host.trim_matches(['[', ']']),
+        port,
+    }
 }

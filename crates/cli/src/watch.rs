@@ -8,18 +8,16 @@ use serde_json::json;
 use crate::config::difference;
 use crate::output::one_line;
 use crate::{CommandResult, Context, Failure, Output};
-use client::{Client, ClientError, Instance, Listening, News};
+use client::{Client, ClientError, Instance, Key, Listening, News};
 use domain::model::{Md5, date_time};
 use engine::{clock, terminal};
 
 /// Pause before reconnecting.
 const PAUSE: Duration = Duration::from_secs(1);
 
-type WatchedName<'a> = (&'a str, &'a str, &'a str);
-
 /// A watched config or service, and the output of its changes.
 struct Target<'a, V> {
-    key: WatchedName<'a>,
+    key: Key<'a>,
     json: bool,
     /// The last version read.
     known: Option<V>,
@@ -37,7 +35,7 @@ trait WatchTarget {
 }
 
 /// Prints changes until the command is interrupted or `count` changes were printed. Reconnects after a failure.
-async fn watch<'a, V>(mut context: Context, key: WatchedName<'a>, count: Option<u64>) -> CommandResult
+async fn watch<'a, V>(mut context: Context, key: Key<'a>, count: Option<u64>) -> CommandResult
 where
     Target<'a, V>: WatchTarget,
 {
@@ -97,7 +95,7 @@ fn now() -> String {
 }
 
 /// `rnacos config watch`
-pub(super) async fn config(context: Context, key: WatchedName<'_>, count: Option<u64>) -> CommandResult {
+pub(super) async fn config(context: Context, key: Key<'_>, count: Option<u64>) -> CommandResult {
     watch::<Option<String>>(context, key, count).await
 }
 
@@ -147,7 +145,7 @@ impl WatchTarget for Target<'_, Option<String>> {
 }
 
 /// `rnacos service watch`
-pub(super) async fn service(context: Context, key: WatchedName<'_>, count: Option<u64>) -> CommandResult {
+pub(super) async fn service(context: Context, key: Key<'_>, count: Option<u64>) -> CommandResult {
     watch::<Vec<Instance>>(context, key, count).await
 }
 

@@ -33,7 +33,7 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
                 .into_iter()
                 .filter_map(|(name, value)| Some((name, value?.to_owned())));
             let params = given.chain(fields(change)).collect();
-            write(open(server)?, Method::PUT, (*number, params), "changed").await
+            write(open(server)?, Method::PUT, *number, params, "changed").await
         }
         WebhookCommand::Test { number, server } => test(open(server)?, *number).await,
         WebhookCommand::Resume { number, skip, server } => {
@@ -49,7 +49,7 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
             ))
         }
         WebhookCommand::Rm { number, server } => {
-            write(open(server)?, Method::DELETE, (*number, Vec::new()), "deleted").await
+            write(open(server)?, Method::DELETE, *number, Vec::new(), "deleted").await
         }
     }
 }
@@ -122,7 +122,8 @@ async fn add(mut context: Context, url: &str, change: &HookArguments) -> Command
 async fn write(
     mut context: Context,
     verb: Method,
-    (number, mut params): (u32, Vec<(&'static str, String)>),
+    number: u32,
+    mut params: Vec<(&'static str, String)>,
     done: &str,
 ) -> CommandResult {
     context.confirm_write(&format!("change webhook {number}"))?;

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::limits::NO_PLACE_FOR_KEYS;
 use super::transport::Asked;
-use super::{Attributes, Client, ClientError, HttpAnswer, Result, text};
+use super::{Attributes, Client, ClientError, HttpAnswer, Key, Result, text};
 use domain::model::Md5;
 
 /// MD5 that no content has. Servers compare it only if the config exists.
@@ -69,10 +69,7 @@ pub struct NewConfig<'a> {
     pub condition: Condition<'a>,
 }
 
-/// Namespace, group and data id.
-pub(super) type ConfigParts<'a> = (&'a str, &'a str, &'a str);
-
-pub(super) fn modern<'a>((namespace, group, data_id): ConfigParts<'a>) -> Vec<(&'static str, &'a str)> {
+pub(super) fn modern<'a>((namespace, group, data_id): Key<'a>) -> Vec<(&'static str, &'a str)> {
     vec![
         ("namespaceId", namespace),
         ("groupName", group),
@@ -80,7 +77,7 @@ pub(super) fn modern<'a>((namespace, group, data_id): ConfigParts<'a>) -> Vec<(&
     ]
 }
 
-pub(super) fn old<'a>((namespace, group, data_id): ConfigParts<'a>) -> Vec<(&'static str, &'a str)> {
+pub(super) fn old<'a>((namespace, group, data_id): Key<'a>) -> Vec<(&'static str, &'a str)> {
     // Nacos 1 and 2 use an empty id for the default namespace.
     let tenant = if namespace == "public" { "" } else { namespace };
     vec![("tenant", tenant), ("group", group), ("dataId", data_id)]
@@ -91,7 +88,7 @@ impl Client {
     ///
     /// # Errors
     /// A refusal, or no answer.
-    pub async fn config(&mut self, key: ConfigParts<'_>) -> Result<Option<Config>> {
+    pub async fn config(&mut self, key: Key<'_>) -> Result<Option<Config>> {
         let found = match self
             .modern(Method::GET, "/v3/admin/cs/config", &modern(key))
             .await
@@ -121,7 +118,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError::Conflict`] if another version is there than expected; a refusal, or no answer.
-    pub async fn publish(&mut self, key: ConfigParts<'_>, new: NewConfig<'_>) -> Result<()> {
+    pub async fn publish(&mut self, key: Key<'_>, new: NewConfig<'_>) -> Result<()> {
         let condition = new.condition.header().map(|md5| ("casMd5", md5));
         let with = |mut params: Vec<_>, tags_name: &'static str| {
             params.push(("content", new.content));
@@ -170,7 +167,7 @@ impl Client {
     }
 
     /// Checks whether the expected version is there.
-    async fn check(&mut self, key: ConfigParts<'_>, condition: Condition<'_>) -> Result<()> {
+    async fn check(&mut self, key: Key<'_>, condition: Condition<'_>) -> Result<()> {
         if condition == Condition::Any || condition.allows(self.config(key).await?.as_ref()) {
             return Ok(());
         }
@@ -181,7 +178,7 @@ impl Client {
     ///
     /// # Errors
     /// A refusal, or no answer.
-    pub async fn delete_config(&mut self, key: ConfigParts<'_>) -> Result<()> {
+    pub async fn delete_config(&mut self, key: Key<'_>) -> Result<()> {
         let done = self
             .modern(Method::DELETE, "/v3/admin/cs/config", &modern(key))
             .await?;

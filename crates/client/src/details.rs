@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use http::Method;
 use serde_json::{Value, json};
 
-use super::configs::{ConfigParts, modern, old};
-use super::{Client, ClientError, Config, Result, rows, text};
+use super::configs::{modern, old};
+use super::{Client, ClientError, Config, Key, Result, rows, text};
 
 /// Settings of a service.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -76,7 +76,7 @@ impl Client {
     ///
     /// # Errors
     /// A refusal, or no answer.
-    pub async fn variants(&mut self, key: ConfigParts<'_>) -> Result<Vec<Variant>> {
+    pub async fn variants(&mut self, key: Key<'_>) -> Result<Vec<Variant>> {
         for path in ["/v3/admin/cs/config/gray", "/v3/admin/cs/config/beta"] {
             match self.modern(Method::GET, path, &modern(key)).await {
                 Ok(Some(Value::Array(rows))) => return Ok(rows.iter().filter_map(variant).collect()),
@@ -106,7 +106,7 @@ impl Client {
     ///
     /// # Errors
     /// A refusal, or no answer.
-    pub async fn service_settings(&mut self, key: ConfigParts<'_>) -> Result<Option<ServiceSettings>> {
+    pub async fn service_settings(&mut self, key: Key<'_>) -> Result<Option<ServiceSettings>> {
         let (namespace, group, name) = key;
         let params = [
             ("namespaceId", namespace),

@@ -7,7 +7,7 @@ use futures_util::future::try_join_all;
 use http::Method;
 use serde_json::{Value, json};
 
-use super::{Client, ClientError, Result, rows, text};
+use super::{Client, ClientError, Key, Result, rows, text};
 
 /// Number of services per page. Their instances are in the answer.
 const SERVICES: usize = 200;
@@ -161,7 +161,7 @@ impl Client {
     ///
     /// # Errors
     /// A refusal, or no answer.
-    pub async fn all_of_service(&mut self, key: (&str, &str, &str)) -> Result<Vec<FullInstance>> {
+    pub async fn all_of_service(&mut self, key: Key<'_>) -> Result<Vec<FullInstance>> {
         let (namespace, group, service) = key;
         match self.instances_of_service(key).await {
             Ok(rows) => {
@@ -271,10 +271,7 @@ impl Client {
     }
 
     /// For servers whose lists of services contain no instances.
-    async fn instances_of_service(
-        &mut self,
-        (namespace, group, name): (&str, &str, &str),
-    ) -> Result<Vec<Value>> {
+    async fn instances_of_service(&mut self, (namespace, group, name): Key<'_>) -> Result<Vec<Value>> {
         let params = [
             ("namespaceId", namespace),
             ("groupName", group),
@@ -472,10 +469,7 @@ impl Client {
     ///
     /// # Errors
     /// A refusal, or no answer.
-    pub async fn subscribers_of(
-        &mut self,
-        (namespace, group, name): (&str, &str, &str),
-    ) -> Result<Vec<String>> {
+    pub async fn subscribers_of(&mut self, (namespace, group, name): Key<'_>) -> Result<Vec<String>> {
         let page = [("namespaceId", namespace), ("pageNo", "1"), ("pageSize", ROWS)];
         let apart = [&page[..], &[("groupName", group), ("serviceName", name)]].concat();
         let path = "/v3/admin/ns/service/subscribers";

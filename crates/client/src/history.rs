@@ -8,8 +8,8 @@ use http::Method;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::configs::{ConfigParts, modern, old};
-use super::{Attributes, Client, ClientError, Result, rows, text};
+use super::configs::{modern, old};
+use super::{Attributes, Client, ClientError, Key, Result, rows, text};
 
 /// Number of rows per page.
 const PAGE: usize = 100;
@@ -37,11 +37,11 @@ impl Client {
     ///
     /// # Errors
     /// A refusal, or no answer.
-    pub async fn history(&mut self, key: ConfigParts<'_>) -> Result<Vec<Version>> {
+    pub async fn history(&mut self, key: Key<'_>) -> Result<Vec<Version>> {
         Ok(self.history_page(key, 1).await?.0)
     }
 
-    async fn history_page(&mut self, key: ConfigParts<'_>, number: usize) -> Result<(Vec<Version>, u64)> {
+    async fn history_page(&mut self, key: Key<'_>, number: usize) -> Result<(Vec<Version>, u64)> {
         let (number, size) = (number.to_string(), PAGE.to_string());
         let page = [("pageNo", number.as_str()), ("pageSize", &size)];
         let params = [modern(key), page.to_vec()].concat();
@@ -71,7 +71,7 @@ impl Client {
     ///
     /// # Errors
     /// There is no version with this number, or it belongs to a variant; a refusal, or no answer.
-    pub async fn version(&mut self, key: ConfigParts<'_>, number: u64) -> Result<(String, Attributes)> {
+    pub async fn version(&mut self, key: Key<'_>, number: u64) -> Result<(String, Attributes)> {
         let row = self.history_row(key, number).await?;
         if text(&row, &["publishType"]) == "gray" {
             let why = format!("version {number} is of a variant; the console shows it");
@@ -93,11 +93,7 @@ impl Client {
     ///
     /// # Errors
     /// There is no such change; otherwise as [`Client::history`].
-    pub async fn replaced(
-        &mut self,
-        key: ConfigParts<'_>,
-        change: &Version,
-    ) -> Result<Option<(String, Attributes)>> {
+    pub async fn replaced(&mut self, key: Key<'_>, change: &Version) -> Result<Option<(String, Attributes)>> {
         if change.operation == "I" {
             return Ok(None);
         }
@@ -107,7 +103,7 @@ impl Client {
     }
 
     /// Number of the first change after this one, without changes of variants.
-    async fn next_version(&mut self, key: ConfigParts<'_>, number: u64) -> Result<Option<u64>> {
+    async fn next_version(&mut self, key: Key<'_>, number: u64) -> Result<Option<u64>> {
         let (mut next, mut seen) = (None, 0);
         for page in 1.. {
             let (versions, total) = self.history_page(key, page).await?;
@@ -127,7 +123,7 @@ impl Client {
     }
 
     /// A row as the server stores it.
-    async fn history_row(&mut self, key: ConfigParts<'_>, number: u64) -> Result<Value> {
+    async fn history_row(&mut self, key: Key<'_>, number: u64) -> Result<Value> {
         let number = number.to_string();
         let params = [modern(key), vec![("nid", number.as_str())]].concat();
         let none = || ClientError::NotFound(format!("the config has no version {number}"));

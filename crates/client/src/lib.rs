@@ -41,7 +41,7 @@ pub use self::lists::Listed;
 pub use self::namespaces::Namespace;
 #[cfg(not(feature = "grpc"))]
 use self::no_grpc as grpc;
-pub use self::services::{Instance, Placed, Service};
+pub use self::services::{Address, Instance, Placed, Service};
 pub use self::together::ConfigChange;
 use self::transport::Asked;
 pub use self::transport::{HttpAnswer, Login, Streamed, Transport, nacos_url};
@@ -87,6 +87,9 @@ fn broken(why: &dyn std::fmt::Display) -> ClientError {
 
 /// Result of a request.
 pub type Result<T> = std::result::Result<T, ClientError>;
+
+/// Identifies a config or a service: namespace, group, and data id or name.
+pub type Key<'a> = (&'a str, &'a str, &'a str);
 
 /// A client for one server. A clone has the same login and another connection, so requests of several clones run at the same
 /// time.
@@ -178,7 +181,7 @@ impl Client {
     ) -> Result<Value> {
         let answer = self
             .transport
-            .ask_body(path, params, ("application/json", &body.into()))
+            .ask_body(path, params, "application/json", &body.into())
             .await?;
         self.data(&answer)?.ok_or_else(only_own)
     }
@@ -197,7 +200,7 @@ impl Client {
         let tail = format!("\r\n--{BOUNDARY}--\r\n");
         let body = Bytes::from([head.as_bytes(), file, tail.as_bytes()].concat());
         let kind = format!("multipart/form-data; boundary={BOUNDARY}");
-        let answer = self.transport.ask_body(path, params, (&kind, &body)).await?;
+        let answer = self.transport.ask_body(path, params, &kind, &body).await?;
         self.data(&answer)?.ok_or_else(only_own)
     }
 

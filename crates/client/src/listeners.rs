@@ -4,8 +4,8 @@ use http::Method;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::configs::{ConfigParts, modern, old};
-use super::{Client, ClientError, Result};
+use super::configs::{modern, old};
+use super::{Client, ClientError, Key, Result};
 
 /// The clients that listen to a config.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -40,7 +40,7 @@ impl Client {
     ///
     /// # Errors
     /// A refusal, or no answer.
-    pub async fn listeners(&mut self, key: ConfigParts<'_>) -> Result<Listeners> {
+    pub async fn listeners(&mut self, key: Key<'_>) -> Result<Listeners> {
         // Only rnacos has this route. Nacos returns addresses, so clients that share one are a single client there.
         let path = "/v3/admin/cs/config/listener/clients";
         if let Ok(Some(found)) = self.extension(Method::GET, path, &modern(key)).await {

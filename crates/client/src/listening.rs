@@ -22,7 +22,7 @@ use serde_json::json;
 use tokio::sync::mpsc;
 
 use super::grpc::{Calls, Pushes};
-use super::{Client, ClientError, Instance, Result, broken};
+use super::{Client, ClientError, Instance, Key, Result, broken};
 
 /// Client version that commands send to the server.
 const VERSION: &str = concat!("rnacos-cli:v", env!("CARGO_PKG_VERSION"));
@@ -139,7 +139,7 @@ impl Listening {
     ///
     /// # Errors
     /// A refusal, or a broken connection.
-    pub async fn to_config(&mut self, key: (&str, &str, &str), md5: &str) -> Result<bool> {
+    pub async fn to_config(&mut self, key: Key<'_>, md5: &str) -> Result<bool> {
         let changed = self.asker.to_configs(&[(key, md5)]).await?;
         Ok(!changed.is_empty())
     }
@@ -148,7 +148,7 @@ impl Listening {
     ///
     /// # Errors
     /// A refusal, or a broken connection.
-    pub async fn to_service(&mut self, key: (&str, &str, &str)) -> Result<Vec<Instance>> {
+    pub async fn to_service(&mut self, key: Key<'_>) -> Result<Vec<Instance>> {
         self.asker.to_service(key).await
     }
 
@@ -211,7 +211,7 @@ impl Asker {
     ///
     /// # Errors
     /// A refusal, or a broken connection.
-    pub async fn to_configs(&mut self, configs: &[((&str, &str, &str), &str)]) -> Result<Vec<ConfigName>> {
+    pub async fn to_configs(&mut self, configs: &[(Key<'_>, &str)]) -> Result<Vec<ConfigName>> {
         let asked = configs
             .iter()
             .map(|((namespace, group, data_id), md5)| ListenContext {
@@ -239,10 +239,7 @@ impl Asker {
     ///
     /// # Errors
     /// A refusal, or a broken connection.
-    pub async fn to_service(
-        &mut self,
-        (namespace, group, service): (&str, &str, &str),
-    ) -> Result<Vec<Instance>> {
+    pub async fn to_service(&mut self, (namespace, group, service): Key<'_>) -> Result<Vec<Instance>> {
         let asked = SubscribeServiceRequest {
             namespace: namespace.into(),
             group_name: group.into(),

@@ -7,8 +7,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 use smol_str::SmolStr;
 
-use super::configs::{ConfigParts, modern, old};
-use super::{Attributes, Client, ClientError, Result, rows, text};
+use super::configs::{modern, old};
+use super::{Attributes, Client, ClientError, Key, Result, rows, text};
 use domain::model::{Md5, Md5Hex};
 
 /// Number of rows per page.
@@ -144,7 +144,7 @@ impl Client {
         self.list((namespace, "", ""), Some("attributes")).await
     }
 
-    async fn list(&mut self, key: ConfigParts<'_>, option: Option<&'static str>) -> Result<Vec<Listed>> {
+    async fn list(&mut self, key: Key<'_>, option: Option<&'static str>) -> Result<Vec<Listed>> {
         if let Some(found) = self.names(key, option).await? {
             return Ok(sorted(found));
         }
@@ -169,7 +169,7 @@ impl Client {
     /// The rows of a page, and the number of rows on all pages.
     async fn page_of_configs(
         &mut self,
-        key: ConfigParts<'_>,
+        key: Key<'_>,
         page: &[(&'static str, &str)],
     ) -> Result<(Vec<Value>, u64)> {
         let params = [&modern(key)[..], page].concat();
@@ -187,11 +187,7 @@ impl Client {
     }
 
     /// All configs of a namespace, unsorted. `None` if the server is not rnacos, or refuses: other requests tell why.
-    async fn names(
-        &mut self,
-        key: ConfigParts<'_>,
-        option: Option<&'static str>,
-    ) -> Result<Option<Vec<Listed>>> {
+    async fn names(&mut self, key: Key<'_>, option: Option<&'static str>) -> Result<Option<Vec<Listed>>> {
         if self.is_old {
             return Ok(None);
         }

@@ -6,7 +6,7 @@ use http::Method;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::{Client, ClientError, Result, rows, text};
+use super::{Client, ClientError, Key, Result, rows, text};
 
 /// Maximum number of instances changed with one request.
 const CHANGED_AT_ONCE: usize = 500;
@@ -26,6 +26,15 @@ pub struct Service {
     pub instances: String,
     /// Number of healthy instances.
     pub healthy: String,
+}
+
+/// The address of an instance, as a user has written it. The server checks it.
+#[derive(Clone, Copy, Debug)]
+pub struct Address<'a> {
+    /// IP address or host name; IPv6 addresses without brackets.
+    pub ip: &'a str,
+    /// Port number.
+    pub port: &'a str,
 }
 
 /// An instance of a service.
@@ -72,10 +81,7 @@ pub struct Placed {
     row: Value,
 }
 
-/// Namespace, group and name.
-type ServiceParts<'a> = (&'a str, &'a str, &'a str);
-
-fn params<'a>((namespace, group, name): ServiceParts<'a>) -> Vec<(&'static str, &'a str)> {
+fn params<'a>((namespace, group, name): Key<'a>) -> Vec<(&'static str, &'a str)> {
     vec![
         ("namespaceId", namespace),
         ("groupName", group),
@@ -129,7 +135,7 @@ impl Client {
     ///
     /// # Errors
     /// A refusal, or no answer.
-    pub async fn instances(&mut self, key: ServiceParts<'_>) -> Result<Vec<Instance>> {
+    pub async fn instances(&mut self, key: Key<'_>) -> Result<Vec<Instance>> {
         let Some(clusters) = self.clusters(key).await? else {
             // r-nacos. This list is the one for applications, without disabled instances.
             let answer = self
@@ -150,7 +156,7 @@ impl Client {
 
     /// Names of the clusters of a service. Nacos lists the instances of one cluster at a time. `None` if the server does
     /// not tell.
-    async fn clusters(&mut self, key: ServiceParts<'_>) -> Result<Option<Vec<String>>> {
+    async fn clusters(&mut self, key: Key<'_>) -> Result<Option<Vec<String>>> {
         let found = match self
             .modern(Method::GET, "/v3/admin/ns/service", &params(key))
             .await
@@ -183,7 +189,7 @@ impl Client {
         })
     }
 
-    async fn instances_of(&mut self, key: ServiceParts<'_>, cluster: &str) -> Result<Vec<Instance>> {
+    async fn instances_of(&mut self, key: Key<'_>, cluster: &str) -> Result<Vec<Instance>> {
         let mut found = Vec::new();
         for number in 1_u64.. {
             let number = number.to_string();
@@ -221,9 +227,10 @@ impl Client {
     /// A refusal, or no answer.
     pub async fn register(
         &mut self,
-        key: ServiceParts<'_>,
-        (ip, port): (&str, &str),
-        (weight, metadata): (&str, &str),
+        key: Key<'_>,
+        Address { ip, port }: Address<'_>,
+        weight: &str,
+        metadata: &str,
     ) -> Result<()> {
         let instance = [
             ("ip", ip),
@@ -240,7 +247,7 @@ impl Client {
     ///
     /// # Errors
     /// A refusal, or no answer.
-    pub async fn deregister(&mut self, key: ServiceParts<'_>, (ip, port): (&str, &str)) -> Result<()> {
+    pub async fn deregister(&mut self, key: Key<'_>, Address { ip, port }: Address<'_>) -> Result<()> {
         let there = self.instances(key).await.unwrap_or_default();
         let there = there.into_iter().filter(|it| it.ip == ip && it.port == port);
         let mut clusters: Vec<_> = there.map(|it| it.cluster).collect();

@@ -175,13 +175,14 @@ impl Transport {
         &mut self,
         path: &str,
         params: &[(&str, &str)],
-        body: (&str, &Bytes),
+        content_type: &str,
+        body: &Bytes,
     ) -> Result<HttpAnswer> {
         self.log_in().await?;
-        let answer = self.post_body(path, params, body).await?;
+        let answer = self.post_body(path, params, content_type, body).await?;
         if self.may_ask_again(answer.status) {
             self.log_in().await?;
-            return self.post_body(path, params, body).await;
+            return self.post_body(path, params, content_type, body).await;
         }
         Ok(answer)
     }
@@ -190,7 +191,8 @@ impl Transport {
         &mut self,
         path: &str,
         params: &[(&str, &str)],
-        (content_type, body): (&str, &Bytes),
+        content_type: &str,
+        body: &Bytes,
     ) -> Result<HttpAnswer> {
         let request = self
             .with_token(Request::post(with_query(path, params)))

@@ -2,9 +2,9 @@
 
 use http::Method;
 
-use super::configs::{ConfigParts, is_done, modern, old};
+use super::configs::{is_done, modern, old};
 use super::transport::Asked;
-use super::{Attributes, Client, Result};
+use super::{Attributes, Client, Key, Result};
 
 /// Who sees a variant that is published.
 #[derive(Clone, Copy, Debug)]
@@ -22,9 +22,10 @@ impl Client {
     /// A refusal, or no answer.
     pub async fn publish_variant(
         &mut self,
-        key: ConfigParts<'_>,
+        key: Key<'_>,
         audience: Audience<'_>,
-        (content, attributes): (&str, &Attributes),
+        content: &str,
+        attributes: &Attributes,
     ) -> Result<()> {
         let headers = match audience {
             Audience::Addresses(addresses) => vec![("betaIps", addresses)],

@@ -180,9 +180,9 @@ impl Tls {
         pair: Arc<Reread<Pair>>,
         clients: Option<Arc<Reread<Authorities>>>,
     ) -> Result<Tls, TlsError> {
-        let now = (pair.get(), clients.as_ref().map(|clients| clients.get()));
+        let authorities = clients.as_ref().map(|clients| clients.get());
         Ok(Tls {
-            configs: ArcSwap::from_pointee(Configs::of(now, protocol)?),
+            configs: ArcSwap::from_pointee(Configs::of(pair.get(), authorities, protocol)?),
             files,
             protocol,
             pair,
@@ -333,14 +333,12 @@ impl Tls {
     /// The settings for the certificates that are in use now.
     fn configs(&self) -> Arc<Configs> {
         let configs = self.configs.load_full();
-        let now = (
-            self.pair.get(),
-            self.clients.as_ref().map(|clients| clients.get()),
-        );
-        if configs.are_of(&now) {
+        let pair = self.pair.get();
+        let clients = self.clients.as_ref().map(|clients| clients.get());
+        if configs.are_of(&pair, clients.as_ref()) {
             return configs;
         }
-        match Configs::of(now, self.protocol) {
+        match Configs::of(pair, clients, self.protocol) {
             Ok(new) => {
                 let new = Arc::new(new);
                 self.configs.store(new.clone());
@@ -353,7 +351,7 @@ impl Tls {
 }
 
 impl Configs {
-    fn are_of(&self, (pair, clients): &(Arc<Pair>, Option<Arc<Authorities>>)) -> bool {
+    fn are_of(&self, pair: &Arc<Pair>, clients: Option<&Arc<Authorities>>) -> bool {
         let same_clients = match (&self.clients, clients) {
             (Some(before), Some(now)) => Arc::ptr_eq(before, now),
             (before, now) => before.is_none() && now.is_none(),
@@ -362,7 +360,8 @@ impl Configs {
     }
 
     fn of(
-        (pair, clients): (Arc<Pair>, Option<Arc<Authorities>>),
+        pair: Arc<Pair>,
+        clients: Option<Arc<Authorities>>,
         protocol: Protocol,
     ) -> Result<Configs, TlsError> {
         let config = |verifier: Arc<dyn ClientCertVerifier>| -> Result<Arc<ServerConfig>, rustls::Error> {

@@ -23,13 +23,22 @@ const OLD_VARIANTS: &[&str] = &["config_info_beta", "config_info_tag"];
 /// Code of MySQL for a table that does not exist.
 const NO_TABLE: u16 = 1146;
 
+/// A login at the database.
+#[derive(Clone)]
+pub struct Login {
+    /// Name of the database user.
+    pub user: String,
+    /// Password in clear text.
+    pub password: String,
+}
+
 /// Reads the database at `url`: `mysql://user:password@host:3306/nacos`. The login replaces the one in the URL.
 ///
 /// # Errors
 /// The database does not answer, refuses the login, or is none of Nacos.
-pub async fn read(url: &str, login: Option<(String, String)>, out: &Sender<Found>) -> Result<()> {
+pub async fn read(url: &str, login: Option<Login>, out: &Sender<Found>) -> Result<()> {
     let mut opts = OptsBuilder::from_opts(Opts::from_url(url).map_err(|error| broken(&error))?);
-    if let Some((user, password)) = login {
+    if let Some(Login { user, password }) = login {
         opts = opts.user(Some(user)).pass(Some(password));
     }
     let connection = Conn::new(opts).await.map_err(|error| broken(&error))?;

@@ -177,7 +177,7 @@ fn users_and_instances_of_r_nacos_come_along() {
                 Found::Left(_) | Found::Configs(_) => None,
             })
         };
-        let lines: Vec<_> = items().map(Item::shown).collect();
+        let lines: Vec<_> = items().map(Item::label).collect();
         for line in [
             "namespace team-a",
             "user anna-dev",

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Output};
-use client::{Listener, Listeners};
+use client::{Key, Listener, Listeners};
 use domain::model::Md5;
 use engine::clock;
 
@@ -16,7 +16,7 @@ const POLL_EVERY: Duration = Duration::from_millis(200);
 /// listened before the content was published: one that has stopped listening does not have it.
 pub(super) async fn wait(
     mut context: Context,
-    key: (&str, &str, &str),
+    key: Key<'_>,
     content: &str,
     seconds: u64,
     before: &Listeners,

@@ -215,8 +215,12 @@ impl Target {
             Err(outcome) => return Ok(outcome),
         };
         if !dry_run {
-            let content = (it.config.content.as_str(), &it.config.attributes);
-            self.client.publish_variant(key, audience, content).await?;
+            let Config {
+                content, attributes, ..
+            } = &it.config;
+            self.client
+                .publish_variant(key, audience, content, attributes)
+                .await?;
         }
         Ok(Imported::new(done, ""))
     }

@@ -25,7 +25,7 @@ pub(super) enum Origin {
     Backup(Box<Route>, String),
     #[cfg(feature = "mysql")]
     /// The URL of a database, and a login that replaces the one in the URL.
-    Mysql(String, Option<(String, String)>),
+    Mysql(String, Option<migration::mysql::Login>),
     File(PathBuf),
     Folder(PathBuf),
     Zip {

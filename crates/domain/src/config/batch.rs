@@ -49,8 +49,14 @@ pub enum StepRefusal {
     Gray(#[from] GrayError),
 }
 
-/// The formal version and the variants of a config.
-pub type Stored = (Option<Arc<Entry>>, GrayVersions);
+/// The versions of a config.
+#[derive(Clone, Debug)]
+pub struct Stored {
+    /// The version for all clients, if there is one.
+    pub formal: Option<Arc<Entry>>,
+    /// The variants for some clients.
+    pub grays: GrayVersions,
+}
 
 /// A step that can be carried out.
 #[derive(Debug)]
@@ -115,7 +121,7 @@ impl Step {
     }
 
     /// MD5 of the version that it changes.
-    fn found(&self, (formal, grays): &Stored) -> Option<Md5> {
+    fn found(&self, Stored { formal, grays }: &Stored) -> Option<Md5> {
         match self.variant() {
             None => formal.as_ref().map(|entry| entry.md5),
             Some(name) => grays.by_name(name).map(|gray| gray.md5),
@@ -132,7 +138,7 @@ impl Step {
     }
 
     /// The result of this step; `None` if there is nothing to remove.
-    fn edit(&self, (formal, grays): &Stored, numbers: Numbers) -> Result<Option<Edit>, StepRefusal> {
+    fn edit(&self, Stored { formal, grays }: &Stored, numbers: Numbers) -> Result<Option<Edit>, StepRefusal> {
         let before = Before {
             formal: formal.as_deref(),
             grays,
@@ -172,9 +178,9 @@ pub fn decide(
         let Some(edit) = edit else { continue };
         let before = now.clone();
         match &edit.after {
-            After::Formal(detail) => now.0 = Some(Arc::new(detail.entry.clone())),
-            After::NoFormal => now.0 = None,
-            After::Gray(_, all) | After::NoGray(_, all) => now.1 = all.clone(),
+            After::Formal(detail) => now.formal = Some(Arc::new(detail.entry.clone())),
+            After::NoFormal => now.formal = None,
+            After::Gray(_, all) | After::NoGray(_, all) => now.grays = all.clone(),
         }
         decided.push(Decided {
             before,

@@ -295,7 +295,7 @@ pub enum PublishRefusal {
 pub fn publish(before: Before<'_>, publish: &Publish, numbers: Numbers) -> Result<Edit, PublishRefusal> {
     let mut edit = match &publish.variant {
         Variant::Formal => publish_formal(before, publish, numbers),
-        Variant::Gray { name, rule } => publish_gray(before, publish, (name, rule), numbers),
+        Variant::Gray { name, rule } => publish_gray(before, publish, name, rule, numbers),
     }?;
     edit.history.is_whole = before.keeps_all;
     Ok(edit)
@@ -359,7 +359,8 @@ fn publish_formal(before: Before<'_>, publish: &Publish, numbers: Numbers) -> Re
 fn publish_gray(
     before: Before<'_>,
     publish: &Publish,
-    (name, rule): (&str, &GrayRule),
+    name: &str,
+    rule: &GrayRule,
     numbers: Numbers,
 ) -> Result<Edit, PublishRefusal> {
     rule.check()?;

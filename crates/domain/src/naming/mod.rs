@@ -51,7 +51,7 @@ pub use overlay::{
 };
 pub use publishers::Publisher;
 pub use record::{Body, Origin, Owner, Record, RecordKey, Revision};
-pub use registry::{Beat, Kind, Registry, RegistryEvent, WrongKind};
+pub use registry::{Beat, Kind, Registration, Registry, RegistryEvent, WrongKind};
 pub use replica::{Batch, BatchRefused, Delta, Dropped};
 pub use replicated::{Replicated, ServiceRefusal};
 pub use service::{InstanceView, Persistent};

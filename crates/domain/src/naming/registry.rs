@@ -142,6 +142,29 @@ pub struct Registry {
     pub(super) returning: Returning,
 }
 
+/// What a client registers.
+#[derive(Clone, Debug)]
+pub struct Registration {
+    /// Weight, metadata and the other settings of the instance.
+    pub instance: Instance,
+    /// Whether the client reports the instance as healthy.
+    pub healthy: bool,
+    /// The highest stamp of the instance that a forwarding node knows. The new record must rank above it, because that
+    /// node may know of a deregistration that has not arrived here.
+    pub above: Stamp,
+}
+
+impl Registration {
+    /// A registration that no other node has forwarded.
+    fn new(instance: Instance, healthy: bool) -> Registration {
+        Registration {
+            instance,
+            healthy,
+            above: Stamp::default(),
+        }
+    }
+}
+
 impl Registry {
     /// An empty registry.
     pub fn new(me: Origin, clocks: impl Into<Clocks>) -> Registry {
@@ -197,14 +220,11 @@ impl Registry {
             owner,
             service,
             endpoint,
-            (instance, healthy),
-            Stamp::default(),
+            Registration::new(instance, healthy),
         )
     }
 
-    /// As [`Registry::register`], for a request that another node has forwarded. `above` is the highest stamp that the
-    /// other node knows of the instance. The new record must rank above it, because the other node may know of a
-    /// deregistration that has not arrived here.
+    /// As [`Registry::register`], for a request that another node has forwarded.
     ///
     /// # Errors
     /// As for [`Registry::register`].
@@ -214,11 +234,10 @@ impl Registry {
         owner: &Owner,
         service: &ServiceKey,
         endpoint: &Endpoint,
-        (instance, healthy): (Instance, bool),
-        above: Stamp,
+        registration: Registration,
     ) -> Result<(), WrongKind> {
         self.expect_ephemeral(service, std::iter::once(endpoint))?;
-        self.register_checked(now_ms, owner, service, endpoint, (instance, healthy), above);
+        self.register_checked(now_ms, owner, service, endpoint, registration);
         Ok(())
     }
 
@@ -229,8 +248,11 @@ impl Registry {
         owner: &Owner,
         service: &ServiceKey,
         endpoint: &Endpoint,
-        (instance, healthy): (Instance, bool),
-        above: Stamp,
+        Registration {
+            instance,
+            healthy,
+            above,
+        }: Registration,
     ) {
         let body = Body::Live {
             instance: Arc::new(instance),
@@ -271,8 +293,8 @@ impl Registry {
         }
         let owner = Owner::Connection(Arc::clone(connection));
         for (endpoint, instance, healthy) in set {
-            let said = (instance, healthy);
-            self.register_checked(now_ms, &owner, service, &endpoint, said, Stamp::default());
+            let registration = Registration::new(instance, healthy);
+            self.register_checked(now_ms, &owner, service, &endpoint, registration);
         }
         Ok(())
     }

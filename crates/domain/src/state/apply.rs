@@ -27,13 +27,14 @@ use super::rows::{self, HistoryHead, RowError};
 use super::trail::Point;
 use super::{HISTORY_SURPLUS_MAX, OpenError, State, TRIM_ROWS_MAX};
 use crate::access::{Directory, Edit as AccessEdit};
+use crate::config::batch::Stored;
 use crate::config::change::{self, After, Before, Numbers};
 use crate::config::{
     Authorship, ConfigId, Edit, Entry, GrayVersions, History, HistoryId, Operation, Publish, Removal,
     Versions,
 };
 use crate::follow::Task;
-use crate::model::{ConfigKey, Md5, OperationId};
+use crate::model::{ConfigKey, OperationId};
 use crate::namespace::Namespaces;
 use crate::seeded;
 
@@ -305,7 +306,7 @@ impl State {
                 let author = envelope.author;
                 match self.approval(pending, &mut command, author.as_ref()) {
                     Approval::Missing => Outcome::ApprovalMissing,
-                    given => self.execute_audited(pending, command, author, (given, index))?,
+                    given => self.execute_audited(pending, command, author, given, index)?,
                 }
             }
             Err(CommandError::Malformed(_)) => Outcome::Refused(InvalidCommand::Malformed),
@@ -321,7 +322,8 @@ impl State {
         pending: &mut Pending,
         command: Command,
         author: Option<Author>,
-        (approval, index): (Approval, Index),
+        approval: Approval,
+        index: Index,
     ) -> Result<Outcome, ApplyFault> {
         let audited = author
             .as_ref()
@@ -329,7 +331,7 @@ impl State {
         let record = match audited {
             Some((author, (action, target))) => {
                 let target = subject::subject(pending, &command)?.unwrap_or(target);
-                let mut record = audit::of_command((action, target), author.clone());
+                let mut record = audit::of_command(action, target, author.clone());
                 if approval == Approval::Emergency {
                     record.reason = emergency(author);
                 }
@@ -397,7 +399,7 @@ impl State {
     }
 
     fn put(&mut self, pending: &mut Pending, publish: &Publish, index: Index) -> Result<Outcome, ApplyFault> {
-        let (formal, grays) = self.current(pending, &publish.key);
+        let Stored { formal, grays } = self.current(pending, &publish.key);
         let before = Before {
             formal: formal.as_deref(),
             grays: &grays,
@@ -418,7 +420,13 @@ impl State {
             edit.history.id = numbers(index, publish.earlier.len() as u64).history;
             self.store_earlier(pending, publish, index)?;
         }
-        self.store(pending, (formal, grays), edit, &publish.authorship, index)?;
+        self.store(
+            pending,
+            Stored { formal, grays },
+            edit,
+            &publish.authorship,
+            index,
+        )?;
         Ok(outcome)
     }
 
@@ -456,7 +464,7 @@ impl State {
         index: Index,
         position: u64,
     ) -> Result<bool, ApplyFault> {
-        let (formal, grays) = self.current(pending, &removal.key);
+        let Stored { formal, grays } = self.current(pending, &removal.key);
         let before = Before {
             formal: formal.as_deref(),
             grays: &grays,
@@ -465,7 +473,13 @@ impl State {
         let Some(edit) = change::remove(before, removal, numbers(index, position)) else {
             return Ok(false);
         };
-        self.store(pending, (formal, grays), edit, &removal.authorship, index)?;
+        self.store(
+            pending,
+            Stored { formal, grays },
+            edit,
+            &removal.authorship,
+            index,
+        )?;
         Ok(true)
     }
 
@@ -478,7 +492,11 @@ impl State {
     ) -> Result<Outcome, ApplyFault> {
         let mut count = 0;
         for (position, (key, id)) in configs.into_iter().enumerate() {
-            if self.current(pending, &key).0.is_none_or(|entry| entry.id != id) {
+            if self
+                .current(pending, &key)
+                .formal
+                .is_none_or(|entry| entry.id != id)
+            {
                 continue;
             }
             let removal = Removal {
@@ -502,7 +520,7 @@ impl State {
     }
 
     /// The current version and variants of a config, including changes made by this range.
-    fn current(&self, pending: &Pending, key: &ConfigKey) -> (Option<Arc<Entry>>, GrayVersions) {
+    fn current(&self, pending: &Pending, key: &ConfigKey) -> Stored {
         let formal = pending
             .configs
             .get(key)
@@ -513,14 +531,14 @@ impl State {
             .get(key)
             .cloned()
             .unwrap_or_else(|| self.reader.grays(key));
-        (formal, grays)
+        Stored { formal, grays }
     }
 
     /// Writes the new state of a config and the history row of the change.
     fn store(
         &mut self,
         pending: &mut Pending,
-        (formal, grays): (Option<Arc<Entry>>, GrayVersions),
+        Stored { formal, grays }: Stored,
         edit: Edit,
         authorship: &Authorship,
         index: Index,
@@ -529,8 +547,8 @@ impl State {
         let mut head = self.head(pending, &key, formal.as_deref())?;
         append_history(&mut pending.batch, &mut head.now, &edit.history, true, authorship);
         if self.level >= ACCESS_LEVEL {
-            let texts = texts_of(&edit.after, formal.as_deref(), &grays);
-            let record = audit::of_config(&edit.history, texts, self.level);
+            let md5s = changed_md5s(&edit.after, formal.as_deref(), &grays);
+            let record = audit::of_config(&edit.history, md5s, self.level);
             self.note_change(pending, record);
         }
         pending.heads.insert(key.clone(), head);
@@ -916,15 +934,16 @@ fn numbers(index: Index, position: u64) -> Numbers {
 }
 
 /// MD5s of the version that a change concerns, before and after it.
-fn texts_of(after: &After, formal: Option<&Entry>, grays: &GrayVersions) -> (Option<Md5>, Option<Md5>) {
+fn changed_md5s(after: &After, formal: Option<&Entry>, grays: &GrayVersions) -> audit::Md5Change {
     let gray = |name| grays.by_name(name).map(|gray| gray.md5);
     let formal = formal.map(|entry| entry.md5);
-    match after {
+    let (old, new) = match after {
         After::Formal(detail) => (formal, Some(detail.entry.md5)),
         After::NoFormal => (formal, None),
         After::Gray(variant, _) => (gray(&variant.name), Some(variant.md5)),
         After::NoGray(name, _) => (gray(name), None),
-    }
+    };
+    audit::Md5Change { old, new }
 }
 
 /// Digest of the version that a change replaces or removes; zero if there was none.

@@ -98,10 +98,17 @@ impl Audit {
     }
 }
 
-/// The row for a change of a config. `texts` are the MD5s before and after it.
-pub(super) fn of_config(change: &History, texts: (Option<Md5>, Option<Md5>), level: u32) -> Record {
+/// The MD5s of a version before and after a change. `None` where the version does not exist.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Md5Change {
+    pub(super) old: Option<Md5>,
+    pub(super) new: Option<Md5>,
+}
+
+/// The row for a change of a config.
+pub(super) fn of_config(change: &History, md5s: Md5Change, level: u32) -> Record {
     let has_all = level >= LEVEL_3;
-    let (old_md5, new_md5) = if has_all { texts } else { (None, None) };
+    let md5s = if has_all { md5s } else { Md5Change::default() };
     let action = match change.operation {
         Operation::Insert | Operation::Update => "config.publish",
         Operation::Delete => "config.remove",
@@ -121,14 +128,14 @@ pub(super) fn of_config(change: &History, texts: (Option<Md5>, Option<Md5>), lev
         } else {
             String::new()
         },
-        old_md5,
-        new_md5,
+        old_md5: md5s.old,
+        new_md5: md5s.new,
         source: String::new(),
     }
 }
 
 /// The row for any other command, from the kind and target given by [`describe`] and the author.
-pub(super) fn of_command((action, target): (&'static str, String), author: Author) -> Record {
+pub(super) fn of_command(action: &'static str, target: String, author: Author) -> Record {
     Record {
         at_ms: author.now_ms,
         user: author.user,

@@ -220,7 +220,7 @@ async fn dial_with_tokens(
     let mut refused = None;
     for place in credentials.token.order(address) {
         let token = credentials.token.only(place);
-        match dial_over(address, tls, (credentials, token), target).await {
+        match dial_over(address, tls, credentials, token, target).await {
             Err(error) if is_token_refused(&error) => {
                 // The first refusal is that of the token that the operator expects to be used.
                 refused.get_or_insert(error);
@@ -257,7 +257,8 @@ fn is_said_in_tls(error: &io::Error) -> bool {
 async fn dial_over(
     address: &str,
     tls: Option<&Connector>,
-    (credentials, token): (&Credentials, ClusterToken),
+    credentials: &Credentials,
+    token: ClusterToken,
     target: Target,
 ) -> Result<Dialled, DialError> {
     let stream = connect(address, credentials).await?;

@@ -23,8 +23,8 @@ use crate::error::{Error, Result};
 use domain::distro::{BEGINNING_MS, Distro, GRACE_MS, REDO_MS, Sizes, responsible};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
-    BUCKETS, Beat, Clocks, Delta, Instance, Kind, Origin, Owner, Registry, RegistryEvent, Replicated, Stamp,
-    StampClock, WrongKind,
+    BUCKETS, Beat, Clocks, Delta, Instance, Kind, Origin, Owner, Registration, Registry, RegistryEvent,
+    Replicated, Stamp, StampClock, WrongKind,
 };
 use domain::seeded::{self, Bug};
 
@@ -750,8 +750,12 @@ fn execute(
     }
     match what {
         OperationKind::Register { instance, healthy } => {
-            let said = (Instance::clone(&instance), healthy);
-            match registry.register_over(now_ms, &Owner::Beats, &service, &endpoint, said, above) {
+            let registration = Registration {
+                instance: Instance::clone(&instance),
+                healthy,
+                above,
+            };
+            match registry.register_over(now_ms, &Owner::Beats, &service, &endpoint, registration) {
                 Ok(()) => {
                     registry.move_here(now_ms, &service, &endpoint);
                     OperationResult::Yes

@@ -19,7 +19,7 @@ use tracing::debug;
 
 use super::line::{Line, Order, Wire};
 use super::own_waker::OwnWaker;
-use super::{Guest, STOPPING, Server, TLS_ONLY, TOO_MANY, refuse};
+use super::{GrpcStatus, Guest, STOPPING, Server, TLS_ONLY, TOO_MANY, refuse};
 use crate::clock;
 use crate::cluster::{Exchange, Standing, Visit, WINDOW_BYTES as PEER_WINDOW_BYTES};
 
@@ -32,10 +32,10 @@ const REQUESTS_PER_TURN: usize = 64;
 const HANG_UP_WITHIN: Duration = Duration::from_secs(1);
 
 /// Answer to clients that use TLS without the certificate that they need.
-const CERTIFICATE_ONLY: (&str, &str) = (
-    "16",
-    "clients of this node need a certificate of its authority (RNACOS_TLS_CLIENT_CA_FILE)",
-);
+const CERTIFICATE_ONLY: GrpcStatus = GrpcStatus {
+    code: "16",
+    message: "clients of this node need a certificate of its authority (RNACOS_TLS_CLIENT_CA_FILE)",
+};
 
 /// Completes when the connection has ended. Dropping it closes the connection.
 pub(super) struct ConnectionTask {

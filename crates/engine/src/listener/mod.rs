@@ -537,15 +537,24 @@ impl Drop for Open {
     }
 }
 
+/// A gRPC status with which a call is refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct GrpcStatus {
+    /// Value of the header `grpc-status`: a number.
+    pub code: &'static str,
+    /// Value of the header `grpc-message`.
+    pub message: &'static str,
+}
+
 /// Answers with a gRPC status and no body ("trailers only").
-pub fn refuse(mut respond: SendResponse<Bytes>, (status, message): (&'static str, &'static str)) {
+pub fn refuse(mut respond: SendResponse<Bytes>, GrpcStatus { code, message }: GrpcStatus) {
     let mut response = Response::new(());
     let headers = response.headers_mut();
     headers.insert(
         http::header::CONTENT_TYPE,
         HeaderValue::from_static("application/grpc"),
     );
-    headers.insert("grpc-status", HeaderValue::from_static(status));
+    headers.insert("grpc-status", HeaderValue::from_static(code));
     headers.insert("grpc-message", HeaderValue::from_static(message));
     // An error means that the connection is closed, and nobody waits for the answer.
     let _ = respond.send_response(response, true);
@@ -568,10 +577,22 @@ fn is_of_one_connection(error: &io::Error) -> bool {
 }
 
 /// gRPC status and message for an unknown method.
-pub const UNIMPLEMENTED: (&str, &str) = ("12", "unknown service or method");
-const TOO_MANY: (&str, &str) = ("14", "too many connections");
-const TLS_ONLY: (&str, &str) = ("7", "clients of this node use TLS (RNACOS_GRPC_TLS_REQUIRED)");
-const STOPPING: (&str, &str) = ("14", "this node is stopping");
+pub const UNIMPLEMENTED: GrpcStatus = GrpcStatus {
+    code: "12",
+    message: "unknown service or method",
+};
+const TOO_MANY: GrpcStatus = GrpcStatus {
+    code: "14",
+    message: "too many connections",
+};
+const TLS_ONLY: GrpcStatus = GrpcStatus {
+    code: "7",
+    message: "clients of this node use TLS (RNACOS_GRPC_TLS_REQUIRED)",
+};
+const STOPPING: GrpcStatus = GrpcStatus {
+    code: "14",
+    message: "this node is stopping",
+};
 const FRAME_BYTES: u32 = 64 << 10;
 const STREAM_WINDOW_BYTES: u32 = 256 << 10;
 const CONNECTION_WINDOW_BYTES: u32 = 1 << 20;

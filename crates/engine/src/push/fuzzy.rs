@@ -178,7 +178,7 @@ impl<K: Named> FuzzyPush<K> {
         id: u64,
         watcher: &Arc<FuzzyWatcher<K>>,
     ) -> Result<bool, TooManyPatterns> {
-        self.index().watch(text, pattern, (id, Arc::clone(watcher)))
+        self.index().watch(text, pattern, id, Arc::clone(watcher))
     }
 
     /// Removes a pattern of a client.

@@ -176,7 +176,8 @@ impl<K: Named, T: Clone> FuzzyIndex<K, T> {
         &mut self,
         text: &str,
         pattern: &FuzzyPattern,
-        watcher: (u64, T),
+        id: u64,
+        watcher: T,
     ) -> Result<bool, TooManyPatterns> {
         if !self.patterns.contains_key(text) && self.patterns.len() >= PATTERNS_MAX {
             return Err(TooManyPatterns);
@@ -195,7 +196,7 @@ impl<K: Named, T: Clone> FuzzyIndex<K, T> {
                 })
             }
         };
-        watched.watchers.insert(watcher.0, watcher.1);
+        watched.watchers.insert(id, watcher);
         Ok(!watched.is_found())
     }
 
@@ -383,7 +384,7 @@ mod tests {
 
     fn watch(index: &mut FuzzyIndex<ConfigKey, u64>, text: &str, watcher: u64) -> bool {
         let pattern = FuzzyPattern::parse(text).expect("a pattern");
-        index.watch(text, &pattern, (watcher, watcher)).expect("room")
+        index.watch(text, &pattern, watcher, watcher).expect("room")
     }
 
     fn search(index: &mut FuzzyIndex<ConfigKey, u64>, text: &str, found: Vec<ConfigKey>) {

@@ -245,7 +245,7 @@ async fn while_the_directory_is_away_those_go_on_whom_it_knew() {
         ask(&logins, "ann", "password of 1").await,
         (Verdict::Silent, None)
     );
-    tokio::time::advance(REST).await;
+    tokio::time::advance(BACKOFF).await;
     tokio::time::resume();
     let _directory = MockDirectory::at(address, &entries).await;
     assert!(ask(&logins, "bob", "password of 2").await.1.is_some());

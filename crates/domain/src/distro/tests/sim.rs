@@ -522,10 +522,14 @@ impl World {
                 self.tell(|| format!("client {endpoint} beats at {id}, node {handler} says {beat:?}"));
                 let node = self.nodes.get_mut(&handler).expect("one of them");
                 if beat == Beat::Unknown {
-                    let said = (Instance::default(), true);
+                    let registration = crate::naming::Registration {
+                        instance: Instance::default(),
+                        healthy: true,
+                        above,
+                    };
                     let registered =
                         node.registry
-                            .register_over(there, &Owner::Beats, &service, &endpoint, said, above);
+                            .register_over(there, &Owner::Beats, &service, &endpoint, registration);
                     registered.expect("ephemeral");
                 }
                 let told = self.tell_asked(id, handler, &service, &endpoint);

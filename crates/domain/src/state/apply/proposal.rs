@@ -124,14 +124,15 @@ impl State {
                 self.open_proposal(pending, &proposal, &steps)
             }
             Edit::SetRules(wanted) => self.set_rules(pending, &wanted),
-            edit => self.change_proposal(pending, (edit, steps), who, index),
+            edit => self.change_proposal(pending, edit, steps, who, index),
         }
     }
 
     fn change_proposal(
         &mut self,
         pending: &mut Pending,
-        (edit, steps): (Edit, Vec<Step>),
+        edit: Edit,
+        steps: Vec<Step>,
         who: Actor<'_>,
         index: Index,
     ) -> Result<Outcome, ApplyFault> {
@@ -142,7 +143,7 @@ impl State {
         let mut proposal = rows::read_proposal(row)?;
         let changed = match edit {
             Edit::Publish { revision, is_due, .. } => {
-                return self.publish_proposal(pending, proposal, (revision, is_due), who, index);
+                return self.publish_proposal(pending, proposal, revision, is_due, who, index);
             }
             Edit::Revise { .. } if steps.is_empty() || proposal.rules.is_some() => {
                 Err(ProposalRefusal::Superseded)
@@ -220,7 +221,8 @@ impl State {
         &mut self,
         pending: &mut Pending,
         mut proposal: Proposal,
-        (revision, is_due): (u64, bool),
+        revision: u64,
+        is_due: bool,
         who: Actor<'_>,
         index: Index,
     ) -> Result<Outcome, ApplyFault> {
@@ -237,7 +239,7 @@ impl State {
             {
                 return Err(ProposalRefusal::Superseded);
             }
-            self.check_approvals(pending, &proposal, (schedule.as_ref(), who.now_ms))
+            self.check_approvals(pending, &proposal, schedule.as_ref(), who.now_ms)
         });
         if let Err(refusal) = checked {
             return Ok(Outcome::ProposalRefused(refusal));
@@ -264,7 +266,8 @@ impl State {
         &self,
         pending: &Pending,
         proposal: &Proposal,
-        (schedule, now_ms): (Option<&Schedule>, i64),
+        schedule: Option<&Schedule>,
+        now_ms: i64,
     ) -> Result<(), ProposalRefusal> {
         let approvals = self.ask(pending, |directory| {
             proposal.approvals_at(&self.rules, directory, now_ms)

@@ -109,7 +109,7 @@ impl World {
     fn nobody_is_told_away(&self) {
         for client in self.clients.iter().filter(|client| client.alive) {
             for (id, node) in &self.nodes {
-                let shown = World::shown(node, &client.service);
+                let shown = World::view_of(node, &client.service);
                 let is_told_away =
                     node.answers(self.clock(*id)) && !shown.contains_key(&client.endpoint.port);
                 if is_told_away {
@@ -127,7 +127,7 @@ impl World {
     fn the_dead_are_gone(&self) {
         for client in self.clients.iter().filter(|client| !client.alive) {
             for (id, node) in &self.nodes {
-                let shown = World::shown(node, &client.service);
+                let shown = World::view_of(node, &client.service);
                 assert!(
                     !shown.contains_key(&client.endpoint.port),
                     "seed {} at {} ms: node {id} still shows {}, which is dead",
