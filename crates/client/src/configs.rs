@@ -16,7 +16,7 @@ const MD5_OF_NOTHING: &str = "00000000000000000000000000000000";
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Config {
-    /// Its content.
+    /// Content of the config.
     pub content: String,
     /// MD5 of the content, as the server compares it.
     pub md5: String,
@@ -59,7 +59,7 @@ impl Condition<'_> {
 /// A config to publish.
 #[derive(Clone, Copy, Debug)]
 pub struct NewConfig<'a> {
-    /// Its content.
+    /// Content of the config.
     pub content: &'a str,
     /// What it has beside the content. The server deletes what is missing here.
     pub attributes: &'a Attributes,

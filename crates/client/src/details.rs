@@ -22,11 +22,11 @@ pub struct ServiceSettings {
 /// A variant of a config.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Variant {
-    /// Its name.
+    /// Name of the variant.
     pub name: String,
     /// The rule as JSON: `type`, `version`, `expr` and `priority`.
     pub rule: Value,
-    /// Its content and attributes.
+    /// Content and attributes of the variant.
     pub config: Config,
 }
 

@@ -27,13 +27,13 @@ pub struct FullInstance {
     pub group: String,
     /// Name of its service.
     pub service: String,
-    /// Its cluster.
+    /// Cluster of the instance.
     pub cluster: String,
-    /// Its address.
+    /// IP address.
     pub ip: String,
-    /// Its port.
+    /// Port of the instance.
     pub port: u16,
-    /// Its weight.
+    /// Share of the traffic, relative to other instances.
     pub weight: f64,
     /// Whether it is healthy.
     pub healthy: bool,
@@ -43,7 +43,7 @@ pub struct FullInstance {
     pub ephemeral: Option<bool>,
     /// Whether it is registered in another registry, which the server follows. Only rnacos tells.
     pub is_copy: bool,
-    /// Its metadata.
+    /// Names and values that describe the instance.
     pub metadata: BTreeMap<String, String>,
 }
 
@@ -106,11 +106,11 @@ pub struct AllServices {
 /// An application that is connected over gRPC.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Connected {
-    /// Its address.
+    /// IP address.
     pub ip: String,
-    /// Its name, if it tells one.
+    /// Name of the application, if it tells one.
     pub application: String,
-    /// Its SDK.
+    /// Name and version of the SDK.
     pub sdk: String,
 }
 

@@ -18,7 +18,7 @@ const PAGE: usize = 100;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Version {
-    /// Its number in the history.
+    /// Number of the version in the history.
     pub id: String,
     /// Kind of change: `I`, `U` or `D` for inserted, updated or deleted.
     pub operation: String,

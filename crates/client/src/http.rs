@@ -47,7 +47,7 @@ pub enum HttpError {
     Forbidden {
         /// The server as it was named.
         server: String,
-        /// Its address.
+        /// The address that the name was resolved to.
         address: IpAddr,
     },
     /// There is no connection. Nothing was sent.

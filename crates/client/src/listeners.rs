@@ -29,7 +29,7 @@ pub struct Listeners {
 pub struct Listener {
     /// Whether it has the newest version.
     pub is_current: bool,
-    /// Its address.
+    /// IP address of the client.
     pub ip: String,
     /// Id of its gRPC connection; empty for a long poll, and if the server does not return it.
     pub id: String,

@@ -42,11 +42,11 @@ pub enum News {
     Config(ConfigName),
     /// A service has changed.
     Service {
-        /// Its group.
+        /// Group of the service.
         group: String,
-        /// Its name. The server does not tell the namespace.
+        /// Name of the service. The server does not tell the namespace.
         service: String,
-        /// Its current instances.
+        /// Current instances of the service.
         instances: Vec<Instance>,
     },
 }
@@ -54,11 +54,11 @@ pub enum News {
 /// Namespace, group and data id of a config.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ConfigName {
-    /// Its namespace; empty for the default one.
+    /// Namespace of the config; empty for the default one.
     pub namespace: String,
-    /// Its group.
+    /// Group of the config.
     pub group: String,
-    /// Its data id.
+    /// Data id of the config.
     pub data_id: String,
 }
 

@@ -21,9 +21,9 @@ const NAMES_BYTES_MAX: usize = 256 << 20;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", from = "NamesRow")]
 pub struct Listed {
-    /// Its group.
+    /// Group of the config.
     pub group: SmolStr,
-    /// Its data id.
+    /// Data id of the config.
     pub data_id: SmolStr,
     /// MD5 of its content. `None` if the server does not return it.
     #[serde(serialize_with = "write_md5")]

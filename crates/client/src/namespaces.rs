@@ -11,11 +11,11 @@ use super::{Client, Result, text};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Namespace {
-    /// Its id.
+    /// Id of the namespace.
     pub id: String,
-    /// Its display name.
+    /// Display name of the namespace.
     pub name: String,
-    /// Its description.
+    /// Description of the namespace.
     pub description: String,
     /// Number of configs in it.
     pub configs: String,

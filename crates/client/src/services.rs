@@ -18,9 +18,9 @@ const PAGE: &str = "500";
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Service {
-    /// Its group.
+    /// Group of the service.
     pub group: String,
-    /// Its name.
+    /// Name of the service.
     pub name: String,
     /// Number of its instances.
     pub instances: String,
@@ -41,13 +41,13 @@ pub struct Address<'a> {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Instance {
-    /// Its address.
+    /// IP address or host name.
     pub ip: String,
-    /// Its port.
+    /// Port of the instance.
     pub port: String,
-    /// Its cluster.
+    /// Cluster of the instance.
     pub cluster: String,
-    /// Its weight.
+    /// Share of the traffic, relative to other instances.
     pub weight: String,
     /// Whether it is healthy.
     pub healthy: String,
@@ -55,7 +55,7 @@ pub struct Instance {
     pub enabled: String,
     /// Whether it is ephemeral, that is, removed when its client is gone.
     pub ephemeral: String,
-    /// Its metadata.
+    /// Names and values that describe the instance.
     pub metadata: Value,
     /// Address of the registry where it is registered, if this server follows one and has a copy. Only rnacos tells.
     #[serde(skip_serializing_if = "String::is_empty")]

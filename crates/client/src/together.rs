@@ -11,9 +11,9 @@ use super::{Client, HttpAnswer, Result};
 /// A change of one config.
 #[derive(Clone, Copy, Debug)]
 pub struct ConfigChange<'a> {
-    /// Its group.
+    /// Group of the config.
     pub group: &'a str,
-    /// Its data id.
+    /// Data id of the config.
     pub data_id: &'a str,
     /// The new version; `None` deletes the config. The message of the whole change counts, not its own.
     pub new: Option<NewConfig<'a>>,

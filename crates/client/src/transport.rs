@@ -47,11 +47,11 @@ pub(super) struct Asked<'a> {
 /// A complete answer.
 #[derive(Clone, Debug)]
 pub struct HttpAnswer {
-    /// Its status.
+    /// Status of the answer.
     pub status: StatusCode,
-    /// Its headers.
+    /// Headers of the answer.
     pub headers: HeaderMap,
-    /// Its body.
+    /// Body of the answer.
     pub body: Bytes,
 }
 
@@ -65,7 +65,7 @@ impl HttpAnswer {
 /// An answer whose body is still being received.
 #[derive(Debug)]
 pub struct Streamed {
-    /// Its headers.
+    /// Headers of the answer.
     pub headers: HeaderMap,
     body: Body,
 }

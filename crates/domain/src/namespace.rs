@@ -33,7 +33,7 @@ pub struct Namespace {
 /// Requested data of a namespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NamespaceData {
-    /// Its id.
+    /// Id of the namespace.
     pub id: NamespaceId,
     /// Display name.
     pub name: String,
@@ -63,7 +63,7 @@ pub enum NamespaceRefusal {
 /// An item in the list of namespaces, as shown by Nacos.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Summary {
-    /// Its id.
+    /// Id of the namespace.
     pub id: NamespaceId,
     /// Display name; `public` for the default namespace.
     pub name: String,

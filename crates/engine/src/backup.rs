@@ -106,7 +106,7 @@ pub enum BackupError {
 /// An open backup file.
 #[derive(Debug)]
 pub struct Backup {
-    /// Its manifest.
+    /// Manifest of the backup.
     pub manifest: Manifest,
     file: BackupFile,
 }

@@ -108,7 +108,7 @@ pub struct InUse {
     pub is_authority: bool,
     /// The file from which it was read.
     pub file: PathBuf,
-    /// Its place in the file, from 1.
+    /// Position of the certificate in the file, from 1.
     pub place: usize,
     /// The certificate.
     pub certificate: Certificate,

@@ -61,7 +61,7 @@ struct Known {
 /// A program that the provider knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Program {
-    /// Its client id.
+    /// Client id of the program.
     pub name: Arc<str>,
     /// The person for whom it acts; `None` if the token is the client's own.
     pub person: Option<Person>,

@@ -34,11 +34,11 @@ pub enum Item {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Namespace {
-    /// Its id.
+    /// Id of the namespace.
     pub id: String,
-    /// Its display name.
+    /// Display name of the namespace.
     pub name: String,
-    /// Its description.
+    /// Description of the namespace.
     #[serde(default)]
     pub description: String,
 }
@@ -94,15 +94,15 @@ pub fn default_as_public(namespace: &str) -> &str {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Config {
-    /// Its name.
+    /// Namespace, group and data id.
     #[serde(flatten)]
     pub name: Name,
-    /// Its content.
+    /// Content of the config.
     pub content: String,
     /// What it has beside the content.
     #[serde(default)]
     pub attributes: Attributes,
-    /// Its earlier changes, oldest first.
+    /// Earlier changes of the config, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub history: Vec<PastChange>,
 }
@@ -233,7 +233,7 @@ pub struct Permission {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Service {
-    /// Its name.
+    /// Namespace, group and name.
     #[serde(flatten)]
     pub name: Name,
     /// Whether its instances are ephemeral.

@@ -35,9 +35,9 @@ pub(crate) enum DocumentCommand {
     },
     /// Print one as JSON, with its addresses.
     Get {
-        /// Its name.
+        /// Name of the MCP server or agent.
         name: String,
-        /// Its version [default: the latest].
+        /// Version [default: the latest].
         #[arg(long, value_name = "VERSION")]
         release: Option<String>,
         #[command(flatten)]
@@ -56,7 +56,7 @@ pub(crate) enum DocumentCommand {
     },
     /// Delete one.
     Rm {
-        /// Its name.
+        /// Name of the MCP server or agent.
         name: String,
         /// Delete only this version.
         #[arg(long, value_name = "VERSION")]
@@ -78,9 +78,9 @@ pub(crate) enum PromptCommand {
     },
     /// Print the template of a prompt.
     Get {
-        /// Its name.
+        /// Name of the prompt.
         name: String,
-        /// Its version [default: the latest].
+        /// Version [default: the latest].
         #[arg(long, value_name = "VERSION")]
         release: Option<String>,
         /// The version with this label.
@@ -91,7 +91,7 @@ pub(crate) enum PromptCommand {
     },
     /// Publish a new version of a prompt.
     Put {
-        /// Its name.
+        /// Name of the prompt.
         name: String,
         /// File with the template; `-` for standard input.
         #[arg(default_value = "-", value_hint = ValueHint::FilePath)]
@@ -113,7 +113,7 @@ pub(crate) enum PromptCommand {
     },
     /// Delete a prompt with all its versions.
     Rm {
-        /// Its name.
+        /// Name of the prompt.
         name: String,
         #[command(flatten)]
         place: Place,
@@ -132,12 +132,12 @@ pub(crate) enum SkillCommand {
     },
     /// Write the files of a skill to a folder.
     Get {
-        /// Its name.
+        /// Name of the skill.
         name: String,
         /// The folder, in which the skill gets a folder of its own.
         #[arg(default_value = ".", value_hint = ValueHint::DirPath)]
         dir: PathBuf,
-        /// Its version [default: the latest].
+        /// Version [default: the latest].
         #[arg(long, value_name = "VERSION")]
         release: Option<String>,
         /// The version with this label.
@@ -168,7 +168,7 @@ pub(crate) enum SkillCommand {
     },
     /// Delete a skill with all its versions.
     Rm {
-        /// Its name.
+        /// Name of the skill.
         name: String,
         #[command(flatten)]
         place: Place,

@@ -74,7 +74,7 @@ pub(crate) enum ConfigCommand {
     },
     /// Approve a proposal of another user.
     Approve {
-        /// Its number, from `rnacos config proposals`.
+        /// Number of the proposal, from `rnacos config proposals`.
         number: u64,
         /// The revision that you have read. `rnacos config proposals NUMBER` shows it.
         #[arg(long)]
@@ -84,7 +84,7 @@ pub(crate) enum ConfigCommand {
     },
     /// Reject a proposal.
     Reject {
-        /// Its number, from `rnacos config proposals`.
+        /// Number of the proposal, from `rnacos config proposals`.
         number: u64,
         /// The reason.
         #[arg(
@@ -100,14 +100,14 @@ pub(crate) enum ConfigCommand {
     },
     /// Take back a proposal.
     Withdraw {
-        /// Its number, from `rnacos config proposals`.
+        /// Number of the proposal, from `rnacos config proposals`.
         number: u64,
         #[command(flatten)]
         server: Server,
     },
     /// Publish a proposal that enough others have approved.
     Publish {
-        /// Its number, from `rnacos config proposals`.
+        /// Number of the proposal, from `rnacos config proposals`.
         number: u64,
         /// The revision that you have read. Without it, a terminal shows the proposal and asks. A script then publishes only
         /// a proposal that is approved, or that nobody else has changed since it was opened.

@@ -23,7 +23,7 @@ pub(crate) enum WebhookCommand {
     },
     /// Change a webhook. What is not given stays as it is, but the filter is replaced as a whole.
     Set {
-        /// Its number, from `rnacos webhook ls`.
+        /// Number of the webhook, from `rnacos webhook ls`.
         number: u32,
         /// Another address of the receiver.
         #[arg(long)]
@@ -38,14 +38,14 @@ pub(crate) enum WebhookCommand {
     },
     /// Send a message, and print the answer of the receiver.
     Test {
-        /// Its number, from `rnacos webhook ls`.
+        /// Number of the webhook, from `rnacos webhook ls`.
         number: u32,
         #[command(flatten)]
         server: Server,
     },
     /// Send again after the server has given up.
     Resume {
-        /// Its number, from `rnacos webhook ls`.
+        /// Number of the webhook, from `rnacos webhook ls`.
         number: u32,
         /// Leave out the changes until now. The next message says how many there were.
         #[arg(long)]
@@ -55,7 +55,7 @@ pub(crate) enum WebhookCommand {
     },
     /// Delete a webhook.
     Rm {
-        /// Its number, from `rnacos webhook ls`.
+        /// Number of the webhook, from `rnacos webhook ls`.
         number: u32,
         #[command(flatten)]
         server: Server,
@@ -65,7 +65,7 @@ pub(crate) enum WebhookCommand {
 /// The address of a webhook, the changes that are sent to it, and their form.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct HookArguments {
-    /// Its name [default: the host of the address].
+    /// Name of the webhook [default: the host of the address].
     #[arg(long)]
     pub(crate) name: Option<String>,
     /// Format of the messages.

@@ -49,7 +49,7 @@ pub struct MemberView {
     pub id: u64,
     /// Address at which other nodes reach it.
     pub address: String,
-    /// Its incarnation, 16 hexadecimal digits.
+    /// Incarnation of the member, 16 hexadecimal digits.
     pub incarnation: String,
     /// Whether it has answered.
     pub reachable: bool,
@@ -57,11 +57,11 @@ pub struct MemberView {
     pub role: &'static str,
     /// Whether it is a voter.
     pub voter: bool,
-    /// Its term.
+    /// Term of the member.
     pub term: Option<u64>,
     /// Index of the last entry in its log.
     pub last: Option<u64>,
-    /// Its commit index.
+    /// Commit index of the member.
     pub committed: Option<u64>,
     /// Index of the last applied entry.
     pub applied: Option<u64>,

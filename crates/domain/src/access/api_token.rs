@@ -57,7 +57,7 @@ pub fn new_token() -> String {
 /// Stored data of a token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ApiToken {
-    /// Its hash.
+    /// Hash of the token. The token itself is not stored.
     pub hash: TokenHash,
     /// The role whose permissions the token has.
     pub role: Arc<str>,

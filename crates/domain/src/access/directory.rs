@@ -119,7 +119,7 @@ pub enum Edit {
     RequireLogins(bool),
     /// Creates an API token.
     CreateToken {
-        /// Its name.
+        /// Name of the token.
         name: Box<str>,
         /// The data to be stored.
         token: ApiToken,

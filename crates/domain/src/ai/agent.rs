@@ -340,7 +340,7 @@ impl Summary {
         text(&self.0, "name").unwrap_or_default()
     }
 
-    /// Its versions, in the order in which they were released.
+    /// Versions of the agent, in the order in which they were released.
     pub fn versions(&self) -> impl Iterator<Item = &str> {
         summary::versions(&self.0)
     }

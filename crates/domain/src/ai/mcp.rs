@@ -315,7 +315,7 @@ impl Summary {
         text(&self.0, "name").unwrap_or_default()
     }
 
-    /// Its versions, in the order in which they were released.
+    /// Versions of the server, in the order in which they were released.
     pub fn versions(&self) -> impl Iterator<Item = &str> {
         summary::versions(&self.0)
     }

@@ -59,11 +59,11 @@ impl Kind {
 /// Names a resource.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key {
-    /// Its kind.
+    /// Kind of the resource.
     pub kind: Kind,
-    /// Its namespace.
+    /// Namespace of the resource.
     pub namespace: NamespaceId,
-    /// Its name.
+    /// Name of the resource.
     pub name: Box<str>,
 }
 
@@ -92,9 +92,9 @@ impl State {
 /// A version of a resource, without its content.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stored {
-    /// Its number.
+    /// The version number, such as `1.0.0`.
     pub version: Box<str>,
-    /// Its state.
+    /// State of the version.
     pub state: State,
     /// MD5 that clients compare.
     pub md5: Md5,
@@ -182,7 +182,7 @@ pub enum ResourceRefusal {
     State {
         /// The version.
         version: Box<str>,
-        /// Its state.
+        /// State of the version.
         state: State,
         /// What the change needs.
         wanted: &'static str,

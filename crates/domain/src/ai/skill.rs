@@ -60,13 +60,13 @@ pub enum BadSkill {
 /// A skill.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Skill {
-    /// Its name.
+    /// Name of the skill.
     pub name: String,
     /// What it is for.
     pub description: String,
     /// The version in its `SKILL.md`, or in `_meta.json` beside it.
     pub version: Option<String>,
-    /// Its files, with [`MAIN`].
+    /// Files of the skill, with [`MAIN`].
     pub files: Files,
 }
 

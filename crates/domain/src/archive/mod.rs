@@ -33,11 +33,11 @@ const LEFT_OUT: &str = "not-exported.txt";
 /// Name and attributes of a config, without its content.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct About {
-    /// Its group.
+    /// Group of the config.
     pub group: String,
-    /// Its data id.
+    /// Data id of the config.
     pub data_id: String,
-    /// Its attributes: type, application, tags and others.
+    /// Attributes of the config: type, application, tags and others.
     pub attributes: Attributes,
 }
 

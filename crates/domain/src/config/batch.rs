@@ -63,7 +63,7 @@ pub struct Stored {
 pub struct Decided<'a> {
     /// The versions before it.
     pub before: Stored,
-    /// Its result.
+    /// Result of the step.
     pub edit: Edit,
     /// Author, time, address and reason.
     pub authorship: &'a Authorship,
@@ -101,7 +101,7 @@ impl Step {
         }
     }
 
-    /// Its author, time, address and reason.
+    /// Author, time, address and reason of the step.
     pub fn authorship_mut(&mut self) -> &mut Authorship {
         match &mut self.change {
             StepChange::Publish(publish) => &mut publish.authorship,

@@ -22,7 +22,7 @@ pub enum Variant {
     Formal,
     /// A variant, which only some clients see.
     Gray {
-        /// Its name.
+        /// Name of the variant.
         name: Box<str>,
         /// Selects the clients that see it.
         rule: GrayRule,

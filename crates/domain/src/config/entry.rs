@@ -15,9 +15,9 @@ pub struct ConfigId(pub u64);
 /// into 200 MiB.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// Its name.
+    /// Namespace, group and data id.
     pub key: ConfigKey,
-    /// Its id.
+    /// Id of the config.
     pub id: ConfigId,
     /// UTF-8 text. It must have an allocation of its own, since a slice would keep a whole log entry or network frame
     /// in memory.

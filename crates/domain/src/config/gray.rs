@@ -106,7 +106,7 @@ impl RuleKind {
         }
     }
 
-    /// Its name on the wire.
+    /// The name on the wire.
     pub fn as_str(&self) -> &str {
         match self {
             RuleKind::Beta => "beta",

@@ -37,7 +37,7 @@ impl Operation {
 /// A row of a config's history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct History {
-    /// Its number.
+    /// Number of the row.
     pub id: HistoryId,
     /// The config.
     pub key: ConfigKey,

@@ -19,7 +19,7 @@ const SETTLED_MS: u64 = 10_000;
 /// Who has registered an instance there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Made {
-    /// Its application, or somebody in its place.
+    /// The instance's application, or somebody in its place.
     ByApplication,
     /// This cluster: it is a copy.
     ByUs,
@@ -30,9 +30,9 @@ pub enum Made {
 /// An instance as the other registry lists it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Listed {
-    /// Its address.
+    /// IP address, port and cluster of the instance.
     pub endpoint: Endpoint,
-    /// Its content, without the mark of a copy.
+    /// Settings of the instance, without the mark of a copy.
     pub registered: Registered,
     /// Who has registered it, by its mark.
     pub made: Made,

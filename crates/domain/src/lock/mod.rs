@@ -52,9 +52,9 @@ impl Kind {
 /// Identifies a lock. Locks of different kinds are independent, even if they have the same name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LockKey {
-    /// Its kind.
+    /// Kind of the lock.
     pub kind: Kind,
-    /// Its name.
+    /// Name of the lock.
     pub name: Arc<str>,
 }
 

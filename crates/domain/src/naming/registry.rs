@@ -40,7 +40,7 @@ pub enum RegistryEvent {
     Changed {
         /// The service.
         service: ServiceKey,
-        /// Its new stamp.
+        /// New stamp of the service.
         stamp: Stamp,
     },
     /// A service has got its first instance.

@@ -36,18 +36,18 @@ pub enum Replicated {
     Instance {
         /// Service of the instance.
         service: ServiceKey,
-        /// Its address and cluster.
+        /// Address and cluster of the instance.
         endpoint: Endpoint,
-        /// Its content.
+        /// Settings of the instance; `None` if it is removed.
         set: Option<Persistent>,
     },
     /// A copy of an ephemeral instance that is registered in another registry.
     Copy {
         /// Service of the instance.
         service: ServiceKey,
-        /// Its address and cluster.
+        /// Address and cluster of the instance.
         endpoint: Endpoint,
-        /// Its content.
+        /// Settings of the instance; `None` if it is removed.
         set: Option<Persistent>,
     },
     /// Settings that override what the client registers.

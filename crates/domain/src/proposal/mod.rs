@@ -30,11 +30,11 @@ pub const COMMENTS_MAX: usize = 100;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Proposed {
-    /// Its namespace; `public` for the default one.
+    /// Namespace of the config; `public` for the default one.
     pub namespace_id: String,
-    /// Its group.
+    /// Group of the config.
     pub group_name: String,
-    /// Its data id.
+    /// Data id of the config.
     pub data_id: String,
     /// Name of the variant; empty for the version that all others get.
     pub gray_name: String,
@@ -75,7 +75,7 @@ pub enum Phase {
     Published,
     /// Somebody who may publish it has decided against it.
     Rejected,
-    /// Its author has taken it back.
+    /// The author has withdrawn the proposal.
     Withdrawn,
 }
 
@@ -177,7 +177,7 @@ pub enum Edit {
     Revise {
         /// The proposal.
         id: u64,
-        /// Its revision that the new texts were made from.
+        /// The revision that the new texts were made from.
         revision: u64,
         /// Why it should be published.
         reason: String,
@@ -188,7 +188,7 @@ pub enum Edit {
     Schedule {
         /// The proposal.
         id: u64,
-        /// Its revision.
+        /// The revision of the proposal that this is meant for.
         revision: u64,
         /// The time.
         time: Option<Time>,
@@ -197,7 +197,7 @@ pub enum Edit {
     Approve {
         /// The proposal.
         id: u64,
-        /// Its revision.
+        /// The revision of the proposal that this is meant for.
         revision: u64,
     },
     /// Decides against it.
@@ -223,7 +223,7 @@ pub enum Edit {
     Publish {
         /// The proposal.
         id: u64,
-        /// Its revision.
+        /// The revision of the proposal that this is meant for.
         revision: u64,
         /// Whether the server does it because the time has come. Then whoever has set the time must be allowed to.
         is_due: bool,
@@ -232,7 +232,7 @@ pub enum Edit {
     Fail {
         /// The proposal.
         id: u64,
-        /// Its revision.
+        /// The revision of the proposal that this is meant for.
         revision: u64,
         /// The reason.
         why: String,

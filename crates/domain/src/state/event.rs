@@ -40,9 +40,9 @@ pub enum Event {
     },
     /// A naming switch was set on all nodes.
     NamingSwitched {
-        /// Its name.
+        /// Name of the switch.
         name: Box<str>,
-        /// Its new value.
+        /// New value of the switch.
         value: Box<str>,
         /// Log index of the change.
         index: Index,
@@ -51,7 +51,7 @@ pub enum Event {
     LockChanged {
         /// Which lock.
         key: lock::LockKey,
-        /// Its new state.
+        /// New state of the lock.
         lock: Arc<lock::Lock>,
         /// Log index of the change.
         index: Index,
@@ -60,7 +60,7 @@ pub enum Event {
     ResourceChanged {
         /// Which one.
         key: Key,
-        /// Its new state; `None` if it was deleted.
+        /// The new state; `None` if it was deleted.
         resource: Option<Arc<Resource>>,
         /// Log index of the change.
         index: Index,

@@ -71,7 +71,7 @@ pub enum Outcome {
     ConfigsChanged(u32),
     /// A step of a batch was refused. Nothing was changed.
     BatchRefused {
-        /// Its position in the batch.
+        /// Position of the step in the batch.
         position: u32,
         /// The reason.
         reason: StepRefusal,

@@ -61,7 +61,7 @@ impl Format {
         }
     }
 
-    /// Its name for people.
+    /// The name for people.
     pub fn as_str(self) -> &'static str {
         match self {
             Format::Json => "JSON",

@@ -6,9 +6,9 @@ const NOTICE_MS: i64 = 14 * 24 * 3_600 * 1_000;
 /// Time for which something is valid, in ms since the epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Validity {
-    /// Its beginning.
+    /// Beginning of the validity.
     pub from_ms: i64,
-    /// Its end.
+    /// End of the validity.
     pub until_ms: i64,
 }
 

@@ -13,9 +13,9 @@ use proto::cluster as pb;
 /// A running node, as it introduces itself in the handshake.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// Its cluster; `None` before it is part of one.
+    /// Cluster of the node; `None` before it is part of one.
     pub cluster_id: Option<ClusterId>,
-    /// Its id. 0 only for an operator's command, which is not a node.
+    /// Id of the node. 0 only for an operator's command, which is not a node.
     pub node_id: NodeId,
     /// Distinguishes successive members with the same id: a node that has lost its data gets a new incarnation.
     pub incarnation: Incarnation,

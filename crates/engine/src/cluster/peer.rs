@@ -56,7 +56,7 @@ pub(super) struct Arrival {
 pub struct PeerView {
     /// The node.
     pub id: NodeId,
-    /// Its incarnation.
+    /// Incarnation of the peer.
     pub incarnation: Incarnation,
     /// The address to which this node connects.
     pub address: String,
@@ -71,7 +71,7 @@ pub struct PeerView {
     pub clear_text: Option<String>,
     /// Whether it proves a cluster token that is being replaced.
     pub has_old_token: bool,
-    /// Its lanes.
+    /// Lanes of the peer.
     pub lanes: Vec<LaneView>,
 }
 

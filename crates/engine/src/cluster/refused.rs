@@ -57,7 +57,7 @@ pub enum Refused {
     NotFormed {
         /// The called node.
         node: NodeId,
-        /// Its incarnation.
+        /// Incarnation of the called node.
         incarnation: Incarnation,
     },
     /// The called node belongs to another cluster.

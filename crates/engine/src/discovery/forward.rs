@@ -90,6 +90,6 @@ pub struct Reply {
 pub enum Frame {
     /// A forwarded operation.
     Request(Request),
-    /// Its answer.
+    /// The answer to a forwarded operation.
     Reply(Reply),
 }

@@ -87,7 +87,7 @@ impl FuzzyPattern {
         })
     }
 
-    /// Its namespace.
+    /// The namespace in which the pattern matches.
     pub fn namespace(&self) -> &NamespaceId {
         &self.namespace
     }

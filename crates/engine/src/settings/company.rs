@@ -19,7 +19,7 @@ const PASSWORD_LOGIN: &str = "RNACOS_PASSWORD_LOGIN";
 pub struct Company {
     /// The directory of the company.
     pub ldap: Option<Ldap>,
-    /// Its identity provider.
+    /// The company's identity provider.
     pub oidc: Option<Oidc>,
     /// Whether people may log in to the console with a password here. Administrators made here always may.
     pub with_passwords: bool,

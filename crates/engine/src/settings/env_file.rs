@@ -16,7 +16,7 @@ use super::table;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {problem}")]
 pub struct Malformed {
-    /// Its number, from 1.
+    /// Number of the line, from 1.
     pub line: usize,
     /// What is wrong and what is expected.
     pub problem: String,

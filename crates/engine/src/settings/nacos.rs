@@ -19,7 +19,7 @@ enum Effect {
 /// A variable of Nacos' images.
 #[derive(Clone, Copy, Debug)]
 struct Variable {
-    /// Its name, and others for the same.
+    /// Name of the variable, and its aliases.
     names: &'static [&'static str],
     /// Returns whether a value asks for something that this server does not do by itself.
     asks: fn(&str) -> bool,

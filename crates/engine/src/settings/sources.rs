@@ -58,7 +58,7 @@ impl fmt::Display for ValueSource {
 pub struct Mistake {
     /// Name of the setting, or of the file.
     pub name: String,
-    /// Its value, when it has one that may be shown, and where that stands.
+    /// The given value, if it may be shown, and its source.
     pub given: Option<(String, ValueSource)>,
     /// What is expected.
     pub expected: String,

@@ -25,7 +25,7 @@ pub struct Setting {
 /// A variable r-nacos knows and this server does not take, so that nobody wonders why it does nothing.
 #[derive(Clone, Copy, Debug)]
 pub struct NotTaken {
-    /// Its name.
+    /// Name of the variable.
     pub name: &'static str,
     /// Why not, and what to do instead.
     pub why: &'static str,

@@ -61,7 +61,7 @@ pub enum TlsError {
 /// A certificate, as far as operators need to know it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Certificate {
-    /// Its subject, such as `CN=node-1.example`. Can be empty.
+    /// Subject of the certificate, such as `CN=node-1.example`. Can be empty.
     pub subject: String,
     /// Time for which it is valid. `None` if the certificate cannot be decoded completely.
     pub validity: Option<Validity>,

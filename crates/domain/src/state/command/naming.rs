@@ -23,16 +23,16 @@ pub enum NamingCommand {
     InstancePut {
         /// The service it belongs to.
         service: ServiceKey,
-        /// Its address.
+        /// IP address, port and cluster of the instance.
         endpoint: Endpoint,
-        /// Its settings.
+        /// Settings of the instance.
         persistent: Persistent,
     },
     /// Deregisters a persistent instance.
     InstanceRemove {
         /// The service it belongs to.
         service: ServiceKey,
-        /// Its address.
+        /// IP address, port and cluster of the instance.
         endpoint: Endpoint,
     },
     /// Results of health checks of persistent instances, at most [`NAMING_BATCH_MAX`]. Results for instances that no
@@ -42,7 +42,7 @@ pub enum NamingCommand {
     ServiceCreate {
         /// The service.
         service: ServiceKey,
-        /// Its settings.
+        /// Settings of the service.
         set: ServiceMetadata,
     },
     /// Changes the settings of a service. If it already has settings, the kind of its instances (ephemeral or
@@ -50,7 +50,7 @@ pub enum NamingCommand {
     ServicePut {
         /// The service.
         service: ServiceKey,
-        /// Its settings.
+        /// Settings of the service.
         set: ServiceMetadata,
     },
     /// Removes a service that has no persistent instances, with the settings of its clusters and instances. Ephemeral
@@ -60,9 +60,9 @@ pub enum NamingCommand {
     ClusterPut {
         /// The service it belongs to.
         service: ServiceKey,
-        /// Its name.
+        /// Name of the cluster.
         cluster: Arc<str>,
-        /// Its settings.
+        /// Settings of the cluster.
         set: ClusterMetadata,
         /// Kind of instances for a service that has no settings yet.
         ephemeral: bool,
@@ -86,9 +86,9 @@ pub enum NamingCommand {
     },
     /// Sets a naming switch on all nodes. The state stores the value without interpreting it.
     SwitchPut {
-        /// Its name.
+        /// Name of the switch.
         name: Box<str>,
-        /// Its value, at most [`NAMING_SWITCH_BYTES_MAX`].
+        /// Value of the switch, at most [`NAMING_SWITCH_BYTES_MAX`].
         value: Box<str>,
     },
 }

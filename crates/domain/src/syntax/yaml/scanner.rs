@@ -63,7 +63,7 @@ pub(super) enum Token {
 }
 
 impl Token {
-    /// Its name in messages.
+    /// The name in messages.
     pub(super) fn name(self) -> &'static str {
         match self {
             Token::Version(_) | Token::TagHandle(_) | Token::Directive => "a directive",

@@ -40,7 +40,7 @@ pub enum EncodeError {
     /// The message exceeds the maximum frame size; nothing was written.
     #[error("a message of {bytes} bytes is larger than a frame may be ({FRAME_BYTES_MAX})")]
     TooLarge {
-        /// Its size.
+        /// Size of the message, in bytes.
         bytes: usize,
     },
 }

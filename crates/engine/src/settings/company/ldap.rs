@@ -26,7 +26,7 @@ const DEFAULT_ROLE: &str = "RNACOS_LDAP_USER_DEFAULT_ROLE";
 /// The directory, and how to find people and their groups there.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ldap {
-    /// Its servers. Each has the same accounts; they are asked in this order.
+    /// Servers of the directory. Each has the same accounts; they are asked in this order.
     pub urls: Vec<LdapUrl>,
     /// Whether connections without TLS are upgraded before anything is sent.
     pub starttls: bool,
@@ -51,7 +51,7 @@ pub enum LdapLogin {
     Search {
         /// Name of the account.
         dn: String,
-        /// Its password.
+        /// Password of that account.
         password: StoredSecret,
         /// Filter that finds the user, whose name replaces `%s`.
         filter: String,

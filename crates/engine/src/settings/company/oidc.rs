@@ -25,7 +25,7 @@ pub struct Oidc {
     pub provider: Provider,
     /// Name of this server there.
     pub client_id: String,
-    /// Its password there.
+    /// The secret with which this server logs in at the provider.
     pub client_secret: StoredSecret,
     /// Address of this server to which the provider sends people back. All logins go through it.
     pub redirect_url: String,
@@ -52,7 +52,7 @@ pub enum Provider {
     Issuer(String),
     /// One with plain OAuth 2.
     Plain {
-        /// Its address, to which the ids of accounts belong.
+        /// URL of the provider, to which the ids of accounts belong.
         server: String,
         /// Page on which people log in.
         authorization: String,
