@@ -250,7 +250,7 @@ async fn a_transfer_file_is_uploaded() {
     let other = upload(b"PK").await;
     assert_eq!(
         other["report"]["brokenOff"],
-        "this is no transfer file of r-nacos"
+        "this is not a transfer file of r-nacos"
     );
     door.close().await;
 }

@@ -295,7 +295,7 @@ async fn the_command_tells_people_and_programs() {
     let (code, _, err) = command(&["cluster", "remove", "7", "--at", &door]).await;
     assert_eq!(code, 1, "{err}");
     assert!(
-        err.contains("node 7 is no member of this cluster (members: 1, 2, 3)"),
+        err.contains("node 7 is not a member of this cluster (members: 1, 2, 3)"),
         "{err}"
     );
     let (code, out, _) = command(&["cluster", "transfer", "7", "--json", "--at", &door]).await;

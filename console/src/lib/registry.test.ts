@@ -3,7 +3,7 @@ import { aboutOf, idsOf, plainOf } from './registry';
 
 test('an error stands beside the field that has to be corrected', () => {
   for (const [said, about] of [
-    ['htp://x is no address such as http://10.0.0.1:8848', 'address'],
+    ['htp://x is not a URL such as http://10.0.0.1:8848', 'address'],
     ['no server answers at 10.0.0.1:8848 (connection refused)', 'address'],
     ['the followed registry: no server answers at nacos:8848 (no connection within 3 s)', 'address'],
     ['10.0.0.1:80: no answer within 60 s', 'address'],

@@ -26,7 +26,7 @@ test('everything of another registry is previewed, then imported', async context
 
   await page.getByLabel('Address').fill('ftp://nowhere');
   await begin.click();
-  await page.getByText('ftp://nowhere is no address such as').waitFor();
+  await page.getByText('ftp://nowhere is not a URL such as').waitFor();
   assert.equal(await page.getByLabel('Address').evaluate(field => field === document.activeElement), true);
   await page.getByLabel('Address').fill(other.address);
   await page.getByLabel('User there').fill('nacos');

@@ -77,7 +77,7 @@ fn refused(refusal: Refusal) -> ExitCode {
     match refusal {
         Refusal::CommandLine(error) => {
             let is_help = !error.use_stderr();
-            // A reader that stops early, as `head` does, is no failure, and nothing can be said about any other.
+            // A reader that stops early, as `head` does, is not a failure, and nothing can be said about any other.
             drop(error.print());
             if is_help { Exit::Done } else { Exit::WrongArguments }.into()
         }

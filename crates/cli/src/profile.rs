@@ -35,7 +35,7 @@ pub(crate) fn editor() -> String {
 pub(crate) fn read(name: &str) -> Result<BTreeMap<String, String>, String> {
     let folder = folder().ok_or("no folder for profiles: HOME is not set")?;
     if name.contains('/') {
-        return Err(format!("{name} is no name of a profile"));
+        return Err(format!("{name} is not a valid name for a profile"));
     }
     let path = folder.join(format!("{name}.env"));
     let at = path.display();

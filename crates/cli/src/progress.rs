@@ -38,7 +38,7 @@ impl Progress {
     /// Sets what is done so far.
     pub(super) fn is_at(&self, done: u64) {
         self.0.set_position(done);
-        // This stays hidden if stderr is no terminal.
+        // This stays hidden if stderr is not a terminal.
         if self.0.is_hidden() && self.0.elapsed() > QUIET {
             self.0.set_draw_target(ProgressDrawTarget::stderr());
         }

@@ -340,7 +340,7 @@ impl Client {
             .await
     }
 
-    /// Deregisters an instance. It is no error if there is none.
+    /// Deregisters an instance. It is not an error if there is none.
     ///
     /// # Errors
     /// A refusal, or no answer.

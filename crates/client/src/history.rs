@@ -98,7 +98,7 @@ impl Client {
             return Ok(None);
         }
         let number = change.id.parse();
-        let number = number.map_err(|_| ClientError::NotFound(format!("{} is no version", change.id)))?;
+        let number = number.map_err(|_| ClientError::NotFound(format!("{} is not a version", change.id)))?;
         Ok(Some(stored(&self.history_row(key, number).await?)))
     }
 

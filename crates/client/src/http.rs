@@ -29,7 +29,7 @@ use engine::error::with_causes;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HttpError {
     /// The text is not an HTTP URL.
-    #[error("{0} is no address such as http://10.0.0.1:8848")]
+    #[error("{0} is not a URL such as http://10.0.0.1:8848")]
     NotUrl(String),
     /// A file for TLS is unusable.
     #[error("{}: {why}", path.display())]

@@ -98,7 +98,7 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
     let level = level.trim().to_ascii_lowercase();
     if !["trace", "debug", "info", "warn", "error", "off"].contains(&level.as_str()) {
         return Err(format!(
-            "{level:?} is no level: TRACE, DEBUG, INFO, WARN, ERROR or OFF"
+            "{level:?} is not a log level: TRACE, DEBUG, INFO, WARN, ERROR or OFF"
         ));
     }
     let name = name.trim();

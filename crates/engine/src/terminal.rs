@@ -1,4 +1,4 @@
-//! Output of commands. Readers may stop reading at any time, as `head` does. That is no failure, and ends no command
+//! Output of commands. Readers may stop reading at any time, as `head` does. That is not a failure, and ends no command
 //! before it has done its work.
 
 use std::io::{self, ErrorKind, Write};

@@ -259,7 +259,7 @@ impl OidcLogins {
             .as_str()
             .ok_or_else(|| invalid("there is no access token"))?;
         let info = self.noted(self.provider.user_info(token).await)?;
-        let info = info.ok_or_else(|| invalid("the user info is no JSON object"))?;
+        let info = info.ok_or_else(|| invalid("the user info is not a JSON object"))?;
         let id = ["sub", "id"].iter().find_map(|name| match &info[*name] {
             Value::String(text) => Some(text.clone()),
             Value::Number(number) => Some(number.to_string()),

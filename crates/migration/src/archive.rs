@@ -18,18 +18,18 @@ const NOTHING_LISTED: &str = "it lists no configs";
 /// Reads a zip file whose configs belong to `namespace`.
 ///
 /// # Errors
-/// It is no such file, or is damaged.
+/// The file is of another kind, or is damaged.
 pub fn read_archive(path: &Path, namespace: &str, each: Each<'_>) -> Result<()> {
     let file = File::open(path).map_err(SourceError::file(path))?;
     let no_config = |name: &str| {
         Left::because(
             format!("file {name}"),
-            "it is no config of the list in the archive",
+            "it is not a config of the list in the archive",
         )
     };
     let mut archive = match Archive::open(Box::new(file)) {
         Ok(archive) => archive,
-        // An export without a hit, which is no mistake.
+        // An export without a hit, which is not a mistake.
         Err(Unreadable::Empty { unrecognized }) => {
             return unrecognized.iter().try_for_each(|name| each(no_config(name)));
         }

@@ -35,7 +35,7 @@ pub struct Login {
 /// Reads the database at `url`: `mysql://user:password@host:3306/nacos`. The login replaces the one in the URL.
 ///
 /// # Errors
-/// The database does not answer, refuses the login, or is none of Nacos.
+/// The database does not answer, refuses the login, or is not a database of Nacos.
 pub async fn read(url: &str, login: Option<Login>, out: &Sender<Found>) -> Result<()> {
     let mut opts = OptsBuilder::from_opts(Opts::from_url(url).map_err(|error| broken(&error))?);
     if let Some(Login { user, password }) = login {

@@ -91,7 +91,7 @@ pub(crate) fn rows() -> Vec<Row> {
             case("from=consul", 400, "`nacos` or `r-nacos`"),
             case("from=nacos", 400, "Required request parameter 'url'"),
             case("from=r-nacos", 400, "Required request parameter 'url'"),
-            case("from=nacos&url=ftp://127.0.0.1", 400, "is no address such as"),
+            case("from=nacos&url=ftp://127.0.0.1", 400, "is not a URL such as"),
             case(
                 format!("from=nacos&url={}", long(501)),
                 400,

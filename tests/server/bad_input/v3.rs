@@ -635,7 +635,7 @@ fn cluster() -> Vec<Row> {
             path,
             vec![
                 case("logLevel=INFO", 500, "&#39;logName&#39;"),
-                case("logName=core&logLevel=x", 400, "is no level"),
+                case("logName=core&logLevel=x", 400, "is not a log level"),
                 case("logName=gone&logLevel=INFO", 400, "there is no logger"),
             ],
         ));
@@ -646,7 +646,7 @@ fn cluster() -> Vec<Row> {
         vec![
             field("logLevel=INFO", "Log name", "String"),
             field("logName=core", "Log level", "String"),
-            case("logName=core&logLevel=x", 400, "is no level"),
+            case("logName=core&logLevel=x", 400, "is not a log level"),
         ],
     ));
     for path in ["/v2/core/ops/log", "/v3/admin/cs/ops/log", "/v3/admin/ns/ops/log"] {
@@ -656,7 +656,7 @@ fn cluster() -> Vec<Row> {
             vec![
                 parameter("logLevel=INFO", "logName", "String"),
                 parameter("logName=core", "logLevel", "String"),
-                case("logName=core&logLevel=x", 400, "is no level"),
+                case("logName=core&logLevel=x", 400, "is not a log level"),
             ],
         ));
     }

@@ -1,6 +1,6 @@
 /** What the server says about another registry: why it cannot be reached, and what an import has done. */
 export const registry: Record<string, string> = {
-  '{} is no address such as http://10.0.0.1:8848': '{1} 不是有效的地址，例如 http://10.0.0.1:8848',
+  '{} is not a URL such as http://10.0.0.1:8848': '{1} 不是有效的地址，例如 http://10.0.0.1:8848',
   '{} is at {}, which must not be contacted': '{1} 的地址是 {2}，不允许访问',
   'no server answers at {} ({})': '{1} 没有服务器响应（{2}）',
   'no connection within {} s': '{1} 秒内未能连接',
@@ -33,7 +33,7 @@ export const registry: Record<string, string> = {
   'its backup has more than {} bytes': '其备份超过 {1} 字节',
   'its backup cannot be stored: {}': '无法保存其备份：{1}',
   'the disk is almost full': '磁盘空间不足',
-  'this is no transfer file of r-nacos': '这不是 r-nacos 的数据文件',
+  'this is not a transfer file of r-nacos': '这不是 r-nacos 的数据文件',
   'the transfer file is damaged: {}': '数据文件已损坏：{1}',
   'a record of the table {} is damaged: {}': '表 {1} 的一条记录已损坏：{2}',
   'namespace {}': '命名空间 {1}',
@@ -69,6 +69,7 @@ export const registry: Record<string, string> = {
   'the user is disabled': '该用户已禁用',
   'another system knows the password': '密码由其他系统保存',
   'there is no hash of the password': '没有密码的哈希',
+  'the hash of the password is not a bcrypt hash with a cost up to {}': '密码的哈希不是 cost 不超过 {1} 的 bcrypt 哈希',
   'the role is not known': '角色未知',
   'the file does not say which namespaces the user may use: give the user a role': '文件没有说明该用户可用的命名空间：请为其分配角色',
   'the user may use no namespace': '该用户没有可用的命名空间',

@@ -16,7 +16,7 @@ export const ofAi: Record<string, string> = {
   'version {} is still a draft: submit or delete it first': '版本 {1} 仍是草稿：请先提交或删除它',
   'version {} exists already': '版本 {1} 已存在',
   'version {} is {}: this needs {}': '版本 {1} 的状态为 {2}，此操作需要 {3}',
-  'version {} is no semantic version, such as 1.0.0': '版本 {1} 不是语义化版本号，例如 1.0.0',
+  'version {} is not a semantic version, such as 1.0.0': '版本 {1} 不是语义化版本号，例如 1.0.0',
   'a skill can have {} files, {} MiB unpacked and {} MiB packed': '技能最多 {1} 个文件，解压后 {2} MiB，压缩后 {3} MiB',
   'the file {} is a link, or lies outside of the folder': '文件 {1} 是链接，或位于文件夹之外',
   'there is no SKILL.md in the file': '文件中没有 SKILL.md',

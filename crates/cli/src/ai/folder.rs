@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::Failure;
 use domain::ai::skill::{FILES_MAX, Files, UNPACKED_MAX};
 
-/// Folders that are no part of a skill.
+/// Folders that are not part of a skill.
 const LEFT_OUT: [&str; 3] = ["node_modules", "__pycache__", "target"];
 
 /// Reads a folder with all folders in it. Hidden files are left out, and links are not followed.

@@ -122,7 +122,7 @@ fn help_of_a_subcommand_is_about_it() {
     assert!(help(&["help", "cluster", "status"]).contains("--at"));
 }
 
-/// A variable of the commands in the environment of a server is no mistake.
+/// A variable of the commands in the environment of a server is not a mistake.
 #[test]
 fn the_server_knows_the_variables_of_the_commands() {
     fn variables(command: &clap::Command, found: &mut Vec<String>) {

@@ -234,7 +234,7 @@ pub(super) fn view(first: &StatusReport, base: &StatusReport, reports: &Reports)
     if !is_listed(&status.configuration, first) {
         let id = first.identity.node_id;
         attention.push(format!(
-            "node {id}, which was asked first, is no member of this cluster (any more): stop it, or empty its data \
+            "node {id}, which was asked first, is not a member of this cluster (any more): stop it, or empty its data \
              folder and let it join again with RNACOS_RAFT_JOIN_ADDR"
         ));
     }

@@ -61,7 +61,7 @@ async fn how_to_join(operator: &Operator, leader: &StatusReport, id: u64, addres
     };
     let join = leader_of(leader).map_or("", |leader| leader.address.as_str());
     format!(
-        "node {id} is no member, and nodes join by themselves. {there}Start it on an empty data folder with\n  \
+        "node {id} is not a member, and nodes join by themselves. {there}Start it on an empty data folder with\n  \
          RNACOS_RAFT_NODE_ID={id}\n  RNACOS_RAFT_NODE_ADDR={address}\n  RNACOS_RAFT_JOIN_ADDR={join}\n  \
          RNACOS_RAFT_AUTO_INIT=false\n  RNACOS_CLUSTER_TOKEN=(that of the cluster)\n\
          and look with `rnacos cluster status`"
@@ -75,7 +75,7 @@ pub(super) async fn remove(operator: &Operator, id: u64) -> Result<String, Failu
     if !leader.status.configuration.members.contains_key(&id) {
         let members = ids(&leader);
         return Err(Failure::NotDone(format!(
-            "node {id} is no member of this cluster (members: {members}): nothing was changed"
+            "node {id} is not a member of this cluster (members: {members}): nothing was changed"
         )));
     }
     if leader.identity.node_id == id && leader.status.configuration.voters.len() > 1 {

@@ -95,7 +95,7 @@ fn a_node_that_was_taken_out_and_a_missing_leader_are_named() {
     let text = view.to_string();
     assert!(text.contains("no leader answers"), "{text}");
     assert!(
-        text.contains("node 4, which was asked first, is no member"),
+        text.contains("node 4, which was asked first, is not a member"),
         "{text}"
     );
     assert!(text.contains("knows no leader"), "{text}");

@@ -57,7 +57,7 @@ pub(super) fn read_config(path: &Path) -> Result<TextFile, Failure> {
 /// Reads the text that a file holds.
 ///
 /// # Errors
-/// The reason why it is no text.
+/// The reason why it is not text.
 pub(super) fn decode(bytes: &[u8]) -> Result<TextFile, String> {
     let (encoding, mark) = Encoding::for_bom(bytes).unwrap_or((UTF_8, 0));
     let text = bytes.get(mark..).unwrap_or_default();

@@ -13,7 +13,7 @@ const MISPLACED_MAX: usize = 100;
 const LEFTOVERS: [&str; 4] = ["thumbs.db", "ehthumbs.db", "desktop.ini", "__macosx"];
 
 /// Whether a folder can hold a config of this group or with this data id. Hidden files, backups of editors and leftovers
-/// of systems are no configs.
+/// of systems are not configs.
 pub(super) fn is_file_name(name: &str) -> bool {
     !name.is_empty()
         && !name.starts_with('.')
@@ -34,7 +34,7 @@ pub(super) struct ConfigFile {
 #[derive(Debug, Default)]
 pub(super) struct Tree {
     pub(super) configs: Vec<ConfigFile>,
-    /// One line for each file in another place, and for each entry that is no file.
+    /// One line for each file in another place, and for each entry that is not a file.
     pub(super) misplaced: BTreeSet<String>,
 }
 
@@ -63,7 +63,7 @@ impl Tree {
         Ok(tree)
     }
 
-    /// Names an entry that is no config; of a folder each file in it.
+    /// Names an entry that is not a config; of a folder each file in it.
     fn misplace(&mut self, dir: &Path, path: &Path) {
         if self.misplaced.len() >= MISPLACED_MAX {
             return;

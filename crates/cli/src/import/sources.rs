@@ -69,7 +69,7 @@ impl Origin {
             return Ok(Origin::File(path.to_owned()));
         }
         if !remote.at.contains(':') {
-            let why = format!("{} is no file or folder; a URL begins with http://", remote.at);
+            let why = format!("{} is not a file or folder; a URL begins with http://", remote.at);
             return Err(Failure::NotDone(why));
         }
         let route = Box::new(route(remote)?);

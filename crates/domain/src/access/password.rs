@@ -49,8 +49,8 @@ pub enum PasswordError {
     /// It is a well-known password.
     #[error("the password is one of those that are tried first")]
     WellKnown,
-    /// It is no usable hash.
-    #[error("the hash of the password is no bcrypt hash with a cost up to {IMPORTED_COST_MAX}")]
+    /// It is not a usable hash.
+    #[error("the hash of the password is not a bcrypt hash with a cost up to {IMPORTED_COST_MAX}")]
     Hash,
     /// The operating system returned no random numbers.
     #[error("the system has no random numbers for a new hash")]
@@ -95,7 +95,7 @@ impl PasswordHash {
     /// Checks a hash from another registry.
     ///
     /// # Errors
-    /// It is no bcrypt hash, or each login with it would take the server too long.
+    /// It is not a bcrypt hash, or each login with it would take the server too long.
     pub fn imported(hash: &str) -> Result<PasswordHash, PasswordError> {
         let parts: Result<bcrypt::HashParts, _> = hash.parse();
         match parts {

@@ -29,7 +29,7 @@ pub struct ConsoleLogin {
 
 impl Claims {
     /// Claims of a new token for the same login. `None` if less than half the lifetime of the token is over, and if the
-    /// login is none of the console or must not last longer.
+    /// login is not one of the console or must not last longer.
     ///
     /// `issued` stays the same, so that a password changed in the meantime ends the new token as well.
     #[must_use]

@@ -305,7 +305,7 @@ const MARK: &str = "is_latest";
 pub struct Summary(pub Object);
 
 impl Summary {
-    /// Reads the content of a summary. `None` if it is no object with a name: somebody may have edited it.
+    /// Reads the content of a summary. `None` if it is not an object with a name: somebody may have edited it.
     pub fn read(content: &[u8]) -> Option<Summary> {
         summary::read(content).map(Summary)
     }

@@ -188,7 +188,7 @@ pub enum ResourceRefusal {
         wanted: &'static str,
     },
     /// A version is not written as Semantic Versioning asks.
-    #[error("version {0} is no semantic version, such as 1.0.0")]
+    #[error("version {0} is not a semantic version, such as 1.0.0")]
     Version(Box<str>),
     /// A limit.
     #[error("{0}")]
@@ -359,7 +359,7 @@ impl Resource {
     /// Submits a version, or the draft if none is named. It is online afterwards. Returns its number.
     ///
     /// # Errors
-    /// There is no such version, or it is no draft.
+    /// There is no such version, or it is not a draft.
     pub fn submit(&mut self, version: Option<&str>, now_ms: i64) -> Result<Box<str>, ResourceRefusal> {
         let version = match version {
             Some(version) => version.into(),
@@ -512,7 +512,7 @@ mod tests {
         assert_eq!(resource.submit(None, 2), Ok("0.0.1".into()));
         assert!(
             resource.submit(Some("0.0.1"), 2).is_err(),
-            "it is no draft any more"
+            "it is no longer a draft"
         );
         assert_eq!(resource.publish("0.0.1", 3), Ok(()), "scripts submit and publish");
         assert_eq!(

@@ -38,7 +38,7 @@ pub type Files = BTreeMap<String, Vec<u8>>;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadSkill {
     /// The file cannot be read as a zip file.
-    #[error("the file is no readable zip file: {0}")]
+    #[error("the file is not a readable zip file: {0}")]
     NoZip(String),
     /// It exceeds a limit.
     #[error("a skill can have {FILES_MAX} files, {} MiB unpacked and {} MiB packed", UNPACKED_MAX >> 20, PACKED_MAX >> 20)]
@@ -245,7 +245,7 @@ impl Skill {
         Ok(skill)
     }
 
-    /// The skill as [`Skill::of_card`] reads it. Files that are no text have no content there.
+    /// The skill as [`Skill::of_card`] reads it. Files that are not text have no content there.
     pub fn card(&self) -> Value {
         let others = self.files.iter().filter(|(path, _)| *path != MAIN);
         let resource = others.map(|(path, content)| {

@@ -7,7 +7,7 @@ use super::{Object, list, text, version};
 const DETAILS: &str = "versionDetails";
 const LATEST: &str = "latestPublishedVersion";
 
-/// Reads the content of a summary. `None` if it is no object with a name: somebody may have edited it.
+/// Reads the content of a summary. `None` if it is not an object with a name: somebody may have edited it.
 pub(super) fn read(content: &[u8]) -> Option<Object> {
     let summary: Object = serde_json::from_slice(content).ok()?;
     text(&summary, "name")?;

@@ -191,7 +191,7 @@ fn v1_key(group: &str, data_id: &str) -> String {
 }
 
 impl Manifest {
-    /// Removes and returns the config of an entry. `None` if the entry is not in the list, was already taken, or is no
+    /// Removes and returns the config of an entry. `None` if the entry is not in the list, was already taken, or is not a
     /// config.
     pub(super) fn take(&mut self, path: &str) -> Option<About> {
         if let Manifest::V2(rows) = self {
@@ -238,7 +238,7 @@ fn rows(text: &str) -> Result<BTreeMap<String, About>, String> {
                 depth += 1;
                 (row, name) = (BTreeMap::new(), None);
                 if depth > 3 {
-                    return Err("a config has a field that is no text".to_owned());
+                    return Err("a config has a field that is not text".to_owned());
                 }
             }
             Event::MappingEnd | Event::SequenceEnd => {
@@ -257,7 +257,7 @@ fn rows(text: &str) -> Result<BTreeMap<String, About>, String> {
                 match name.take() {
                     None => name = Some(value.into_owned()),
                     Some(name) if is_binary => {
-                        row.insert(name, binary(&value).ok_or("a text is no base64")?);
+                        row.insert(name, binary(&value).ok_or("a text is not base64")?);
                     }
                     Some(name) => {
                         let is_null = style == ScalarStyle::Plain && matches!(&*value, "" | "~" | "null");

@@ -110,7 +110,7 @@ impl<W: Write> Writer<W> {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unreadable {
     /// It is damaged or not a zip file.
-    #[error("the file is no readable zip file: {0}")]
+    #[error("the file is not a readable zip file: {0}")]
     NoZip(String),
     /// It contains no config.
     #[error("the file holds no configs")]

@@ -47,8 +47,8 @@ pub struct HttpCheck {
 /// Why the JSON of a health checker was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WrongChecker {
-    /// The text is no JSON object.
-    #[error("the healthChecker is no JSON object")]
+    /// The text is not a JSON object.
+    #[error("the healthChecker is not a JSON object")]
     Json,
     /// The type is unknown.
     #[error("a healthChecker has the type TCP, HTTP, MYSQL or NONE, not {0:?}")]
@@ -62,7 +62,7 @@ impl Checker {
     /// Parses the JSON of a health checker.
     ///
     /// # Errors
-    /// The text is no valid health checker.
+    /// The text is not a valid health checker.
     pub fn parse(json: &str) -> Result<Checker, WrongChecker> {
         let value: Value = serde_json::from_str(json).map_err(|_cause| WrongChecker::Json)?;
         let object = value.as_object().ok_or(WrongChecker::Json)?;

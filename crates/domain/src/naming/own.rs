@@ -160,7 +160,7 @@ impl Registry {
             }),
         };
         let revision = self.changes.written(id, before.map(|record| record.revision));
-        // If the stamp is unchanged, a timer caused this write. That is no sign of life of the client.
+        // If the stamp is unchanged, a timer caused this write. That is not a sign of life of the client.
         let heard_ms = match before {
             Some(record) if record.stamp == stamp => record.heard_ms,
             _ => now_ms,

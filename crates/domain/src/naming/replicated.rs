@@ -424,7 +424,7 @@ mod tests {
         );
         drop(registry.take_events());
         registry.feed_all(2, vec![settings("s"), instance(2, false), instance(3, true)]);
-        assert_eq!(registry.take_events(), [], "the same again is no change");
+        assert_eq!(registry.take_events(), [], "the same again is not a change");
         registry.feed_all(3, Vec::new());
         assert_eq!(hosts(&registry), []);
     }

@@ -120,7 +120,7 @@ fn a_beat_revives_and_only_what_readers_see_is_told() {
     register(&mut registry, 0, &Owner::Beats, "s", 1);
     assert_eq!(changed(&mut registry), 1);
     register(&mut registry, 10, &Owner::Beats, "s", 1);
-    assert_eq!(changed(&mut registry), 0, "a redo is no change");
+    assert_eq!(changed(&mut registry), 0, "a redo is not a change");
     let newest = registry.newest();
     registry.beat(1_000, &service("s"), &at(1), None);
     assert_eq!(registry.newest(), newest, "a beat is not replicated");

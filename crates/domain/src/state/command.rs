@@ -483,7 +483,7 @@ impl Envelope {
             None => return Err(CommandError::Malformed("it is empty")),
         }
         let envelope = wire::Envelope::decode(payload.slice(1..))
-            .map_err(|_cause| CommandError::Malformed("it is no envelope"))?;
+            .map_err(|_cause| CommandError::Malformed("it is not an envelope"))?;
         let operation = envelope.operation.map(|operation| OperationId {
             node: NodeId(operation.node),
             incarnation: Incarnation(operation.incarnation),

@@ -161,7 +161,7 @@ impl Lane {
                 Err(error) => {
                     failures += 1;
                     self.queue.drop_all(false);
-                    // A node that stops accepts connections for another moment, and closes them. That is no news.
+                    // A node that stops accepts connections for another moment, and closes them. That is not news.
                     if failures > 1 {
                         self.log_failure(peer, &error);
                     }

@@ -170,7 +170,7 @@ mod tests {
         assert_eq!((left.floor, left.held, left.away_ms), (1_100_000, true, 0));
         assert_eq!(
             left.records_floor, 12,
-            "what is reserved is no matter for records"
+            "what is reserved does not matter for records"
         );
         let left = Reserve::open(file, 2_000_000).unwrap();
         assert_eq!(left.away_ms, 900_000, "it began at 1,100,000 by its own clock");

@@ -22,7 +22,7 @@ use domain::naming::{
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
     /// The frame is not valid protobuf.
-    #[error("this is no message of the service registry: {0}")]
+    #[error("this is not a message of the service registry: {0}")]
     Protobuf(#[from] prost::DecodeError),
     /// The frame contains an impossible value.
     #[error("a message of the service registry has {0}")]
@@ -418,7 +418,7 @@ fn instance_to_wire(instance: &Instance) -> pb::Instance {
 
 fn instance_of_wire(instance: pb::Instance) -> Result<Instance, WireError> {
     if !instance.weight.is_finite() {
-        return Err(WireError::Impossible("a weight that is no number"));
+        return Err(WireError::Impossible("a weight that is not a number"));
     }
     let pairs = instance.metadata.into_iter();
     Ok(Instance {

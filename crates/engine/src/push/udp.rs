@@ -453,7 +453,7 @@ mod tests {
         subscribe(&push, start, "s", 2);
         let later = start + Duration::from_secs(10);
         subscribe(&push, later, "s", 2);
-        assert_eq!(push.count(), 2, "a renewal is no other one");
+        assert_eq!(push.count(), 2, "a renewal is not another one");
         let end = start + RENEWED_FOR;
         let living = push.subscribers_of(end, &service("s"));
         assert_eq!(living, [(target(2), UdpWho::default())]);

@@ -147,7 +147,9 @@ fn parse_line(line: &[u8]) -> Result<Option<Setting>, String> {
     let name = name.trim_end();
     let legal = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '.' || c == '-';
     if name.is_empty() || !name.chars().all(legal) {
-        return Err(format!("{name:?} is no name: letters, digits and _ are expected"));
+        return Err(format!(
+            "{name:?} is not a valid name: letters, digits and _ are expected"
+        ));
     }
     let value = value.trim_start();
     let plain = value.starts_with('\'') || value.contains("\\$");

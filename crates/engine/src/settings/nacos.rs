@@ -2,7 +2,7 @@
 //! changed. This server reads none of them, so it says what to use instead. Those that ask for a login prevent that a
 //! node founds a cluster: the new cluster would be open to everybody.
 //!
-//! Variables for clients (`NACOS_SERVER_ADDR`, `NACOS_USERNAME`) are no mistake beside a server, and variables without
+//! Variables for clients (`NACOS_SERVER_ADDR`, `NACOS_USERNAME`) are not a mistake beside a server, and variables without
 //! a meaning here (`JVM_XMS`, `PREFER_HOST_MODE`) do no harm. Nothing is said about either.
 
 use super::value;

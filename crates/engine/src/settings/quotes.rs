@@ -1,4 +1,4 @@
-//! Values in quotes. `docker run --env-file` and lists in compose files hand the quotes over. They are no part of the value,
+//! Values in quotes. `docker run --env-file` and lists in compose files hand the quotes over. They are not part of the value,
 //! as in an env file.
 //!
 //! Earlier versions took them for a part of the value. So a data folder may have quotes in its name, and other nodes,

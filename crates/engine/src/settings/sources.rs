@@ -347,7 +347,7 @@ impl Sources {
             .collect()
     }
 
-    /// Why a name that is no setting does nothing.
+    /// Why a name that is not a setting does nothing.
     fn about(&self, name: &str) -> Option<String> {
         if COMMAND_LINE.contains(&name) {
             return None;
@@ -360,8 +360,8 @@ impl Sources {
             return Some(format!("{name} does nothing: it is written {spelled}"));
         }
         Some(match nearest(&spelled) {
-            Some(near) => format!("{name} is no setting of this server; do you mean {near}?"),
-            None => format!("{name} is no setting of this server"),
+            Some(near) => format!("{name} is not a setting of this server; do you mean {near}?"),
+            None => format!("{name} is not a setting of this server"),
         })
     }
 

@@ -232,8 +232,8 @@ fn unknown_and_untaken_names_warn() {
         warnings,
         [
             "RNACOS_GMT_OFFSET_HOURS is not taken: logs are in UTC",
-            "RNACOS_HTTP_PROT is no setting of this server; do you mean RNACOS_HTTP_PORT?",
-            "RNACOS_NONSENSE is no setting of this server",
+            "RNACOS_HTTP_PROT is not a setting of this server; do you mean RNACOS_HTTP_PORT?",
+            "RNACOS_NONSENSE is not a setting of this server",
         ]
     );
 }
@@ -264,7 +264,7 @@ fn names_in_other_spellings_are_reported() {
         invocation.warnings,
         [
             "RNACOS-GRPC-PORT does nothing: it is written RNACOS_GRPC_PORT",
-            "RNACO_DATA_DIR is no setting of this server; do you mean RNACOS_DATA_DIR?",
+            "RNACO_DATA_DIR is not a setting of this server; do you mean RNACOS_DATA_DIR?",
             "rnacos.http.port does nothing: it is written RNACOS_HTTP_PORT",
             "rnacos_http_port does nothing: it is written RNACOS_HTTP_PORT",
         ]

@@ -208,7 +208,7 @@ fn wrong(path: &Path, problem: impl Into<String>) -> TlsError {
 /// All certificates of a file. There is at least one.
 fn certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    let found = found.map_err(|error| wrong(path, format!("is no valid PEM file: {error}")))?;
+    let found = found.map_err(|error| wrong(path, format!("is not a valid PEM file: {error}")))?;
     if found.is_empty() {
         return Err(wrong(
             path,
@@ -228,7 +228,7 @@ fn private_key(path: &Path, pem: &[u8]) -> Result<PrivateKeyDer<'static>, TlsErr
     }
     PrivateKeyDer::from_pem_slice(pem).map_err(|error| match error {
         pem::Error::NoItemsFound => wrong(path, missing(pem, "private key", "openssl pkey -inform der")),
-        error => wrong(path, format!("is no valid PEM file: {error}")),
+        error => wrong(path, format!("is not a valid PEM file: {error}")),
     })
 }
 

@@ -72,7 +72,7 @@ impl Connector {
         Connector::of_node(settings, own.map(Arc::new))
     }
 
-    /// Whether clear text is no alternative.
+    /// Whether clear text is not an alternative.
     pub fn is_required(&self) -> bool {
         self.required
     }

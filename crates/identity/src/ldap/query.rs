@@ -116,7 +116,7 @@ impl Directory {
         };
         for filter in filters.into_iter().flatten() {
             let example = filter.replace("%s", "x");
-            parse_filter(&example).map_err(|()| SetUpError(format!("{filter} is no LDAP filter")))?;
+            parse_filter(&example).map_err(|()| SetUpError(format!("{filter} is not an LDAP filter")))?;
         }
         Ok(Directory {
             tls: tls.map_err(|error| SetUpError(error.to_string()))?,
@@ -409,7 +409,7 @@ impl Entry {
 
 /// The groups of the settings.
 fn groups(settings: &settings::Ldap) -> Result<HashMap<Box<str>, Dn>, SetUpError> {
-    let parsed = |text: &str| Dn::parse(text).ok_or_else(|| SetUpError(format!("{text} is no DN")));
+    let parsed = |text: &str| Dn::parse(text).ok_or_else(|| SetUpError(format!("{text} is not a DN")));
     let base = settings.group_base.as_deref().map(parsed).transpose()?;
     let each = settings.roles.groups().map(|(_, group)| {
         let dn = match &base {

@@ -71,7 +71,7 @@ impl fmt::Debug for SigningKey {
 }
 
 impl Keys {
-    /// Reads the keys that sign, and leaves out those of other kinds. `None` if the text is no set of keys.
+    /// Reads the keys that sign, and leaves out those of other kinds. `None` if the text is not a set of keys.
     pub(super) fn parse(text: &[u8]) -> Option<Keys> {
         let set: KeySet = serde_json::from_slice(text).ok()?;
         let keys = set

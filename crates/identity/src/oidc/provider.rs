@@ -98,7 +98,7 @@ impl Provider {
         );
         let text = self.get(&url, None).await?;
         let description: Description = serde_json::from_slice(&text)
-            .map_err(|error| format!("{url} is no description of a provider: {error}"))?;
+            .map_err(|error| format!("{url} is not a description of a provider: {error}"))?;
         // Another issuer could sign tokens for anybody (OpenID Connect Discovery 1.0, section 4.3).
         if description.issuer != issuer {
             return Err(format!(
@@ -203,7 +203,7 @@ impl Provider {
             return Ok(None);
         };
         let text = self.get(url, Some(token)).await?;
-        // A signed answer is no JSON. Such providers put the claims into the ID token, too.
+        // A signed answer is not JSON. Such providers put the claims into the ID token, too.
         let info: Option<Value> = serde_json::from_slice(&text).ok();
         Ok(info.filter(Value::is_object))
     }
@@ -278,7 +278,7 @@ impl Description {
 
 /// The server of an address, without the path.
 fn server(url: &str) -> Outcome<Url> {
-    let server = Url::parse(url).map_err(|_| format!("{} is no address", plain(url)))?;
+    let server = Url::parse(url).map_err(|_| format!("{} is not a URL", plain(url)))?;
     Ok(Url {
         prefix: String::new(),
         ..server
@@ -287,7 +287,7 @@ fn server(url: &str) -> Outcome<Url> {
 
 /// The path of an address, with the query.
 fn target(url: &str) -> Outcome<String> {
-    let uri: Uri = url.parse().map_err(|_| format!("{} is no address", plain(url)))?;
+    let uri: Uri = url.parse().map_err(|_| format!("{} is not a URL", plain(url)))?;
     Ok(uri
         .path_and_query()
         .map_or_else(|| "/".to_owned(), ToString::to_string))

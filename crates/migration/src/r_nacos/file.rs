@@ -38,5 +38,5 @@ pub fn read_file(path: &Path, each: Each<'_>) -> Result<()> {
     if head.starts_with(b"PK") {
         return unreadable("this is a zip file: import it with `rnacos import zip`");
     }
-    unreadable("this is no transfer file, SQLite file or packed data folder of r-nacos")
+    unreadable("this is not a transfer file, SQLite file or packed data folder of r-nacos")
 }

@@ -20,7 +20,7 @@ const INDEX_HEAD_BYTES: u64 = 8;
 /// Reads the newest snapshot of a node, and its log after that.
 ///
 /// # Errors
-/// It is no such folder, r-nacos is running on it, or a file is damaged.
+/// The folder is of another kind, r-nacos is running on it, or a file is damaged.
 pub fn read_folder(folder: &Path, each: Each<'_>) -> Result<()> {
     let _lock = lock(folder)?;
     read_stopped(folder, each)
@@ -67,7 +67,7 @@ fn lock(folder: &Path) -> Result<File> {
     let path = folder.join("db_lock");
     let file = File::open(&path).map_err(|error| {
         SourceError::Unreadable(format!(
-            "it is no data folder of r-nacos: {}: {error}",
+            "it is not a data folder of r-nacos: {}: {error}",
             path.display()
         ))
     })?;

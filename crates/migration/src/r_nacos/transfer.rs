@@ -15,14 +15,14 @@ pub const MAGIC: &[u8] = b"naco\0\0\0\0";
 /// Reads a transfer file.
 ///
 /// # Errors
-/// It is no such file, or is damaged.
+/// The file is of another kind, or is damaged.
 pub fn read_transfer(mut file: impl BufRead, each: Each<'_>) -> Result<()> {
     let broken =
         |why: &dyn std::fmt::Display| SourceError::Unreadable(format!("the transfer file is damaged: {why}"));
     let mut magic = [0; MAGIC.len()];
     let begun = file.read_exact(&mut magic);
     if begun.is_err() || magic != *MAGIC {
-        let why = "this is no transfer file of r-nacos";
+        let why = "this is not a transfer file of r-nacos";
         return Err(SourceError::Unreadable(why.to_owned()));
     }
     let mut messages = frames(file).map(|message| message.map_err(|error| broken(&error)));

@@ -26,7 +26,7 @@ impl List {
     /// Reads the list of a folder, which may lack one.
     ///
     /// # Errors
-    /// It cannot be read, or is no such list.
+    /// It cannot be read, or is not such a list.
     pub(super) fn read(dir: &Path) -> Result<List, Failure> {
         let path = dir.join(LIST);
         let text = match fs::read(&path) {
