@@ -125,13 +125,15 @@ impl Client {
 
 impl Listening {
     async fn wait_until_known(&mut self) -> Result<()> {
+        let mut cause = String::new();
         let known = async {
-            while self.asker.ask(&HealthCheckRequest::default()).await.is_err() {
+            while let Err(error) = self.asker.ask(&HealthCheckRequest::default()).await {
+                cause = format!(" ({error})");
                 tokio::time::sleep(ASK_EVERY).await;
             }
         };
         let known = tokio::time::timeout(KNOWN_WITHIN, known).await;
-        known.map_err(|_| broken(&"the server did not take it within 5 s"))
+        known.map_err(|_| broken(&format_args!("the server did not take it within 5 s{cause}")))
     }
 
     /// Listens to a config. `md5` is the known version; empty if there is none. Returns whether the config already

@@ -831,7 +831,10 @@ pub(super) fn send_event(events: &mpsc::Sender<NodeEvent>, event: NodeEvent) {
 
 /// Opens the session of this boot. The state refuses other operations of this boot until the session is applied.
 async fn open_session(handle: Handle, open: watch::Sender<bool>, shutdown: Shutdown) {
+    /// Number of refusals after which they are logged: those of at least 10 s.
+    const REFUSALS_LOGGED_AFTER: u64 = 100;
     let session = handle.shared.session;
+    let mut refusals = 0_u64;
     loop {
         let registered = handle.shared.pending.register(true, |counter, watermark| {
             Command::OpenSession.encode(OperationId { counter, ..session }, watermark)
@@ -859,7 +862,16 @@ async fn open_session(handle: Handle, open: watch::Sender<bool>, shutdown: Shutd
             Ok(Err(ProposeError::Stopping | ProposeError::Failed(_))) | Err(_) => return,
             // Try again after a pause. The state refuses the session until it knows this node as a member, and writes
             // may be refused for lack of space.
-            Ok(Ok(_) | Err(_)) => tokio::time::sleep(TICK * 5).await,
+            Ok(refusal) => {
+                refusals += 1;
+                if refusals == REFUSALS_LOGGED_AFTER {
+                    tracing::warn!(
+                        ?refusal,
+                        "this node cannot write yet: its session is refused, and it keeps trying"
+                    );
+                }
+                tokio::time::sleep(TICK * 5).await;
+            }
         }
     }
 }

@@ -70,14 +70,24 @@ impl Keeper {
     /// Reads the changes of previous runs of `me`, which ended `away_ms` ago. Blocks.
     pub(super) fn open(path: PathBuf, me: Origin, away_ms: u64, now_ms: u64) -> (Keeper, LastKnown) {
         let mut found = LastKnown::new();
-        let opened = FrameFile::open(&path, |frame| {
-            if let Ok(Some(Message::Changes(batch))) = wire::decode_message(frame)
-                && batch.origin.node == me.node
-                && batch.origin.boot < me.boot
+        let mut malformed = None;
+        let opened = FrameFile::open(&path, |frame| match wire::decode_message(frame) {
+            Ok(Some(Message::Changes(batch)))
+                if batch.origin.node == me.node && batch.origin.boot < me.boot =>
             {
                 found.push_back(Arc::unwrap_or_clone(batch));
             }
+            Ok(_) => {}
+            Err(error) => malformed = Some(error),
         });
+        if let Some(error) = malformed {
+            tracing::warn!(
+                %error,
+                path = %path.display(),
+                "some instances saved by the last run cannot be read: they are missing until their clients register \
+                 again"
+            );
+        }
         let opened = opened.unwrap_or_else(|error| {
             tracing::warn!(
                 %error,

@@ -46,11 +46,15 @@ impl Arrivals {
     }
 }
 
-fn watch(reports: Option<&reports::Reports>, listener: &Weak<Notify>) {
+fn watch(mut reports: Option<&reports::Reports>, listener: &Weak<Notify>) {
     loop {
-        let is_watched = reports.is_some_and(|reports| reports.wait(BESIDE_REPORTS).is_ok());
-        if !is_watched {
-            std::thread::sleep(WITHOUT_REPORTS);
+        match reports.map(|reports| reports.wait(BESIDE_REPORTS)) {
+            Some(Ok(())) => {}
+            Some(Err(error)) => {
+                tracing::warn!(%error, "the system no longer reports new files: the data folder is polled instead");
+                reports = None;
+            }
+            None => std::thread::sleep(WITHOUT_REPORTS),
         }
         let Some(listener) = listener.upgrade() else {
             return;

@@ -116,7 +116,9 @@ impl<T: Send + Sync + 'static> Reread<T> {
     ) {
         let mut ticks = interval(CHECK_EVERY);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut hangup = signal(SignalKind::hangup()).ok();
+        let mut hangup = signal(SignalKind::hangup())
+            .inspect_err(|error| error!(%error, "SIGHUP cannot be received: {name} is reloaded only when its files change"))
+            .ok();
         let mut seen = self.stamps.clone();
         let mut logged: Option<(String, u32)> = None;
         loop {
