@@ -347,8 +347,9 @@ async fn everything_ends_with_the_shutdown() {
     second.stop().await;
 }
 
-/// Prints a measurement: `cargo test --release -p engine --lib throughput -- --nocapture`.
+/// Prints a measurement: `cargo test --release -p engine --lib throughput -- --ignored --nocapture`.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "a benchmark"]
 async fn throughput_of_small_messages() {
     const MESSAGES: usize = 300_000;
     const WINDOW: usize = 20_000;
