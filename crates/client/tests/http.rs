@@ -238,6 +238,7 @@ fn hosts_and_prefixes_stay_as_written() {
         ("HTTPS://Nacos_1.test/", "https://Nacos_1.test:443"),
         ("http://nacos.1/a%20b/配置?c#d", "http://nacos.1:80/a%20b/配置"),
         ("http://me:secret@[::1]:80/a/b/", "http://[::1]:80/a/b"),
+        ("http://me:12/secret@a.test", "http://a.test"),
         ("me:50%@[fe80::1%eth0]:1/%5D", "http://[fe80::1%eth0]:1/%5D"),
     ] {
         assert_eq!(format!("{:?}", Url::parse(text).expect(text)), parsed);

@@ -29,7 +29,11 @@ pub struct ProxyLogin {
 impl std::fmt::Debug for Url {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let scheme = if self.is_tls { "https" } else { "http" };
-        write!(f, "{scheme}://{}{}", self.authority(), self.prefix)
+        match self.prefix.rsplit_once('@') {
+            // A password with a slash in it has ended up in the host and the path.
+            Some((_, public)) => write!(f, "{scheme}://{public}"),
+            None => write!(f, "{scheme}://{}{}", self.authority(), self.prefix),
+        }
     }
 }
 
