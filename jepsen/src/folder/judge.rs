@@ -3,7 +3,8 @@
 //! | fault | the node |
 //! |---|---|
 //! | any | gives no wrong answer, does not panic or hang, and does not end other nodes |
-//! | passing | serves, or ends and names the cause. It moves nothing aside. Its next start serves everything |
+//! | passing | serves, or ends and names the cause. It moves nothing of its own aside. Its next start serves everything |
+//! | stray file | leaves the file where it is, or moves it aside |
 //! | damage, member | serves everything in the end, and no longer has a damaged table |
 //! | damage, lone | serves everything; or serves all configs and names the damage; or refuses, names the damage and has deleted nothing |
 //! | damage in history or audit, lone | does not refuse |
@@ -39,7 +40,8 @@ pub struct Seen {
     pub fault_happened: bool,
     /// Names in `aside/` at the end.
     pub aside: Vec<String>,
-    /// Tables and journals that are neither in place nor below `aside/` at the end.
+    /// Tables and journals that are neither in place nor below `aside/` at the end, or the stray file if it has left
+    /// its place.
     pub lost: Vec<PathBuf>,
     /// True if the fault damaged a table that is still in place at the end.
     pub damaged_table_stays: bool,
@@ -127,13 +129,19 @@ pub fn judge(case: &Case, seen: &Seen) -> Result<&'static str, String> {
             Ok(outcome)
         }
         Fault::Damage(..) => judge_member(seen, last),
-        Fault::Unreadable(_) => judge_passing(EACCES.1, false, seen, (first, last)),
+        Fault::Unreadable(_) => judge_passing(EACCES.1, |_| false, seen, (first, last)),
         Fault::Stray(path) => {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
-            judge_passing(&name, false, seen, (first, last))
+            let is_stray = |aside: &str| aside.ends_with(&*name);
+            if seen.lost.contains(path) && !seen.aside.iter().any(|aside| is_stray(aside)) {
+                return Err(format!("the stray file was deleted: {first}"));
+            }
+            judge_passing(&name, is_stray, seen, (first, last))
         }
         Fault::Failing(place, (_, text)) => {
-            judge_passing(text, place.call.contains("write"), seen, (first, last))
+            // A failed write can leave the beginning of a batch, which the next start cuts off the journal.
+            let is_torn = |aside: &str| place.call.contains("write") && is_end_of_journal(aside);
+            judge_passing(text, is_torn, seen, (first, last))
         }
     }
 }
@@ -153,18 +161,13 @@ fn judge_start(start: &Start) -> Result<(), String> {
     }
 }
 
-/// `is_write`: the fault has interrupted a write, whose beginning may be cut off a journal later.
 fn judge_passing(
     cause: &str,
-    is_write: bool,
+    may_be_aside: impl Fn(&str) -> bool,
     seen: &Seen,
     (first, next): (&Start, &Start),
 ) -> Result<&'static str, String> {
-    if let Some(name) = seen
-        .aside
-        .iter()
-        .find(|name| !(is_write && is_end_of_journal(name)))
-    {
+    if let Some(name) = seen.aside.iter().find(|name| !may_be_aside(name)) {
         return Err(format!("nothing is damaged, but {name} is in aside/: {first}"));
     }
     if next.end != End::Runs || next.served != Served::Everything {

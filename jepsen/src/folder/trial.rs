@@ -142,8 +142,11 @@ impl Bench {
         if let Some((file, rights)) = forbidden {
             file.set_permissions(rights)?;
         }
-        if let Fault::Stray(path) = fault {
-            unless_gone(fs::remove_file(self.folder().join(path)))?;
+        let mut lost = Vec::new();
+        if let Fault::Stray(path) = fault
+            && unless_gone(fs::remove_file(self.folder().join(path)))?.is_none()
+        {
+            lost.push(path.clone());
         }
         let fault_happened =
             !matches!(fault, Fault::Failing(..)) || strace::has_failed(&fs::read_to_string(self.trace())?);
@@ -152,6 +155,7 @@ impl Bench {
             .await?;
         Ok(Seen {
             starts: vec![first, second],
+            lost,
             fault_happened,
             ..Seen::default()
         })

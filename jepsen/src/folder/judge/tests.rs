@@ -121,6 +121,19 @@ fn a_refusal_names_the_stray_file_or_the_missing_right() {
 }
 
 #[test]
+fn a_stray_file_may_be_moved_aside_but_only_alone() {
+    let (shape, fault) = (Shape::Lone, Fault::Stray("wal/.nfs1".into()));
+    let case = Case { shape, fault };
+    let mut moved = seen(&[serves(), serves()]);
+    moved.lost.push("wal/.nfs1".into());
+    rejects(&case, &moved, "was deleted");
+    moved.aside.push("000001-.nfs1".into());
+    accepts(&case, &moved);
+    moved.aside.push("000002-wal".into());
+    rejects(&case, &moved, "000002-wal is in aside/");
+}
+
+#[test]
 fn a_member_heals_and_leaves_the_others_running() {
     let case = damaged(Shape::Member, Damage::Flipped);
     accepts(&case, &seen(&[ends(DAMAGED), serves()]));
