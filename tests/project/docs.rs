@@ -31,8 +31,7 @@ fn generated_tables_are_up_to_date() {
     let limits = limits::TABLES.iter();
     let limits = limits.map(|(page, mark, template)| (*page, *mark, constants::filled(template)));
     for (page, mark, table) in tables().into_iter().chain(limits) {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(page);
-        let text = fs::read_to_string(&path).unwrap_or_else(|error| panic!("{page}: {error}"));
+        let text = pages::read(page);
         let (begin, end) = (format!("<!-- {mark}:begin -->\n"), format!("<!-- {mark}:end -->"));
         let (before, rest) = text
             .split_once(&begin)
@@ -42,7 +41,7 @@ fn generated_tables_are_up_to_date() {
             .unwrap_or_else(|| panic!("{page} has no mark {end:?}"));
         let wanted = format!("{before}{begin}{table}{end}{after}");
         if std::env::var_os("REWRITE").is_some() {
-            fs::write(&path, &wanted).unwrap_or_else(|error| panic!("{page}: {error}"));
+            pages::write(page, &wanted);
             continue;
         }
         assert!(
