@@ -96,6 +96,22 @@ fn files_that_the_pages_name_exist() {
     assert!(wrong.is_empty(), "no such files:\n{}", wrong.join("\n"));
 }
 
+/// Pages shorten the paths of source files, as in `consensus/node.rs`.
+#[test]
+fn source_files_that_the_pages_name_by_the_end_of_their_path_exist() {
+    let short = Regex::new(r"`(\w+/[\w/]+\.rs)`").expect("a pattern");
+    let files = text_files();
+    let mut wrong = Vec::new();
+    for (page, text) in pages() {
+        for (_, [end]) in short.captures_iter(&text).map(|found| found.extract()) {
+            if !files.keys().any(|file| file.ends_with(end)) {
+                wrong.push(format!("{}: {end}", page.display()));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "no such files:\n{}", wrong.join("\n"));
+}
+
 #[test]
 fn the_figures_of_the_readme_are_those_of_the_benchmarks() {
     let (readme, benchmarks) = (read("README.md"), read("docs/benchmarks.md"));
