@@ -4,6 +4,8 @@ mod commands;
 mod gathering;
 mod logins;
 mod process;
+mod proposals;
 mod released;
+mod secrets;
 mod upgrades;
 mod whole_servers;

@@ -5,6 +5,7 @@
 
 mod access;
 mod ai;
+mod ai_permissions;
 mod approvals;
 mod at_provider;
 mod bad_input;

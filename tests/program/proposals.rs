@@ -1,0 +1,216 @@
+//! The command line publishes only a proposal that somebody has seen, and shows all of it.
+
+use std::process::{Command, Output, Stdio};
+
+use serde_json::{Value, json};
+use support::accounts::{guarded, post, token, user};
+use support::door::Door;
+
+const PROPOSALS: &str = "/nacos/v3/console/rnacos/proposals";
+const CONFIGS: &str = "/nacos/v1/cs/configs";
+
+/// A server with the config `a`. rita may read it; will and wanda may write it.
+struct Site {
+    door: Door,
+    rita: String,
+    will: String,
+    wanda: String,
+}
+
+impl Site {
+    async fn open() -> Site {
+        let door = guarded().await;
+        let admin = token(&door, "nacos").await;
+        let rita = user(&door, &admin, "rita", "public:*:*", "r").await;
+        let will = user(&door, &admin, "will", "public:*:*", "rw").await;
+        let wanda = user(&door, &admin, "wanda", "public:*:*", "rw").await;
+        let config = "dataId=a&group=DEFAULT_GROUP&content=first&desc=about&schema=s";
+        assert_eq!(post(&door, CONFIGS, config, &admin).await.body, "true");
+        Site {
+            door,
+            rita,
+            will,
+            wanda,
+        }
+    }
+
+    /// Opens a proposal, or revises the one with the number `id`. Returns its number.
+    async fn save(&self, token: &str, id: Option<u64>, mut change: Value) -> u64 {
+        change["groupName"] = "DEFAULT_GROUP".into();
+        change["dataId"] = "a".into();
+        let revision = id.map_or(0, |id| self.revision(id));
+        let body = json!({"id": id, "revision": revision, "changes": [change]}).to_string();
+        let request = format!(
+            "POST {PROPOSALS} HTTP/1.1\r\nhost: x\r\naccessToken: {token}\r\ncontent-type: application/json\r\n\
+             content-length: {}\r\n\r\n{body}",
+            body.len()
+        );
+        let answer: Value = serde_json::from_str(&self.door.raw(request).await.body).expect("JSON");
+        answer["data"]["id"]
+            .as_u64()
+            .unwrap_or_else(|| panic!("{answer}"))
+    }
+
+    fn revision(&self, id: u64) -> u64 {
+        let shown = self.run(&self.will, &format!("proposals {id} --json"));
+        let shown: Value = serde_json::from_str(&shown).expect("JSON");
+        shown["proposal"]["revision"].as_u64().expect("a revision")
+    }
+
+    fn command(&self, program: &str, token: &str) -> Command {
+        let mut command = Command::new(program);
+        command
+            .env_clear()
+            .env("PATH", "/usr/bin:/bin")
+            .env("RNACOS_TOKEN", token);
+        command.env("RNACOS_URL", format!("http://{}", self.door.address()));
+        command
+    }
+
+    /// Runs `rnacos config …` as a script does.
+    fn try_run(&self, token: &str, arguments: &str) -> Output {
+        let mut command = self.command(env!("CARGO_BIN_EXE_rnacos"), token);
+        command
+            .arg("config")
+            .args(arguments.split(' '))
+            .stdin(Stdio::null());
+        command.output().expect("it runs")
+    }
+
+    #[track_caller]
+    fn run(&self, token: &str, arguments: &str) -> String {
+        let output = self.try_run(token, arguments);
+        assert!(output.status.success(), "{arguments}: {output:?}");
+        String::from_utf8(output.stdout).expect("text")
+    }
+
+    fn live(&self) -> String {
+        self.run(&self.will, "get a")
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_script_does_not_publish_a_text_that_was_replaced() {
+    let site = Site::open().await;
+    let id = site.save(&site.rita, None, json!({"content": "seen"})).await;
+    site.save(&site.rita, Some(id), json!({"content": "unseen"}))
+        .await;
+    for arguments in [format!("publish {id}"), format!("publish {id} --revision {id}")] {
+        assert!(
+            !site.try_run(&site.will, &arguments).status.success(),
+            "{arguments}"
+        );
+        assert_eq!(site.live(), "first");
+    }
+    site.run(
+        &site.will,
+        &format!("publish {id} --revision {}", site.revision(id)),
+    );
+    assert_eq!(site.live(), "unseen");
+    site.door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_script_publishes_what_is_unchanged_or_its_own_or_approved() {
+    let site = Site::open().await;
+    let id = site.save(&site.rita, None, json!({"content": "unchanged"})).await;
+    site.run(&site.will, &format!("publish {id}"));
+    assert_eq!(site.live(), "unchanged");
+
+    let id = site.save(&site.rita, None, json!({"content": "x"})).await;
+    site.save(&site.will, Some(id), json!({"content": "own"})).await;
+    assert!(
+        !site
+            .try_run(&site.wanda, &format!("publish {id}"))
+            .status
+            .success()
+    );
+    site.run(&site.will, &format!("publish {id}"));
+    assert_eq!(site.live(), "own");
+
+    let id = site.save(&site.rita, None, json!({"content": "x"})).await;
+    site.save(&site.rita, Some(id), json!({"content": "approved"}))
+        .await;
+    site.run(
+        &site.wanda,
+        &format!("approve {id} --revision {}", site.revision(id)),
+    );
+    site.run(&site.will, &format!("publish {id}"));
+    assert_eq!(site.live(), "approved");
+    site.door.close().await;
+}
+
+/// `script` of util-linux gives the command a terminal.
+#[cfg(target_os = "linux")]
+#[tokio::test(flavor = "multi_thread")]
+async fn a_terminal_shows_the_proposal_and_asks() {
+    use std::io::Write as _;
+
+    let site = Site::open().await;
+    let id = site.save(&site.rita, None, json!({"content": "x"})).await;
+    site.save(&site.rita, Some(id), json!({"content": "second"}))
+        .await;
+    for (answer, live) in [("no\n", "first"), ("yes\n", "second")] {
+        let publish = format!("'{}' config publish {id}", env!("CARGO_BIN_EXE_rnacos"));
+        let mut command = site.command("script", &site.will);
+        command.args(["-qc", &publish, "/dev/null"]);
+        let mut child = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .expect("it runs");
+        let mut input = child.stdin.take().expect("a pipe");
+        input.write_all(answer.as_bytes()).expect("written");
+        let shown = child.wait_with_output().expect("it ends").stdout;
+        let shown = String::from_utf8_lossy(&shown);
+        assert!(shown.contains("+second"), "{shown}");
+        assert_eq!(site.live(), live);
+    }
+    site.door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn all_effects_of_a_proposal_are_shown() {
+    let site = Site::open().await;
+    let attributes = json!({"content": "first", "type": "yaml", "encryptedDataKey": "k", "schema": "s"});
+    let variant = json!({"content": "x", "grayName": "b", "grayType": "beta", "grayRuleExp": "10.0.0.7"});
+    for (change, lines) in [
+        (
+            attributes,
+            &[
+                "type: \"text\" -> \"yaml\"",
+                "desc: \"about\" -> \"\"",
+                "encryptedDataKey: \"\" -> \"k\"",
+            ][..],
+        ),
+        (variant, &["/a, variant b", "grayRuleExp: \"\" -> \"10.0.0.7\""]),
+        (json!({"grayName": "b"}), &["/a, variant b\nit would be deleted"]),
+    ] {
+        let id = site.save(&site.rita, None, change).await;
+        let shown = site.run(&site.will, &format!("proposals {id}"));
+        assert!(
+            lines.iter().all(|line| shown.contains(line)) && !shown.contains("schema"),
+            "{shown}"
+        );
+    }
+
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    std::fs::write(&file, "later").expect("written");
+    let proposed = site.run(
+        &site.will,
+        &format!("put a {} --at 2099-01-01T02:00Z", file.path().display()),
+    );
+    let id = proposed
+        .split(['#', ';', ' '])
+        .find_map(|word| word.parse::<u64>().ok())
+        .expect("a number");
+    let shown = site.run(&site.wanda, &format!("proposals {id}"));
+    assert!(
+        shown.contains("at 2099-01-01 02:00:00 UTC") && !shown.contains("desc"),
+        "{shown}"
+    );
+    site.run(&site.will, &format!("publish {id}"));
+    let config = site.run(&site.will, "get a --json");
+    assert!(config.contains("later") && config.contains("about"), "{config}");
+    site.door.close().await;
+}

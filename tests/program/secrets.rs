@@ -1,0 +1,155 @@
+//! Secrets stay out of backups for others, and a login in a URL out of all messages.
+
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Output};
+
+use support::ports;
+use support::process::Node;
+use support::wait::until_blocking;
+use tempfile::TempDir;
+
+const PASSWORD: &str = "password-of-the-administrator";
+const IN_URL: &str = "password-in-the-url";
+const WEBHOOK_TOKEN: &str = "token-of-the-chat";
+const WEBHOOK_SECRET: &str = "whsec_c2VjcmV0LW9mLXRoZS13ZWJob29rLTEyMzQ1Njc4";
+
+/// A node that requires logins, with its log in the file `log`.
+fn start() -> (TempDir, Node) {
+    let (folder, http) = (TempDir::new().expect("a folder"), ports::free());
+    let settings = format!(
+        "RNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={http}\nRNACOS_GRPC_PORT=0\nRNACOS_HTTP_CONSOLE_PORT=0\n\
+         RNACOS_DATA_DIR=db\nRNACOS_INIT_ADMIN_PASSWORD={PASSWORD}\nRNACOS_WEBHOOK_NETWORKS=127.0.0.0/8\n"
+    );
+    fs::write(folder.path().join("env"), settings).expect("a file");
+    let node = Node::run(command(folder.path()), http, &folder.path().join("log"));
+    node.wait_until_ready();
+    until_blocking("the administrator exists", || {
+        let login = format!("/nacos/v1/auth/login?username=nacos&password={PASSWORD}");
+        node.ask("POST", &login).body.contains("\"globalAdmin\":true")
+    });
+    (folder, node)
+}
+
+fn command(folder: &Path) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_rnacos"));
+    command.env_clear().args(["-e", "env"]).current_dir(folder);
+    command
+}
+
+/// Standard output and standard error.
+fn printed(output: &Output) -> String {
+    String::from_utf8_lossy(&[&output.stdout[..], &output.stderr].concat()).into_owned()
+}
+
+#[track_caller]
+fn run(folder: &Path, arguments: &str) -> String {
+    let output = command(folder)
+        .args(arguments.split(' '))
+        .output()
+        .expect("it runs");
+    assert!(output.status.success(), "{arguments}: {}", printed(&output));
+    printed(&output)
+}
+
+fn text(file: &Path) -> String {
+    String::from_utf8_lossy(&fs::read(file).expect("a file")).into_owned()
+}
+
+#[test]
+fn a_second_site_gives_away_no_secret() {
+    let ((_main_folder, main), (folder, second)) = (start(), start());
+    let folder = folder.path();
+    let published = main.ask(
+        "POST",
+        "/nacos/v1/cs/configs?dataId=a&group=DEFAULT_GROUP&content=1",
+    );
+    assert_eq!(published.body, "true");
+    run(
+        folder,
+        &format!(
+            "webhook add http://{}/{WEBHOOK_TOKEN} --secret {WEBHOOK_SECRET}",
+            main.http()
+        ),
+    );
+    // Over HTTP, since the command would drop the login by itself.
+    let follow = format!(
+        "/nacos/v3/console/rnacos/follow?url=http://nacos:{IN_URL}@{}&readOnly=true&namespaces=public\
+         &username=nacos&password={PASSWORD}",
+        main.http()
+    );
+    assert_eq!(second.ask("POST", &follow).status, 200);
+    let again = format!(
+        "follow rnacos http://nacos:{IN_URL}@{} --namespaces public --remote-user nacos --remote-password {PASSWORD}",
+        main.http()
+    );
+    let mut shown = run(folder, &again);
+    until_blocking("the config is copied", || {
+        second
+            .ask("GET", "/nacos/v1/cs/configs?dataId=a&group=DEFAULT_GROUP")
+            .body
+            == "1"
+    });
+    shown += &run(folder, "follow status --json");
+    shown += &run(folder, "config history a");
+    shown += &text(&folder.join("log"));
+    assert!(
+        shown.contains(&format!("copied from http://{}", main.http())) && !shown.contains(IN_URL),
+        "{shown}"
+    );
+
+    let secrets = [PASSWORD, WEBHOOK_TOKEN, WEBHOOK_SECRET, "$2a$"];
+    assert!(run(folder, "backup whole").contains("keep it safe"));
+    let whole = text(&folder.join("whole"));
+    assert_eq!(secrets.map(|secret| whole.contains(secret)), [true; 4]);
+    assert!(!whole.contains(IN_URL));
+    let login = format!("username=nacos&password={PASSWORD}");
+    let download = second.ask("GET", &format!("/nacos/v3/console/rnacos/backup?users=0&{login}"));
+    let mut for_others = vec![download.body];
+    for option in ["without-users", "without-secrets"] {
+        let said = run(folder, &format!("backup {option} --{option}"));
+        assert!(said.contains("Passwords that stand in configs"), "{said}");
+        for_others.push(text(&folder.join(option)));
+    }
+    for backup in for_others {
+        assert!(backup.contains("copied from"));
+        assert_eq!(secrets.map(|secret| backup.contains(secret)), [false; 4]);
+    }
+}
+
+#[test]
+fn errors_and_help_do_not_repeat_a_login() {
+    let (folder, _node) = start();
+    let nobody = format!("127.0.0.1:{}", ports::free());
+    for url in [
+        format!("http://ann:{IN_URL}@{nobody}"),
+        format!("ftp://ann:{IN_URL}@{nobody}"),
+    ] {
+        for arguments in [
+            format!("follow nacos {url}"),
+            format!("follow nacos {}", url.replace("ann:", "ann:1/")),
+            format!("import nacos {url}"),
+            format!("import r-nacos {url}"),
+            format!("import nacos http://{nobody} --remote-proxy {url}"),
+            format!("export nacos {url}"),
+            format!("config get a --url {url}"),
+            format!("--http-proxy {url} --oidc-issuer {url} --ldap-url {url} --print-settings"),
+        ] {
+            let output = command(folder.path())
+                .args(arguments.split(' '))
+                .output()
+                .expect("it runs");
+            let said = printed(&output);
+            assert!(
+                !output.status.success() && !said.contains(IN_URL),
+                "{arguments}: {said}"
+            );
+        }
+        let help = command(folder.path())
+            .env("RNACOS_URL", &url)
+            .args(["config", "get", "--help"])
+            .output();
+        let help = printed(&help.expect("it runs"));
+        assert!(help.contains("RNACOS_URL") && !help.contains(IN_URL), "{help}");
+    }
+}
