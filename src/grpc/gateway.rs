@@ -15,7 +15,7 @@ use super::handlers;
 use crate::service::Services;
 use crate::service::access::Access;
 use crate::service::clients::busiest::Counted;
-use crate::service::cluster::readiness::Readiness;
+use crate::service::readiness::Readiness;
 use engine::clock;
 use engine::cluster::Failures;
 use engine::listener::Line;

@@ -20,10 +20,10 @@ use proto::nacos::remote::HealthCheckRequest;
 use proto::nacos::{Json, Payload};
 
 use super::dispatch::{Call, Failure};
+use crate::service::access::bugs;
 use crate::service::access::observed::Refusable;
 use crate::service::access::{Access, Area, Credentials, Denied, Identity, Needs};
 use crate::service::ai;
-use crate::service::bugs;
 use crate::service::config::Name;
 use crate::service::naming::ServiceName;
 use domain::access::{Action, Kind, Resource};

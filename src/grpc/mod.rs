@@ -18,7 +18,7 @@
 //!   *busy* instead of blocking.
 //! - [`dispatch`]: the table of request types. `handlers` contains its rows.
 //! - `moving`: asks clients to switch to another node. `metering` asks them which configs they hold.
-//! - `detection`: finds clients that are silent or do not read. `service::cluster::readiness` decides when clients
+//! - `detection`: finds clients that are silent or do not read. `service::readiness` decides when clients
 //!   are served at all.
 //! - `rights`: ends subscriptions after the client has lost the permission for them.
 //!

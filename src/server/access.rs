@@ -4,7 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::service::Services;
+use crate::service::access::Access;
+use crate::service::node::ThisNode;
 use domain::access::{Edit, PasswordHash, SECRET_TEXT_MAX, SET_MAX, SecretsChange, TokenKeys};
 use domain::state::{ACCESS_LEVEL, Author, Command, LEVEL_3, Outcome, Reader};
 use engine::clock;
@@ -24,7 +25,8 @@ const WITHIN: Duration = Duration::from_secs(10);
 pub(super) async fn prepare(
     handle: Handle,
     reader: Arc<Reader>,
-    services: Arc<Services>,
+    access: Arc<Access>,
+    node: Arc<ThisNode>,
     settings: settings::Access,
 ) {
     if settings.open_access_refused {
@@ -33,16 +35,22 @@ pub(super) async fn prepare(
              need a login"
         );
     }
-    let cluster = services.node.cluster_name();
+    let cluster = node.cluster_name();
     tokio::join!(
-        begin(&handle, &reader, &services, &settings),
+        begin(&handle, &reader, &access, &node, &settings),
         keep_secrets(&handle, &reader, cluster, &settings),
     );
 }
 
 /// Makes the leader store a secret and create the first administrator, as soon as the feature level of the cluster
 /// allows it. While there is no administrator, every node logs the set-up code. Returns when everything exists.
-async fn begin(handle: &Handle, reader: &Reader, services: &Services, settings: &settings::Access) {
+async fn begin(
+    handle: &Handle,
+    reader: &Reader,
+    access: &Access,
+    node: &ThisNode,
+    settings: &settings::Access,
+) {
     if let Some((user, password)) = &settings.first_administrator {
         say_if_quoted(reader, user, password).await;
     }
@@ -78,10 +86,10 @@ async fn begin(handle: &Handle, reader: &Reader, services: &Services, settings: 
             }
         }
     }
-    if let Some(code) = services.access.setup_code() {
-        let url = services.node.url();
+    if let Some(code) = access.setup_code() {
+        let url = node.url();
         // Without logins, the console does not ask for the code.
-        if services.access.lacks_administrator() {
+        if access.lacks_administrator() {
             tracing::info!("Open {url} and enter the code {code}");
         }
         tracing::info!(

@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::service::Services;
+use crate::service::backup::Backups;
 use domain::model::date_time;
 use engine::backup::{Backup, BackupScope, Unfinished};
 use engine::clock;
-use engine::settings::Backups;
+use engine::settings::Backups as Plan;
 
 /// Interval of the checks whether a backup is due.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -20,7 +20,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 const AGAIN_AFTER_MS: i64 = 60_000;
 
 /// Makes backups until its task is stopped.
-pub(super) async fn make(services: Arc<Services>, plan: Backups) {
+pub(super) async fn make(backups: Arc<Backups>, plan: Plan) {
     let every_ms = i64::try_from(plan.every.as_millis()).unwrap_or(i64::MAX);
     let mut failed_ms = i64::MIN;
     loop {
@@ -29,18 +29,18 @@ pub(super) async fn make(services: Arc<Services>, plan: Backups) {
         if now_ms.saturating_sub(failed_ms) < AGAIN_AFTER_MS {
             continue;
         }
-        let newest_ms = services.operation.backups.results().good_ms;
+        let newest_ms = backups.results().good_ms;
         // After a start, the time of the newest backup is taken from the folder.
         let newest_ms = if newest_ms == 0 {
-            newest(&services, &plan)
+            newest(&backups, &plan)
         } else {
             newest_ms
         };
         if now_ms.saturating_sub(newest_ms) < every_ms {
             continue;
         }
-        let is_current = services.operation.backups.is_current().await;
-        let (made_by, into) = (Arc::clone(&services), plan.clone());
+        let is_current = backups.is_current().await;
+        let (made_by, into) = (Arc::clone(&backups), plan.clone());
         let made = tokio::task::spawn_blocking(move || make_one(&made_by, &into, is_current)).await;
         let made = made.unwrap_or_else(|error| Err(error.to_string()));
         match &made {
@@ -50,20 +50,17 @@ pub(super) async fn make(services: Arc<Services>, plan: Backups) {
                 tracing::error!(dir = %plan.dir.display(), "no backup could be made, it is tried again: {error}");
             }
         }
-        services.operation.backups.note(made);
+        backups.note(made);
     }
 }
 
 /// Time at which the newest backup of this node was started; 0 if there is none that can be read.
-fn newest(services: &Services, plan: &Backups) -> i64 {
-    let Some(path) = own(&plan.dir, services.node.id()).pop() else {
+fn newest(backups: &Backups, plan: &Plan) -> i64 {
+    let Some(path) = own(&plan.dir, backups.node_id()).pop() else {
         return 0;
     };
     let Ok(backup) = Backup::open(&path) else { return 0 };
-    services
-        .operation
-        .backups
-        .note(Ok((backup.manifest.made_ms, backup.size_bytes())));
+    backups.note(Ok((backup.manifest.made_ms, backup.size_bytes())));
     backup.manifest.made_ms
 }
 
@@ -89,15 +86,15 @@ fn own(dir: &Path, node: u64) -> Vec<PathBuf> {
 }
 
 /// Makes a backup. Returns the time at which it was started and its size in bytes.
-fn make_one(services: &Services, plan: &Backups, is_current: bool) -> Result<(i64, u64), String> {
-    let node = services.node.id();
+fn make_one(backups: &Backups, plan: &Plan, is_current: bool) -> Result<(i64, u64), String> {
+    let node = backups.node_id();
     let at = |path: &Path| {
         let path = path.display().to_string();
         move |error: io::Error| format!("{path}: {error}")
     };
     fs::create_dir_all(&plan.dir).map_err(at(&plan.dir))?;
     let volume = storage::statvfs(&plan.dir)().map_err(at(&plan.dir))?;
-    let needed = services.operation.backups.bytes_max();
+    let needed = backups.bytes_max();
     // The folder may be on the same volume as the log, which needs some free space.
     let free = volume
         .free_bytes
@@ -111,12 +108,9 @@ fn make_one(services: &Services, plan: &Backups, is_current: bool) -> Result<(i6
     let mut unfinished = Unfinished::create(path.clone()).map_err(|error| error.to_string())?;
     let scope = BackupScope {
         users: true,
-        secrets: services.operation.backups.with_secrets(),
+        secrets: backups.with_secrets(),
     };
-    let written = services
-        .operation
-        .backups
-        .write(is_current, scope, &mut unfinished);
+    let written = backups.write(is_current, scope, &mut unfinished);
     written.map_err(at(&path))?;
     let kept = unfinished.keep_as(|manifest| {
         let time = date_time(manifest.made_ms).replace(['-', ' ', ':'], "");

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::blocking;
-use crate::service::Services;
+use crate::service::access::Access;
 use engine::error::Error;
 use engine::local_command::{Arrivals, LocalAnswer, LocalCommand};
 
@@ -13,7 +13,7 @@ use engine::local_command::{Arrivals, LocalAnswer, LocalCommand};
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
 
 /// Carries out requests until the server stops.
-pub(super) async fn follow(services: Arc<Services>, folder: PathBuf) {
+pub(super) async fn follow(access: Arc<Access>, folder: PathBuf) {
     let arrivals = match Arrivals::of(&folder) {
         Ok(arrivals) => arrivals,
         Err(error) => {
@@ -22,7 +22,7 @@ pub(super) async fn follow(services: Arc<Services>, folder: PathBuf) {
     };
     let mut logged = String::new();
     loop {
-        match look(&services, &folder).await {
+        match look(&access, &folder).await {
             Ok(()) => {
                 logged.clear();
                 arrivals.next().await;
@@ -39,14 +39,14 @@ pub(super) async fn follow(services: Arc<Services>, folder: PathBuf) {
     }
 }
 
-async fn look(services: &Services, folder: &Path) -> Result<(), String> {
+async fn look(access: &Access, folder: &Path) -> Result<(), String> {
     let from = folder.to_path_buf();
     let found = blocking(move || LocalCommand::find(&from)).await;
     let found = found.map_err(|error| error.to_string())?;
     let Some(errand) = found.map_err(|error| error.to_string())? else {
         return Ok(());
     };
-    let answer = match services.access.run(errand.clone()).await {
+    let answer = match access.run(errand.clone()).await {
         Ok(lines) => LocalAnswer::Done(lines),
         Err(Error::Invalid(refusal)) => LocalAnswer::Refused(refusal),
         Err(error) => return Err(error.to_string()),

@@ -17,8 +17,8 @@ use crate::service::clients::Clients;
 use crate::service::cluster::Cluster;
 use crate::service::cluster::ends::Notices;
 use crate::service::config::Configs;
-use crate::service::follow::{self, Follow};
-use crate::service::imports::Jobs;
+use crate::service::follow::{self, Follow, FollowerParts};
+use crate::service::imports::{Importer, Jobs};
 use crate::service::locks::Locks;
 use crate::service::log::ReplicatedLog;
 use crate::service::metrics::Metrics;
@@ -63,6 +63,12 @@ pub(super) fn services(from: &Foundation<'_>, company: CompanyLogins) -> Arc<Ser
     let clients = Arc::new(Clients::new(&shared));
     let registry = registry(from, &shared);
     let configs = Arc::new(configs(from, &shared));
+    let importer = Arc::new(Importer {
+        access: Arc::clone(&access),
+        configs: Arc::clone(&configs),
+        namespaces: Namespaces::new(&shared),
+        registry: Arc::clone(&registry),
+    });
     Arc::new(Services {
         ai: AiRegistry::new(
             &shared,
@@ -72,11 +78,16 @@ pub(super) fn services(from: &Foundation<'_>, company: CompanyLogins) -> Arc<Ser
             Arc::clone(&observers.resources),
             settings.access.ai_is_public,
         ),
-        cluster: Cluster::new(&shared, Arc::clone(&clients), notices(from, &access)),
+        cluster: Arc::new(Cluster::new(
+            &shared,
+            Arc::clone(&clients),
+            notices(from, &access),
+        )),
         locks: Locks::new(&shared, Arc::clone(&observers.locks)),
         migration: Migration {
-            follow: Follow::new(&shared, Arc::clone(&observers.followed)),
-            imports: Jobs::new(&shared),
+            follow: Arc::new(Follow::new(&shared, Arc::clone(&observers.followed))),
+            imports: Jobs::new(&shared, Arc::clone(&importer)),
+            importer,
         },
         namespaces: Namespaces::new(&shared),
         naming: Naming {
@@ -85,7 +96,7 @@ pub(super) fn services(from: &Foundation<'_>, company: CompanyLogins) -> Arc<Ser
             registry,
         },
         operation: operation(from, &shared),
-        proposals: Proposals::new(&shared, Arc::clone(&observers.schedules)),
+        proposals: Arc::new(Proposals::new(&shared, Arc::clone(&observers.schedules))),
         configs,
         clients,
         access,
@@ -100,9 +111,9 @@ fn operation(from: &Foundation<'_>, shared: &Shared) -> Operation {
         proxy: settings.http_proxy.as_ref().map(|url| url.expose().to_owned()),
     };
     Operation {
-        backups: Backups::new(shared, &from.settings.storage),
+        backups: Arc::new(Backups::new(shared, &from.settings.storage)),
         metrics: Arc::clone(&shared.metrics),
-        webhooks: Webhooks::new(shared, Arc::clone(&from.observers.board), way),
+        webhooks: Arc::new(Webhooks::new(shared, Arc::clone(&from.observers.board), way)),
     }
 }
 
@@ -132,6 +143,7 @@ fn shared(from: &Foundation<'_>) -> Shared {
         node: Arc::new(node),
         others: OtherNodes::new(
             handle.clone(),
+            Arc::clone(&from.observers.discovery),
             connections.credentials.clone(),
             from.stopping.clone(),
         ),
@@ -193,39 +205,59 @@ pub(super) async fn start(
 ) -> anyhow::Result<()> {
     let udp = UdpSocket::bind((from.ports.http_address.ip(), 0)).await?;
     let (settings, stopping) = (from.settings, from.stopping);
-    let here = Arc::clone(services);
-    stopping.spawn_while_running(async move { here.cluster.notices.log().await });
-    let here = Arc::clone(services);
-    stopping.spawn_while_running(async move { here.clients.log_busiest().await });
+    let cluster = Arc::clone(&services.cluster);
+    stopping.spawn_while_running(async move { cluster.notices.log().await });
+    let clients = Arc::clone(&services.clients);
+    stopping.spawn_while_running(async move { clients.log_busiest().await });
     stopping.spawn_while_running(Arc::clone(&services.naming.subscribers).serve_udp(udp));
-    let here = Arc::clone(services);
-    stopping.spawn_while_running(async move { here.naming.subscribers.count_those_of_lost().await });
-    let here = Arc::clone(services);
-    stopping.spawn_while_running(async move { here.learn_ended_logins().await });
+    let subscribers = Arc::clone(&services.naming.subscribers);
+    stopping.spawn_while_running(async move { subscribers.count_those_of_lost().await });
+    let (logins, others) = (Arc::clone(&services.access), services.cluster.others.clone());
+    stopping.spawn_while_running(async move { logins.learn_ended_logins(&others).await });
     if let Some(plan) = settings.storage.backups.clone() {
-        stopping.spawn_while_running(backups::make(Arc::clone(services), plan));
+        stopping.spawn_while_running(backups::make(Arc::clone(&services.operation.backups), plan));
     }
-    stopping.spawn_while_running(follow::run(Arc::clone(services)));
-    stopping.spawn_while_running(proposals::publish_due(Arc::clone(services)));
-    stopping.spawn_while_running(webhooks::look(Arc::clone(services)));
-    for number in 1..=webhooks::HOOKS_MAX {
-        stopping.spawn_while_running(webhooks::deliver(Arc::clone(services), number));
-    }
+    stopping.spawn_while_running(follow::run(Arc::new(FollowerParts {
+        follow: Arc::clone(&services.migration.follow),
+        configs: Arc::clone(&services.configs),
+        namespaces: services.namespaces.clone(),
+        registry: Arc::clone(&services.naming.registry),
+    })));
+    stopping.spawn_while_running(proposals::publish_due(Arc::clone(&services.proposals)));
+    start_webhooks(services, from);
     stopping.spawn_while_running(access::prepare(
         from.handle.clone(),
         Arc::clone(from.reader),
-        Arc::clone(services),
+        Arc::clone(&services.access),
+        Arc::clone(&services.node),
         settings.access.clone(),
     ));
     stopping.spawn_while_running(errands::follow(
-        Arc::clone(services),
+        Arc::clone(&services.access),
         settings.storage.dir.clone(),
     ));
-    let here = Arc::clone(services);
-    stopping.spawn_while_running(async move { here.cluster.catch_up_after_start(committed).await });
-    let here = Arc::clone(services);
-    stopping.spawn_while_running(async move { here.cluster.compare_states().await });
-    let here = Arc::clone(services);
-    stopping.spawn_while_running(async move { here.cluster.keep_trends().await });
+    let cluster = Arc::clone(&services.cluster);
+    stopping.spawn_while_running(async move { cluster.catch_up_after_start(committed).await });
+    let cluster = Arc::clone(&services.cluster);
+    stopping.spawn_while_running(async move { cluster.compare_states().await });
+    let cluster = Arc::clone(&services.cluster);
+    stopping.spawn_while_running(async move { cluster.keep_trends().await });
     Ok(())
+}
+
+fn start_webhooks(services: &Services, from: &Foundation<'_>) {
+    let (hooks, discovery) = (&services.operation.webhooks, &from.observers.discovery);
+    let monitor = webhooks::Monitor {
+        webhooks: Arc::clone(hooks),
+        access: Arc::clone(&services.access),
+        backups: Arc::clone(&services.operation.backups),
+        subscribers: Arc::clone(&services.naming.subscribers),
+        discovery: Arc::clone(discovery),
+        others: services.cluster.others.clone(),
+    };
+    from.stopping.spawn_while_running(monitor.run());
+    for number in 1..=webhooks::HOOKS_MAX {
+        let deliver = webhooks::deliver(Arc::clone(hooks), Arc::clone(discovery), number);
+        from.stopping.spawn_while_running(deliver);
+    }
 }

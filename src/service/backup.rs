@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::Shared;
 use super::access::tokens::equal;
 use super::log::ReplicatedLog;
 use super::node::ThisNode;
+use super::shared::Shared;
 use domain::state::{LEVEL_3, Reader};
 pub use engine::backup::BackupScope;
 use engine::backup::Manifest;
@@ -70,6 +70,11 @@ impl Backups {
     /// Returns whether automatic backups, and those for scripts, contain hashes of passwords and secrets for tokens.
     pub fn with_secrets(&self) -> bool {
         self.with_secrets
+    }
+
+    /// Id of the node that makes them.
+    pub fn node_id(&self) -> u64 {
+        self.node.id()
     }
 
     /// Results of automatic backups.

@@ -3,25 +3,15 @@
 //!
 //! Without the feature `seeded-bugs` none of these functions has an effect, and the compiler removes their calls.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::access::shown::ShownLogins;
-use super::config::NewConfig;
-use super::config::listen::{Listened, Truth};
-use super::naming::lists::Window;
-use domain::config::HeldVersion;
-use domain::model::{ConfigKey, Endpoint, NamespaceId, ServiceKey};
+use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{Filter, Instance, Metadata, Owner, Persistent, Registry};
 use domain::seeded::{Bug, has};
 use engine::discovery::Discovery;
-use engine::push::ConfigWatcher;
-
-/// Length of the contents that [`Bug::ContentChanged`] leaves, bytes.
-const CONTENT_BYTES: usize = 150_000;
 
 /// An address that no instance has (RFC 5737).
 const NOBODY: &str = "192.0.2.0";
@@ -32,43 +22,6 @@ pub(super) fn namespace(id: &str) -> &str {
     match id {
         "public" if has(Bug::PublicApart) => "public-apart",
         id => id,
-    }
-}
-
-/// Changes a publish request that has been validated ([`Bug::CasIgnored`], [`Bug::GrayIsFormal`],
-/// [`Bug::ContentChanged`]).
-#[inline]
-pub(super) fn publish(new: &mut NewConfig<'_>) {
-    if has(Bug::CasIgnored) {
-        new.cas_md5 = None;
-    }
-    if has(Bug::GrayIsFormal) {
-        (new.gray, new.beta_ips, new.tag) = (None, None, None);
-    }
-    if has(Bug::ContentChanged) {
-        let mut content = new.content.take().unwrap_or_default().replace('\r', "");
-        content.truncate(content.floor_char_boundary(CONTENT_BYTES));
-        new.content = Some(Cow::Owned(content));
-    }
-}
-
-/// Changes the name of the config to be removed to one that does not exist ([`Bug::RemoveIgnored`]).
-#[inline]
-pub(super) fn removal(key: &mut ConfigKey) {
-    if has(Bug::RemoveIgnored) {
-        *key = ConfigKey::new(&NamespaceId::default(), "no-such-group", "no-such-config");
-    }
-}
-
-/// Changes a listen request over gRPC as if the client had the current versions ([`Bug::ListenBlind`]).
-#[inline]
-pub(super) fn listen(truth: &impl Truth, watcher: &ConfigWatcher, entries: &mut [Listened]) {
-    if !has(Bug::ListenBlind) {
-        return;
-    }
-    for entry in entries {
-        let current = watcher.as_client(|client| truth.md5(&entry.key, client));
-        entry.seen = current.map_or(HeldVersion::Nothing, HeldVersion::Md5);
     }
 }
 
@@ -191,18 +144,10 @@ pub(super) fn filter(filter: &mut Filter) {
     }
 }
 
-/// Changes a query for a page of the service list ([`Bug::PagesIgnored`]).
+/// Changes the number of services that a page of the list skips ([`Bug::PagesIgnored`]).
 #[inline]
-pub(super) fn page(window: &mut Window) {
+pub(super) fn page(skip: &mut usize) {
     if has(Bug::PagesIgnored) {
-        window.skip = 0;
-    }
-}
-
-/// Ends the logins of a connection after a request that needs no login and has none ([`Bug::LoginForgotten`]).
-#[inline]
-pub fn request_without_login(logins: &ShownLogins) {
-    if has(Bug::LoginForgotten) {
-        logins.clear();
+        *skip = 0;
     }
 }

@@ -14,9 +14,11 @@ use serde_json::Value;
 
 use self::busiest::Busiest;
 use self::processes::Process;
+use super::bugs;
 use super::node::ThisNode;
+pub use super::questions::Metered;
 use super::questions::{OtherNodes, Question};
-use super::{Shared, bugs};
+use super::shared::Shared;
 use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
 
@@ -78,17 +80,6 @@ impl Destination {
             port: port.parse().ok()?,
         })
     }
-}
-
-/// A request to clients to report their metrics.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Metered {
-    /// Address of the clients: the one that they report, or that of the connection.
-    pub ip: String,
-    /// Keys of the config in question (`dataId+group+namespace`), in each spelling that a client may use. If empty,
-    /// clients report only about themselves.
-    pub keys: Vec<String>,
 }
 
 /// Implemented by the adapter that holds the connections.

@@ -5,7 +5,6 @@ pub mod ends;
 pub mod health;
 pub mod members;
 pub mod nodes;
-pub mod readiness;
 pub mod trends;
 
 use std::sync::Arc;
@@ -14,14 +13,14 @@ use raft::Index;
 
 use self::agreement::Agreement;
 use self::ends::Notices;
-use self::readiness::Readiness;
 use self::trends::Trends;
-use super::Shared;
 use super::clients::Clients;
 use super::log::ReplicatedLog;
 use super::metrics::Metrics;
 use super::node::ThisNode;
 use super::questions::OtherNodes;
+use super::readiness::Readiness;
+use super::shared::Shared;
 use domain::state::Reader;
 
 /// The cluster as this node sees it.
@@ -30,7 +29,8 @@ pub struct Cluster {
     pub(super) log: ReplicatedLog,
     state: Arc<Reader>,
     node: Arc<ThisNode>,
-    pub(super) others: OtherNodes,
+    /// For questions to the other members.
+    pub others: OtherNodes,
     clients: Arc<Clients>,
     metrics: Arc<Metrics>,
     /// Whether data of the log may be shown.

@@ -1,9 +1,9 @@
 //! Publishes, reads and removes configs.
 
 pub mod arrival;
+mod bugs;
 pub mod find;
 pub mod foresight;
-pub(super) mod freshness;
 mod history;
 pub mod listen;
 mod listening;
@@ -21,17 +21,19 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tokio::sync::Semaphore;
 
-use self::freshness::Freshness;
 pub use self::history::Histories;
 pub use self::listening::Listeners;
 use self::request::invalid;
 pub use self::request::{Name, NewConfig, NewGray};
 pub use self::together::Together;
+use super::caller::Caller;
+use super::freshness::Freshness;
 use super::log::ReplicatedLog;
 use super::metrics::Metrics;
 use super::namespace::Namespaces;
 use super::naming::switches::Board;
-use super::{Caller, Shared, bugs, unexpected, unreadable};
+use super::outcome::{unexpected, unreadable};
+use super::shared::Shared;
 use domain::access::Visible;
 use domain::config::{
     Authorship, Client, ConfigId, Detail, EarlierChange, Entry, Expectation, Gray, GrayError, GrayVersions,

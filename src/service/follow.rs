@@ -29,14 +29,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::Serialize;
 
-pub use self::leader::run;
+pub use self::leader::{FollowerParts, run};
 use self::notices::Changes;
 pub use self::report::{Removing, Report};
 pub use self::site::Site;
 pub(in crate::service) use self::site::is_cluster;
 use super::log::ReplicatedLog;
 use super::node::ThisNode;
-use super::{Shared, unexpected, unreadable};
+use super::outcome::{unexpected, unreadable};
+use super::shared::Shared;
 use domain::follow::{Edit, FollowRefusal, Followed, Note, address_to_store};
 pub use domain::follow::{Phase, Side, Task};
 use domain::state::{Command, LEVEL_3, NAMING_BATCH_MAX, Outcome, Reader};

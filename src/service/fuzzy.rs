@@ -20,9 +20,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::Services;
-use super::config::freshness::Moment;
 use super::config::listen::Truth as _;
+use super::freshness::Moment;
+use super::services::Services;
 use domain::access::Visible;
 use domain::model::Named;
 use engine::clock;

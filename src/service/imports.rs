@@ -1,10 +1,14 @@
 //! Takes over what other registries hold, item by item, as if clients had written it. The same rules, notifications and
 //! audit apply.
 
+mod accounts;
 mod configs;
 mod job;
 mod services;
 mod source;
+
+use std::net::IpAddr;
+use std::sync::Arc;
 
 use futures_util::future::join_all;
 use migration::item::{Item, Name, Namespace};
@@ -12,11 +16,13 @@ pub use migration::report::{Imported, Outcome};
 
 pub use self::job::{JobStatus, Jobs};
 pub use self::source::Source;
-use super::access::Identity;
-use super::{Caller, Services};
+use super::access::{Access, Identity};
+use super::caller::Caller;
+use super::config::Configs;
+use super::namespace::Namespaces;
+use super::naming::ServiceRegistry;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
-use std::net::IpAddr;
 
 /// Number of configs that are written at the same time.
 const AT_ONCE: usize = 64;
@@ -79,7 +85,20 @@ fn config_of(item: &Item) -> Option<&Name> {
     }
 }
 
-impl Services {
+/// The parts into which an import writes.
+#[derive(Debug)]
+pub struct Importer {
+    /// For users, roles and permissions.
+    pub access: Arc<Access>,
+    /// For configs and their variants.
+    pub configs: Arc<Configs>,
+    /// For namespaces.
+    pub namespaces: Namespaces,
+    /// For services and persistent instances.
+    pub registry: Arc<ServiceRegistry>,
+}
+
+impl Importer {
     /// Takes over items, and returns a result for each.
     ///
     /// # Errors
@@ -124,8 +143,8 @@ impl Services {
             Item::User(it) => self.access.import_user(&it, options).await,
             Item::Role(it) => self.access.import_role(&it, options).await,
             Item::Permission(it) => self.access.import_permission(&it, options).await,
-            Item::Service(it) => self.naming.registry.import_service(it, options).await,
-            Item::Instance(it) => self.naming.registry.import_instance(it, options).await,
+            Item::Service(it) => self.registry.import_service(it, options).await,
+            Item::Instance(it) => self.registry.import_instance(it, options).await,
         };
         match done {
             Err(error) if is_about_this_moment(&error) => Err(error),

@@ -13,7 +13,8 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::log::ReplicatedLog;
-use super::{Shared, unexpected};
+use super::outcome::unexpected;
+use super::shared::Shared;
 use domain::lock::{Edit, Lock, LockAnswer, LockKey, Waiter};
 use domain::state::{ACCESS_LEVEL, Command, Event, Outcome, Reader};
 use engine::clock;

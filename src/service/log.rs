@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::access::author;
+use super::author;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::proposal::EMERGENCY;
 use domain::state::{ACCESS_LEVEL, Author, Command, LEVEL_3, Outcome, Reader, Standing};

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use super::log::ReplicatedLog;
-use super::{Shared, unexpected};
+use super::outcome::unexpected;
+use super::shared::Shared;
 use domain::model::{NamespaceId, validate};
 use domain::namespace::{NamespaceData, NamespaceRefusal, Summary};
 use domain::state::{Command, Outcome, Reader};

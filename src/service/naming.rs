@@ -22,9 +22,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use self::switches::Board;
-use super::cluster::readiness::Readiness as LogReadiness;
+use super::bugs;
 use super::log::ReplicatedLog;
-use super::{Shared, bugs};
+use super::readiness::Readiness as LogReadiness;
+use super::shared::Shared;
 use domain::model::{Endpoint, NamespaceId, ServiceKey, validate};
 use domain::naming::{BEAT_INTERVAL_MS, Filter, Instance, Kind, Metadata, Registry};
 use engine::discovery::{Discovery, InstanceOperation, OperationKind, OperationResult, Readiness};

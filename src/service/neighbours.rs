@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::Services;
 use super::clients::ConnectedClient;
 use super::clients::processes::{Process, processes};
 use super::naming::subscribers::Subscriber;
-use super::questions::Question;
+use super::questions::{LinksWanted, Question};
+use super::services::Services;
 use domain::access::{Resource, Visible};
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 use domain::naming::{Publisher, Tally};
@@ -32,16 +32,6 @@ const LISTED_MAX: usize = 200;
 
 /// Maximum number of addresses that are named of an application.
 const ADDRESSES_MAX: usize = 5;
-
-/// Clients that a node is asked about.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct LinksWanted {
-    /// Ids of connections.
-    connections: HashSet<String>,
-    /// Addresses, of which all clients are meant.
-    addresses: HashSet<String>,
-}
 
 /// A name as sent between nodes: namespace, group, and name of the service or config.
 type Name = (String, String, String);

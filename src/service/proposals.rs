@@ -14,7 +14,8 @@ pub use self::attributes::{AttributeChange, ProposedAttributes};
 pub use self::due::{Schedules, publish_due};
 use super::access::Identity;
 use super::log::ReplicatedLog;
-use super::{Shared, unexpected, unreadable};
+use super::outcome::{unexpected, unreadable};
+use super::shared::Shared;
 use domain::config::batch::{Expected, Step, StepChange};
 use domain::model::{ConfigKey, Md5, NamespaceId};
 use domain::proposal::{

@@ -9,7 +9,7 @@
 //! Questions and answers are the types below as JSON. Unknown fields are ignored and unknown questions are refused, so
 //! nodes of different versions can talk to each other.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,12 +18,10 @@ use raft::Member;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::Services;
-use super::clients::{LISTED_MAX, Metered};
-use super::naming::health::InstanceName;
-use domain::model::{ConfigKey, NamespaceId, ServiceKey};
-use engine::cluster::{ANSWER_BYTES_MAX, Call, CallReply, Credentials, PeerClient, Target};
+use domain::model::{Endpoint, NamespaceId, ServiceKey};
+use engine::cluster::{Call, CallReply, Credentials, PeerClient, Target};
 use engine::consensus::Handle;
+use engine::discovery::Discovery;
 use engine::shutdown::Shutdown;
 
 /// Time limit for connecting to a member, and again for its answer. A question that the member passes on to its clients
@@ -80,7 +78,7 @@ pub(super) enum Question {
     /// What do lists say about these services? The answer is a list of [`Note`](super::naming::notes::Note)s.
     ServiceNotes(Vec<NamedService>),
     /// What do these clients subscribe and listen to? The answer is [`Links`](super::neighbours::Links).
-    Links(super::neighbours::LinksWanted),
+    Links(LinksWanted),
     /// Which clients would see a variant of a config? The answer is a `Reach`.
     Reach {
         /// Id of the namespace.
@@ -194,15 +192,82 @@ impl NamedService {
         }
     }
 
-    fn key(&self) -> ServiceKey {
+    pub(super) fn key(&self) -> ServiceKey {
         ServiceKey::new(&NamespaceId::new(&self.namespace), &self.group, &self.service)
     }
+}
+
+/// Names an instance in a question to another node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct InstanceName {
+    namespace: String,
+    group: String,
+    service: String,
+    ip: String,
+    port: u16,
+    cluster: String,
+}
+
+impl InstanceName {
+    pub(super) fn of(service: &ServiceKey, endpoint: &Endpoint) -> InstanceName {
+        InstanceName {
+            namespace: service.namespace().to_owned(),
+            group: service.group().to_owned(),
+            service: service.name().to_owned(),
+            ip: endpoint.ip.to_string(),
+            port: endpoint.port,
+            cluster: endpoint.cluster.to_string(),
+        }
+    }
+
+    pub(super) fn key(&self) -> (ServiceKey, Endpoint) {
+        let namespace = NamespaceId::new(&self.namespace);
+        (
+            ServiceKey::new(&namespace, &self.group, &self.service),
+            Endpoint::new(&self.ip, self.port, &self.cluster),
+        )
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        let texts = [
+            &self.namespace,
+            &self.group,
+            &self.service,
+            &self.ip,
+            &self.cluster,
+        ];
+        100 + texts.iter().map(|text| text.len()).sum::<usize>()
+    }
+}
+
+/// Clients that a node is asked about.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct LinksWanted {
+    /// Ids of connections.
+    pub(super) connections: HashSet<String>,
+    /// Addresses, of which all clients are meant.
+    pub(super) addresses: HashSet<String>,
+}
+
+/// A request to clients to report their metrics.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Metered {
+    /// Address of the clients: the one that they report, or that of the connection.
+    pub ip: String,
+    /// Keys of the config in question (`dataId+group+namespace`), in each spelling that a client may use. If empty,
+    /// clients report only about themselves.
+    pub keys: Vec<String>,
 }
 
 /// The other members, for questions.
 #[derive(Clone, Debug)]
 pub struct OtherNodes {
     consensus: Handle,
+    /// Knows which members this node is connected to.
+    discovery: Arc<Discovery>,
     /// Identity and token for calls to other nodes.
     pub(super) credentials: Credentials,
     /// Ends questions when the server stops.
@@ -211,12 +276,23 @@ pub struct OtherNodes {
 
 impl OtherNodes {
     /// The members that `consensus` knows. `stopping` ends questions to them.
-    pub fn new(consensus: Handle, credentials: Credentials, stopping: Shutdown) -> OtherNodes {
+    pub fn new(
+        consensus: Handle,
+        discovery: Arc<Discovery>,
+        credentials: Credentials,
+        stopping: Shutdown,
+    ) -> OtherNodes {
         OtherNodes {
             consensus,
+            discovery,
             credentials,
             stopping,
         }
+    }
+
+    /// Id of this node.
+    pub(super) fn own_id(&self) -> u64 {
+        self.consensus.status().identity.id.0
     }
 
     /// Asks every other member and returns the answers, sorted by id; `None` for a member that did not answer.
@@ -284,17 +360,14 @@ impl OtherNodes {
         }
         answers
     }
-}
 
-impl Services {
     /// Answers of the other members that this node is connected to. Lost ones would only delay them.
     pub(super) async fn ask_connected<T>(&self, question: &Question) -> Vec<T>
     where
         T: DeserializeOwned + Send + 'static,
     {
-        let connected = self.naming.registry.discovery.living();
-        let others = &self.cluster.others;
-        let answers = others
+        let connected = self.discovery.living();
+        let answers = self
             .ask_those(question, |member| connected.contains(&member.id.0))
             .await;
         answers.into_iter().filter_map(|(_, answer)| answer).collect()
@@ -304,94 +377,10 @@ impl Services {
     pub(super) async fn broadcast(&self, question: &Question) {
         let _answers: Vec<()> = self.ask_connected(question).await;
     }
-
-    /// Answers a question of another node; `None` if this version does not know the question.
-    pub async fn answer_node(self: Arc<Self>, question: Bytes) -> Option<Bytes> {
-        let question = serde_json::from_slice(&question).ok()?;
-        let answer = match question {
-            Question::Load {} => written(&self.cluster.load()),
-            Question::Subscribers {
-                namespace,
-                group,
-                service,
-                first,
-            } => {
-                let service = ServiceKey::new(&NamespaceId::new(&namespace), &group, &service);
-                written(&self.naming.subscribers.watchers(&service, first))
-            }
-            Question::Listeners {
-                namespace,
-                group,
-                data_id,
-            } => {
-                let key = ConfigKey::new(&NamespaceId::new(&namespace), &group, &data_id);
-                written(&self.configs.listeners.answer_listeners(&key))
-            }
-            Question::Arrival {
-                namespace,
-                group,
-                data_id,
-                newest,
-            } => {
-                let key = ConfigKey::new(&NamespaceId::new(&namespace), &group, &data_id);
-                let mut arrival = self.configs.listeners.arrival_here(&key, &newest);
-                self.describe_listening(&mut arrival);
-                written(&arrival)
-            }
-            Question::NotifyLate {
-                namespace,
-                group,
-                data_id,
-            } => {
-                let key = ConfigKey::new(&NamespaceId::new(&namespace), &group, &data_id);
-                written(&self.configs.listeners.notify_late_here(&key))
-            }
-            Question::ServiceNotes(services) => {
-                let services: Vec<_> = services.iter().map(NamedService::key).collect();
-                written(&self.notes_here(&services))
-            }
-            Question::Links(wanted) => written(&self.links_here(&wanted)),
-            Question::Reach {
-                namespace,
-                group,
-                data_id,
-                kind,
-                expression,
-            } => {
-                let key = ConfigKey::new(&NamespaceId::new(&namespace), &group, &data_id);
-                written(&self.configs.listeners.reach_here(&key, &kind, &expression).ok()?)
-            }
-            Question::Listened { ip } => written(&self.configs.listeners.answer_listened(&ip)),
-            Question::ClientMetrics(asked) => written(&self.clients.metrics_here(&asked).await),
-            Question::Observed {} => written(&self.access.observed.rows()),
-            Question::Busiest {} => written(&self.clients.busiest_here()),
-            Question::Logins {} => written(&self.access.logins()),
-            Question::LastLogins { users } => written(&self.access.last_logins(&users)),
-            Question::Strangers {} => written(&self.access.strangers()),
-            Question::Member {} => written(&self.cluster.member_here()),
-            Question::Trends { day } => written(&self.cluster.trends.points(day)),
-            Question::Health { instances } => written(&self.naming.health.answer(&instances)),
-            Question::RegistryClient { id } => written(&self.naming.subscribers.client_here(&id)),
-            Question::EndLogins { logins } => written(&self.access.note_ended(&logins)),
-            Question::EndedLogins {} => written(&self.access.ended_logins()),
-            Question::DismissLost(service) => written(&self.naming.subscribers.lost.dismiss(&service.key())),
-            Question::Troubles {} => written(&self.troubles_here()),
-            Question::Clients { part, most } => {
-                written(&self.clients.with(&part, most.unwrap_or(LISTED_MAX)))
-            }
-            Question::KeepClients { keep, to } => {
-                written(&self.clients.move_all_but(keep, to.as_deref()).ok()?)
-            }
-            Question::ImportJob {} => written(&self.import_job_here()),
-            Question::CancelImport {} => written(&self.migration.imports.cancel_here()),
-            Question::Points { at } => written(&self.cluster.points_at(&at)),
-        };
-        answer.filter(|answer| answer.len() < ANSWER_BYTES_MAX)
-    }
 }
 
 /// Never `None` in practice, since all these types can be serialized.
-fn written(value: &impl Serialize) -> Option<Bytes> {
+pub(super) fn written(value: &impl Serialize) -> Option<Bytes> {
     serde_json::to_vec(value).ok().map(Bytes::from)
 }
 
@@ -422,8 +411,8 @@ pub(super) async fn call_member(
 
 #[cfg(test)]
 mod tests {
-    use super::super::cluster::nodes::Load;
     use super::*;
+    use crate::service::cluster::nodes::Load;
 
     #[test]
     fn questions_survive_the_wire_and_newer_ones_are_told_apart() {

@@ -2,8 +2,8 @@
 
 use serde_json::{Map, Value, json};
 
-use super::Services;
 use super::access::Area;
+use super::services::Services;
 use engine::discovery;
 
 impl Services {

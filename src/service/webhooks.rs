@@ -17,6 +17,7 @@ mod courier;
 mod forms;
 mod hook;
 mod message;
+mod monitor;
 mod post;
 mod troubles;
 
@@ -31,21 +32,23 @@ pub use self::courier::deliver;
 pub use self::forms::Form;
 pub use self::hook::{Filter, Hook, Kind};
 use self::hook::{Progress, hook_switch, progress_switch};
+pub use self::monitor::Monitor;
+pub(super) use self::monitor::troubles_here;
 pub use self::post::Way;
 use self::post::{Answered, Post};
 pub(super) use self::troubles::Trouble;
-pub use self::troubles::look;
 use super::log::ReplicatedLog;
 use super::naming::switches::Board;
 use super::node::ThisNode;
-use super::{Shared, unexpected, unreadable};
+use super::outcome::{unexpected, unreadable};
+use super::shared::Shared;
 use domain::state::{Command, LEVEL_3, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::metrics::{Page, names};
 
 /// Prefix of the names of hooks and positions.
-pub(super) use domain::state::WEBHOOK_ENTRY as ENTRY;
+use domain::state::WEBHOOK_ENTRY as ENTRY;
 
 /// Maximum number of hooks.
 pub const HOOKS_MAX: u32 = 20;

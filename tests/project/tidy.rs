@@ -209,6 +209,78 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("telemetry", &["settings"]),
     ("terminal", &[]),
     ("tls", &["clock"]),
+    // The topics of `src/service`. Those that are not in `SERVICE_BASE` may also use all of that.
+    ("service::status", &["access", "services"]),
+    ("service::neighbours", &["clients", "naming", "services"]),
+    ("service::metrics_page", &["services"]),
+    ("service::fuzzy", &["config", "services"]),
+    ("service::answers", &["clients", "services", "webhooks"]),
+    (
+        "service::services",
+        &[
+            "access",
+            "ai",
+            "backup",
+            "clients",
+            "cluster",
+            "config",
+            "follow",
+            "imports",
+            "locks",
+            "namespace",
+            "naming",
+            "proposals",
+            "webhooks",
+        ],
+    ),
+    ("service::webhooks", &["access", "backup", "naming", "proposals"]),
+    ("service::proposals", &["access"]),
+    (
+        "service::imports",
+        &["access", "config", "follow", "namespace", "naming"],
+    ),
+    ("service::follow", &["config", "namespace", "naming"]),
+    ("service::ai", &["config", "naming"]),
+    ("service::config", &["access", "clients", "namespace", "naming"]),
+    ("service::naming", &["access"]),
+    ("service::namespace", &[]),
+    ("service::locks", &[]),
+    ("service::cluster", &["access", "clients"]),
+    ("service::clients", &[]),
+    ("service::backup", &["access"]),
+    ("service::access", &[]),
+    (
+        "service::shared",
+        &["log", "metrics", "node", "questions", "readiness"],
+    ),
+    ("service::search", &[]),
+    ("service::readiness", &["log"]),
+    ("service::questions", &[]),
+    ("service::outcome", &[]),
+    ("service::node", &[]),
+    ("service::metrics", &[]),
+    ("service::log", &["author"]),
+    ("service::freshness", &[]),
+    ("service::author", &["caller"]),
+    ("service::caller", &[]),
+    ("service::bugs", &[]),
+];
+
+/// The topics of `src/service` that all others are built on.
+const SERVICE_BASE: &[&str] = &[
+    "author",
+    "bugs",
+    "caller",
+    "failure_log",
+    "freshness",
+    "log",
+    "metrics",
+    "node",
+    "outcome",
+    "questions",
+    "readiness",
+    "search",
+    "shared",
 ];
 
 /// Forbidden texts, the files in which they are allowed, and the reason.
@@ -264,7 +336,7 @@ const LONG_FUNCTIONS: &[&str] = &[
     "raft/src/node.rs: new",
     // Lists: a command or a question each, with the one call that answers it.
     "crates/cli/src/config.rs: run",
-    "src/service/questions.rs: answer_node",
+    "src/service/answers.rs: answer_node",
 ];
 
 const FUNCTION_LINES_MAX: usize = 70;

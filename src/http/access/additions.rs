@@ -35,13 +35,18 @@ const TOKEN_DAYS: u32 = 90;
 /// Requests on all nodes that would be rejected if logins were required.
 fn observed(call: Call<'_>) -> Result<Answer> {
     let services = Arc::clone(call.services);
-    call.reply_later(async move { Ok(services.observed_everywhere().await) })
+    call.reply_later(async move {
+        Ok(services
+            .access
+            .observed_everywhere(&services.cluster.others)
+            .await)
+    })
 }
 
 /// Successful and failed logins on all nodes.
 fn logins(call: Call<'_>) -> Result<Answer> {
     let services = Arc::clone(call.services);
-    call.reply_later(async move { Ok(services.logins_everywhere().await) })
+    call.reply_later(async move { Ok(services.access.logins_everywhere(&services.cluster.others).await) })
 }
 
 fn is_required(call: Call<'_>) -> Result<Answer> {
@@ -69,7 +74,10 @@ fn require(call: Call<'_>) -> Result<Answer> {
     let who = call.who.clone();
     call.reply_later(async move {
         if wanted && !force {
-            let observed = services.observed_everywhere().await;
+            let observed = services
+                .access
+                .observed_everywhere(&services.cluster.others)
+                .await;
             let since = clock::wall_ms() - OBSERVED_MS;
             let refused = observed
                 .requests

@@ -29,7 +29,12 @@ fn users(call: Call<'_>) -> Result<Answer> {
             ignores_case: true,
             ..AccessFilter::default()
         };
-        Ok(PageJson::from(services.listed_users(&wanted, page).await))
+        Ok(PageJson::from(
+            services
+                .access
+                .listed_users(&wanted, page, &services.cluster.others)
+                .await,
+        ))
     })
 }
 
@@ -50,7 +55,12 @@ fn lock(call: Call<'_>) -> Result<Answer> {
 /// Accounts of the company that cannot log in, because another user has their name.
 fn strangers(call: Call<'_>) -> Result<Answer> {
     let services = Arc::clone(call.services);
-    call.reply_later(async move { Ok(services.strangers_everywhere().await) })
+    call.reply_later(async move {
+        Ok(services
+            .access
+            .strangers_everywhere(&services.cluster.others)
+            .await)
+    })
 }
 
 /// Lets a user log in with an account of the company, named by `source` and `id`, in place of the password.

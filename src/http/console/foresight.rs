@@ -100,14 +100,20 @@ fn listeners(call: Call<'_>) -> Result<Answer> {
     let key = call.config()?;
     let first = call.params.number("first", "int")?.unwrap_or(usize::MAX);
     let services = Arc::clone(call.services);
-    call.reply_later(async move { Ok(services.arrival(&key, first).await) })
+    call.reply_later(async move {
+        Ok(services
+            .configs
+            .listeners
+            .arrival(&key, first, &services.clients)
+            .await)
+    })
 }
 
 /// Notifies the clients that do not have the newest version once more.
 fn notify(call: Call<'_>) -> Result<Answer> {
     let key = call.config()?;
     let services = Arc::clone(call.services);
-    call.reply_later(async move { Ok(json!({"count": services.notify_late(&key).await})) })
+    call.reply_later(async move { Ok(json!({"count": services.configs.listeners.notify_late(&key).await})) })
 }
 
 /// What the user may do with a config beside reading it.

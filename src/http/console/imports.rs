@@ -45,7 +45,7 @@ fn import(call: Call<'_>) -> Result<Answer> {
             );
             return Err(Error::Invalid(why));
         }
-        let results = services.import(items, &options).await?;
+        let results = services.migration.importer.import(items, &options).await?;
         Ok(json!({"results": results}))
     })
 }
@@ -74,7 +74,7 @@ fn options(call: &Call<'_>, message: &str) -> Result<ImportOptions> {
 /// The import that a node of the cluster carries out, or has carried out; `null` if there was none.
 fn job(call: Call<'_>) -> Result<Answer> {
     let services = Arc::clone(call.services);
-    call.reply_later(async move { Ok(services.import_job().await) })
+    call.reply_later(async move { Ok(services.migration.imports.status().await) })
 }
 
 /// Has this node read another registry. Parameters: `from` is `nacos` or `r-nacos`; `url`, or a transfer file of r-nacos as
@@ -87,7 +87,8 @@ fn begin(call: Call<'_>) -> Result<Answer> {
     let wanted = Wanted::new(namespaces, !call.params.flag("users")?.unwrap_or(true));
     let options = options(&call, &format!("from {source}"))?;
     let services = Arc::clone(call.services);
-    call.done_after(services.begin_import(source, wanted, options), true)
+    let begun = async move { services.migration.imports.begin(source, wanted, options).await };
+    call.done_after(begun, true)
 }
 
 fn source(call: &Call<'_>) -> Result<Source> {
@@ -132,7 +133,7 @@ fn cancel(call: Call<'_>) -> Result<Answer> {
     let services = Arc::clone(call.services);
     call.done_after(
         async move {
-            services.cancel_import().await;
+            services.migration.imports.cancel().await;
             Ok(())
         },
         true,

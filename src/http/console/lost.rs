@@ -69,7 +69,7 @@ fn loss(loss: &Loss) -> Value {
 fn dismiss(call: Call<'_>) -> Result<Answer> {
     let (service, services) = (call.service()?, Arc::clone(call.services));
     let dismissed = async move {
-        services.dismiss_lost(&service).await;
+        services.naming.subscribers.dismiss_lost(&service).await;
         Ok(())
     };
     call.done_after(dismissed, "ok")

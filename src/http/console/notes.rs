@@ -31,5 +31,5 @@ fn notes(call: Call<'_>) -> Result<Answer> {
         wanted.push(service);
     }
     let services = Arc::clone(call.services);
-    call.reply_later(async move { Ok(services.notes(&wanted).await) })
+    call.reply_later(async move { Ok(services.naming.subscribers.notes(&wanted).await) })
 }

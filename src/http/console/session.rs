@@ -85,7 +85,7 @@ fn end(call: Call<'_>) -> Result<Answer> {
     let (services, dialect) = (Arc::clone(call.services), call.route.dialect);
     Ok(Answer::later(async move {
         if let Some(token) = token {
-            services.end_login(&token).await;
+            services.access.end_login(&token, &services.cluster.others).await;
         }
         let mut reply = dialect.done(true);
         cookie::keep(&services, "", 0, reply.headers_mut());

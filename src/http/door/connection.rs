@@ -36,7 +36,7 @@ use crate::http::request::Request;
 use crate::http::router::{self, RouteMatch};
 use crate::http::routes::{Call, Needs, Route, Verb};
 use crate::service::Services;
-use crate::service::access::author::{Client, on_behalf_of};
+use crate::service::author::{Client, on_behalf_of};
 use crate::service::clients::busiest::Counted;
 use engine::clock;
 use engine::error::{Error, Result};

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use super::Identity;
 use crate::service::log::ReplicatedLog;
-use crate::service::{Shared, unexpected};
+use crate::service::outcome::unexpected;
+use crate::service::shared::Shared;
 use domain::access::{
     ADMINISTRATOR, Actions, Directory, DirectoryRefusal, Edit, NAME_BYTES_MAX, PasswordHash,
 };
@@ -313,7 +314,7 @@ impl Accounts {
         hash.map_err(|error| Error::Invalid(error.to_string()))
     }
 
-    pub(super) async fn edit(&self, edit: Edit, who: &Identity, from: IpAddr) -> Result<()> {
+    pub(in crate::service) async fn edit(&self, edit: Edit, who: &Identity, from: IpAddr) -> Result<()> {
         match self.propose(edit, who, from).await? {
             Outcome::AccessDone => Ok(()),
             Outcome::AccessRefused(DirectoryRefusal::Begun) => {
@@ -342,7 +343,7 @@ impl Accounts {
     }
 }
 
-pub(super) fn check_name(what: &'static str, name: &str) -> Result<()> {
+pub(in crate::service) fn check_name(what: &'static str, name: &str) -> Result<()> {
     let fits = name.len() <= NAME_BYTES_MAX && !name.contains(char::is_control);
     if name.trim().is_empty() || !fits {
         return Err(Error::Invalid(format!(

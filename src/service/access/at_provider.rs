@@ -10,7 +10,8 @@ use serde::Serialize;
 use super::logins::LoginResult;
 use super::users::Welcome;
 use super::{Access, Denied, Identity};
-use domain::access::{ADMINISTRATOR, Account, Directory, TokenError};
+use crate::service::caller::Program;
+use domain::access::{ADMINISTRATOR, Account, TokenError};
 
 /// What the login page offers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -22,28 +23,6 @@ pub struct LoginOffer {
     pub with_provider: bool,
     /// Text of its button; `None` for the usual one.
     pub button: Option<String>,
-}
-
-/// A program that has shown a token of the provider.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Program {
-    /// `client NAME`, or `person NAME via CLIENT` for the token of a person. No user can have such a name.
-    pub(super) name: Arc<str>,
-    /// Provider and account id of the person; `None` for the client's own token.
-    account: Option<Arc<Account>>,
-    pub(super) roles: Arc<[Arc<str>]>,
-    /// When the token ends, seconds since 1970.
-    pub(super) ends_s: u64,
-}
-
-impl Program {
-    /// Whether it acts for a person whose user an administrator has locked.
-    pub(super) fn is_locked(&self, directory: &Directory) -> bool {
-        let account = self.account.as_deref();
-        let user = account.and_then(|account| directory.user_of_account(&account.source, &account.id));
-        user.and_then(|name| directory.user(name))
-            .is_some_and(|user| user.locked)
-    }
 }
 
 /// Reason why somebody comes back from the provider without a login here.

@@ -6,8 +6,8 @@ use std::ops::ControlFlow;
 use serde::Serialize;
 
 use super::Access;
+use crate::service::outcome::unreadable;
 use crate::service::search::SearchText;
-use crate::service::unreadable;
 use domain::model::date_time;
 use domain::state::Record;
 use engine::error::Result;

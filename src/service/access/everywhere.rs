@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use super::Access;
 use super::logins::{self, Login};
 use super::observed::{ObservedRequests, latest_first};
-use crate::service::Services;
-use crate::service::questions::Question;
+use crate::service::questions::{OtherNodes, Question};
 
 /// Interval at which a node asks the others for ended logins. It may have been restarted or cut off.
 const ENDED_EVERY: Duration = Duration::from_secs(60);
@@ -38,52 +38,49 @@ pub struct LoginsEverywhere {
     pub logins: Vec<Login>,
 }
 
-impl Services {
+impl Access {
     /// Requests on all nodes that would be rejected if logins were required.
-    pub async fn observed_everywhere(&self) -> ObservedEverywhere {
-        let (mut requests, mut silent) = (self.access.observed.rows(), Vec::new());
-        for (member, seen) in self
-            .cluster
-            .others
-            .ask::<Vec<ObservedRequests>>(&Question::Observed {})
-            .await
-        {
+    pub async fn observed_everywhere(&self, others: &OtherNodes) -> ObservedEverywhere {
+        let (mut requests, mut silent) = (self.observed.rows(), Vec::new());
+        for (member, seen) in others.ask::<Vec<ObservedRequests>>(&Question::Observed {}).await {
             match seen {
                 Some(seen) => requests.extend(seen),
                 None => silent.push(member.id.0),
             }
         }
         latest_first(&mut requests);
-        let directory = self.access.directory();
+        let directory = self.directory();
         for request in &mut requests {
             if let Some(source) = directory.source_of(&request.user) {
                 request.source = source.to_string();
             }
         }
         ObservedEverywhere {
-            observing: self.access.observes(),
+            observing: self.observes(),
             silent,
             requests,
         }
     }
 
     /// Ends a login to the console. No connected node renews its tokens any more.
-    pub async fn end_login(&self, token: &str) {
-        let Some(login) = self.access.console_login(token) else {
+    pub async fn end_login(&self, token: &str, others: &OtherNodes) {
+        let Some(login) = self.console_login(token) else {
             return;
         };
-        self.access.note_ended(&[login]);
-        self.broadcast(&Question::EndLogins { logins: vec![login] }).await;
+        self.note_ended(&[login]);
+        others
+            .broadcast(&Question::EndLogins { logins: vec![login] })
+            .await;
     }
 
     /// Learns regularly which logins have ended through other nodes; never returns.
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
-    pub async fn learn_ended_logins(&self) {
+    pub async fn learn_ended_logins(&self, others: &OtherNodes) {
         let mut pause = FIRST_ENDED_EVERY;
         loop {
-            let known = self
+            let known = others
                 .ask_connected::<Vec<(u64, u64)>>(&Question::EndedLogins {})
                 .await;
             pause = if known.is_empty() {
@@ -93,19 +90,19 @@ impl Services {
                 ENDED_EVERY
             };
             for logins in known {
-                self.access.note_ended(&logins);
+                self.note_ended(&logins);
             }
             tokio::time::sleep(pause).await;
         }
     }
 
     /// Successful and failed logins on all nodes.
-    pub async fn logins_everywhere(&self) -> LoginsEverywhere {
-        let here = self.node.id();
+    pub async fn logins_everywhere(&self, others: &OtherNodes) -> LoginsEverywhere {
+        let here = others.own_id();
         let of_node = |node: u64, rows: Vec<Login>| rows.into_iter().map(move |row| Login { node, ..row });
-        let mut all: Vec<_> = of_node(here, self.access.logins()).collect();
+        let mut all: Vec<_> = of_node(here, self.logins()).collect();
         let mut silent = Vec::new();
-        for (member, rows) in self.cluster.others.ask::<Vec<Login>>(&Question::Logins {}).await {
+        for (member, rows) in others.ask::<Vec<Login>>(&Question::Logins {}).await {
             match rows {
                 Some(rows) => all.extend(of_node(member.id.0, rows)),
                 None => silent.push(member.id.0),

@@ -9,13 +9,12 @@ pub mod accounts;
 pub mod api_tokens;
 pub mod at_provider;
 pub mod audit;
-pub mod author;
+pub mod bugs;
 pub mod company;
 pub mod effective;
 mod errands;
 mod everywhere;
 mod failures;
-mod imported;
 pub mod logins;
 pub mod observed;
 mod passwords;
@@ -30,9 +29,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::service::Shared;
-use crate::service::config::freshness::Freshness;
+pub use crate::service::caller::Identity;
+use crate::service::freshness::Freshness;
 use crate::service::log::ReplicatedLog;
+use crate::service::shared::Shared;
 use accounts::Accounts;
 pub use at_provider::{COOKIE_S, Return};
 pub use domain::access::Denied;
@@ -80,58 +80,6 @@ pub struct Credentials<'a> {
     pub login: Option<(&'a str, &'a str)>,
     /// Value of the header named by `RNACOS_SERVER_IDENTITY_KEY`.
     pub server_identity: Option<&'a str>,
-}
-
-/// The verified identity of a client.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Identity {
-    /// The client has sent no credentials.
-    #[default]
-    Nobody,
-    /// A user.
-    User(Arc<str>),
-    /// A script or tool with an API token, by the name of the token.
-    Token(Arc<str>),
-    /// A program with a token of the company's identity provider.
-    Program(at_provider::Program),
-    /// Automation that knows the server identity from the settings. It has the rights of an administrator.
-    Server,
-    /// Someone with write access to the data folder of this node.
-    Machine,
-}
-
-impl Identity {
-    /// Name for histories and the audit log; empty without a login.
-    pub fn name(&self) -> &str {
-        match self {
-            Identity::Nobody => "",
-            Identity::User(name) | Identity::Token(name) => name,
-            Identity::Program(program) => &program.name,
-            Identity::Server => "server identity",
-            Identity::Machine => "command line",
-        }
-    }
-}
-
-impl Identity {
-    /// The roles whose permissions apply to this identity.
-    fn roles<'d>(&'d self, directory: &'d Directory) -> impl Iterator<Item = &'d str> {
-        let (user, role) = match self {
-            Identity::User(user) => (Some(user), None),
-            Identity::Token(name) => {
-                let token = directory.token_named(name);
-                (None, token.map(|token| &*token.role))
-            }
-            Identity::Server | Identity::Machine => (None, Some(ADMINISTRATOR)),
-            Identity::Nobody | Identity::Program(_) => (None, None),
-        };
-        let of_program: &[Arc<str>] = match self {
-            Identity::Program(program) => &program.roles,
-            _ => &[],
-        };
-        let of_user = user.into_iter().flat_map(|user| directory.roles_of(user));
-        of_user.chain(role).chain(of_program.iter().map(AsRef::as_ref))
-    }
 }
 
 /// What a request requires.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::{Document, Permissions, check_version, refused, resource, while_others_change};
-use crate::service::Caller;
+use crate::service::caller::Caller;
 use crate::service::config::{Configs, Together};
 use crate::service::naming::{ServiceName, ServiceRegistry};
 use domain::access::{Action, Resource, Visible};

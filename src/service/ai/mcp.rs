@@ -11,7 +11,7 @@ use super::index::McpIndex;
 use super::mcp_contents::{Contents, of_version, publish_summary};
 use super::permissions::{Permissions, is_own_service, permit_service};
 use super::{check_version, refused, resource, while_others_change};
-use crate::service::Caller;
+use crate::service::caller::Caller;
 use crate::service::config::{Configs, Together};
 use crate::service::naming::ServiceRegistry;
 use domain::access::{Action, Resource, Visible};

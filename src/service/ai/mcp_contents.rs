@@ -4,7 +4,7 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 
 use super::Document;
-use crate::service::Caller;
+use crate::service::caller::Caller;
 use crate::service::config::{Configs, Together};
 use domain::ai::mcp::{self, Summary};
 use domain::ai::{Object, text, utc};

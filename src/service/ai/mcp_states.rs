@@ -3,7 +3,7 @@
 use super::mcp::{Known, McpName, McpServers, no_server, no_version, unreadable};
 use super::mcp_contents::publish_summary;
 use super::while_others_change;
-use crate::service::Caller;
+use crate::service::caller::Caller;
 use crate::service::config::Together;
 use domain::ai::resource::State;
 use domain::ai::{Object, mcp, version};

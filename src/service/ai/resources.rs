@@ -8,7 +8,8 @@ use tokio::sync::Semaphore;
 
 use super::while_others_change;
 use crate::service::log::ReplicatedLog;
-use crate::service::{Shared, unexpected, unreadable};
+use crate::service::outcome::{unexpected, unreadable};
+use crate::service::shared::Shared;
 use domain::ai::resource::{Contents, Key, Kind, NAME_BYTES_MAX, Put, Resource, ResourceRefusal, TEXT_MAX};
 use domain::model::NamespaceId;
 use domain::state::{Command, Event, LEVEL_3, Outcome, ReadError, Reader};

@@ -9,7 +9,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::resources::{Resources, check_text, refusal, tags};
 use super::while_others_change;
-use crate::service::Caller;
+use crate::service::caller::Caller;
 use domain::ai::resource::{Content, Key, Kind, NAME_BYTES_MAX, Resource, ResourceRefusal, State, Stored};
 use domain::ai::skill::{self, BadSkill, Skill};
 use domain::ai::version::Version;

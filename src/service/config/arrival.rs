@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use serde::{Deserialize, Serialize};
 
 use super::Listeners;
-use crate::service::Services;
+use crate::service::clients::Clients;
 use crate::service::questions::Question;
 use domain::model::{ConfigKey, Md5};
 
@@ -62,22 +62,13 @@ pub struct ArrivalEverywhere {
     pub found: Arrival,
 }
 
-impl Services {
-    /// Clients of all nodes that listen to a config, with what they say about themselves. Lists the `first` of them;
-    /// those without the newest version come first.
-    pub async fn arrival(&self, key: &ConfigKey, first: usize) -> ArrivalEverywhere {
-        let mut all = self.configs.listeners.arrival(key).await;
-        all.found.clients.truncate(first);
-        self.describe_listening(&mut all.found);
-        all
-    }
-
+impl Arrival {
     /// Adds what the clients of this node say about themselves.
-    pub(in crate::service) fn describe_listening(&self, arrival: &mut Arrival) {
-        let ids: HashSet<&str> = arrival.clients.iter().map(|client| &*client.id).collect();
-        let known = self.clients.some(&|id, _| ids.contains(id));
+    pub(in crate::service) fn describe_clients(&mut self, clients: &Clients) {
+        let ids: HashSet<&str> = self.clients.iter().map(|client| &*client.id).collect();
+        let known = clients.some(&|id, _| ids.contains(id));
         let known: HashMap<_, _> = known.into_iter().map(|one| (one.id.clone(), one)).collect();
-        for client in &mut arrival.clients {
+        for client in &mut self.clients {
             let Some(one) = known.get(&client.id) else {
                 continue;
             };
@@ -85,6 +76,17 @@ impl Services {
             client.app.clone_from(&one.app_name);
             client.heard_ms = Some(one.heard_ms);
         }
+    }
+}
+
+impl Listeners {
+    /// Clients of all nodes that listen to a config, with what they say about themselves. Lists the `first` of them;
+    /// those without the newest version come first.
+    pub async fn arrival(&self, key: &ConfigKey, first: usize, clients: &Clients) -> ArrivalEverywhere {
+        let mut all = self.arrival_everywhere(key).await;
+        all.found.clients.truncate(first);
+        all.found.describe_clients(clients);
+        all
     }
 
     /// Notifies the clients of all nodes that listen to a config and do not have the newest version. Returns their
@@ -95,12 +97,10 @@ impl Services {
             group: key.group().to_owned(),
             data_id: key.data_id().to_owned(),
         };
-        let others: Vec<usize> = self.ask_connected(&question).await;
-        self.configs.listeners.notify_late_here(key) + others.into_iter().sum::<usize>()
+        let others: Vec<usize> = self.others.ask_connected(&question).await;
+        self.notify_late_here(key) + others.into_iter().sum::<usize>()
     }
-}
 
-impl Listeners {
     /// The answer to [`Question::NotifyLate`].
     pub(in crate::service) fn notify_late_here(&self, key: &ConfigKey) -> usize {
         let formal = self.state.get(key).map(|entry| entry.md5);
@@ -112,7 +112,7 @@ impl Listeners {
     }
 
     /// Clients of all nodes that listen to a config.
-    async fn arrival(&self, key: &ConfigKey) -> ArrivalEverywhere {
+    async fn arrival_everywhere(&self, key: &ConfigKey) -> ArrivalEverywhere {
         let formal = self.state.get(key).map(|entry| entry.md5.to_string());
         let grays = self.state.grays(key);
         let grays = grays.as_slice().iter();

@@ -83,7 +83,10 @@ impl Configs {
             namespaces.any(|namespace| namespace.as_str() == key.namespace())
                 && visible.shows(&Resource::config(key))
         };
-        let mut gone = self.state.deleted(wanted).map_err(crate::service::unreadable)?;
+        let mut gone = self
+            .state
+            .deleted(wanted)
+            .map_err(crate::service::outcome::unreadable)?;
         gone.sort_by(|one, other| (other.at_ms, &other.key).cmp(&(one.at_ms, &one.key)));
         Ok(gone)
     }

@@ -30,7 +30,7 @@ use tokio::time::Instant;
 
 use super::Configs;
 use super::Name;
-use super::freshness::Moment;
+use crate::service::freshness::Moment;
 use domain::access::Denied;
 use domain::config::{Client, HeldVersion, Selected};
 use domain::model::{ConfigKey, Md5};

@@ -6,15 +6,13 @@
 use serde::{Deserialize, Serialize};
 
 use super::Configs;
-use crate::service::unexpected;
+use crate::service::naming::switches::QUOTA_ENTRY;
+use crate::service::outcome::unexpected;
 use domain::access::Visible;
 use domain::config::{Pattern, Query};
 use domain::model::{NamespaceId, validate};
 use domain::state::{Command, NamingCommand, Outcome};
 use engine::error::{Error, Result};
-
-/// Prefix of the names of quotas.
-pub(in crate::service) const ENTRY: &str = "quota";
 
 /// What a quota applies to.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,8 +26,8 @@ pub enum Scope {
 impl Scope {
     fn name(&self) -> String {
         match self {
-            Scope::Group(group) => format!("{ENTRY}:group:{group}"),
-            Scope::Namespace(id) => format!("{ENTRY}:namespace:{}", id.as_public_str()),
+            Scope::Group(group) => format!("{QUOTA_ENTRY}:group:{group}"),
+            Scope::Namespace(id) => format!("{QUOTA_ENTRY}:namespace:{}", id.as_public_str()),
         }
     }
 }

@@ -8,15 +8,13 @@ use std::sync::Arc;
 use serde_json::from_str;
 
 use super::Configs;
-use crate::service::{unexpected, unreadable};
+use crate::service::naming::switches::SYNTAX_ENTRY;
+use crate::service::outcome::{unexpected, unreadable};
 use domain::config::{Publish, Variant};
 use domain::model::{NamespaceId, validate};
 use domain::state::{Command, LEVEL_3, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome};
 use domain::syntax::{self, Format, Mode, PATTERNS_MAX, Rules};
 use engine::error::{Error, Result};
-
-/// Prefix of the names of rules.
-pub(in crate::service) const ENTRY: &str = "syntax";
 
 /// Number of texts that are checked at the same time. Each takes several times its size in memory; others wait.
 pub(super) const AT_ONCE: usize = 2;
@@ -25,7 +23,7 @@ pub(super) const AT_ONCE: usize = 2;
 const ENCRYPTED: &str = "cipher-";
 
 fn switch(namespace: &NamespaceId) -> String {
-    format!("{ENTRY}:{}", namespace.as_public_str())
+    format!("{SYNTAX_ENTRY}:{}", namespace.as_public_str())
 }
 
 impl Configs {

@@ -1,7 +1,8 @@
 //! Several changes of configs that are made together: one entry in the log, all of them or none.
 
 use super::{Configs, Publication, gray_error};
-use crate::service::{Caller, unexpected};
+use crate::service::caller::Caller;
+use crate::service::outcome::unexpected;
 use domain::config::batch::{Expected, Step, StepChange, StepRefusal};
 use domain::config::{Expectation, Publish, Removal};
 use domain::model::ConfigKey;

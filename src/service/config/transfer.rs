@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use super::Configs;
 use super::{Name, NewConfig};
-use crate::service::Caller;
+use crate::service::caller::Caller;
 use domain::access::Visible;
 use domain::archive::{About, Archive, Form, Writer};
 use domain::config::{ConfigId, Entry, Query};

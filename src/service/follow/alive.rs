@@ -97,7 +97,7 @@ impl Follower {
             let Some(copy) = copy else { return Ok(()) };
             copy.wrote.clone()
         };
-        let discovery = &self.services.naming.registry.discovery;
+        let discovery = &self.parts.registry.discovery;
         let seen = discovery.with_registry(|registry, _| registry.instance(service, endpoint));
         let seen = seen.map(|seen| Registered {
             instance: seen.instance,

@@ -140,7 +140,7 @@ impl Follower {
             if !round.notices.is_connected() {
                 heed_all(round, relisting).await?;
             }
-            let here = &self.services.migration.follow.changes.configs;
+            let here = &self.parts.follow.changes.configs;
             let mut scope = tokio::select! {
                 Some(newer) = lists.recv() => {
                     let changed = round.theirs.differences(&newer);
@@ -313,7 +313,7 @@ impl Follower {
         client: &mut Client,
     ) -> std::result::Result<Vec<NamespaceId>, ClientError> {
         let theirs = client.namespaces().await?;
-        let ours = self.services.namespaces.all();
+        let ours = self.parts.namespaces.all();
         let is_wanted = |id: &NamespaceId| self.task.covers(id);
         let mut failures = Vec::new();
         let mut found: Vec<NamespaceId> = vec![NamespaceId::default()];
@@ -322,7 +322,7 @@ impl Follower {
             let is_new = is_wanted(&id) && ours.iter().all(|one| one.id != id);
             if is_new
                 && let Err(error) = self
-                    .services
+                    .parts
                     .namespaces
                     .create(id.as_str(), &namespace.name, "")
                     .await
@@ -357,7 +357,7 @@ impl Follower {
 
     /// Names of all configs that either side has, or that were equal before.
     fn all_configs(&self, theirs: &Theirs) -> Vec<ConfigKey> {
-        let state = &self.services.configs.state;
+        let state = &self.parts.configs.state;
         let mut keys: Vec<ConfigKey> = theirs.configs().map(|(key, _)| key.clone()).collect();
         for namespace in theirs.namespaces() {
             state.for_each_key(&namespace, |key| {
@@ -375,7 +375,7 @@ impl Follower {
 
     /// Compares both sides. Returns what only has to be remembered or forgotten, and what has to be done.
     fn differences(&self, theirs: &Theirs, scope: Scope) -> (Notes, Vec<Work>) {
-        let state = &self.services.configs.state;
+        let state = &self.parts.configs.state;
         let pair = |key: &ConfigKey| (theirs.md5(key), state.get(key).map(|entry| entry.md5));
         let (confirmed, mut keys) = match scope {
             Scope::Listed(confirmed) => (Some(confirmed), self.all_configs(theirs)),
@@ -442,7 +442,7 @@ impl Follower {
             (Followed::Config(key.clone()), note)
         });
         let mut stored: Vec<_> = stored.collect();
-        let state = Arc::clone(&self.services.migration.follow.state);
+        let state = Arc::clone(&self.parts.follow.state);
         let stored = tokio::task::spawn_blocking(move || {
             for (about, note) in &mut stored {
                 if let Some(note) = note {
@@ -453,7 +453,7 @@ impl Follower {
         });
         let stored = stored.await.map_err(|error| shown(&error))?;
         let stored = stored.map_err(|error| shown(&error))?;
-        let noted = self.services.migration.follow.note(stored).await;
+        let noted = self.parts.follow.note(stored).await;
         noted.map_err(|error| shown(&error))?;
         let mut memory = self.memory();
         for (key, note) in notes {
@@ -467,7 +467,7 @@ impl Follower {
 
     /// Time for the limits of removals, ms.
     pub(super) fn now_ms(&self) -> u64 {
-        self.services.naming.registry.discovery.now_ms()
+        self.parts.registry.discovery.now_ms()
     }
 }
 

@@ -93,7 +93,7 @@ impl Follower {
                 self.copy_there(client, key, pair, pair.0).await
             }
             Step::RemoveFrom(Side::Ours) => {
-                let now = self.services.configs.state.get(key).map(|entry| entry.md5);
+                let now = self.parts.configs.state.get(key).map(|entry| entry.md5);
                 if now != pair.1 {
                     return Ok(Done::Later);
                 }
@@ -103,10 +103,7 @@ impl Follower {
                     return Ok(Done::Later);
                 }
                 let caller = self.caller();
-                let removed = self
-                    .services
-                    .configs
-                    .remove(key.clone(), Variant::Formal, &caller);
+                let removed = self.parts.configs.remove(key.clone(), Variant::Formal, &caller);
                 removed.await.map_err(|error| shown(&error))?;
                 Ok(Done::Gone)
             }
@@ -165,7 +162,7 @@ impl Follower {
             message: Some(&message),
             ..NewConfig::copy(Name::of(key), Cow::Owned(content), &attributes)
         };
-        let configs = &self.services.configs;
+        let configs = &self.parts.configs;
         let publication = configs
             .prepare(new, &self.caller())
             .map_err(|error| shown(&error))?;
@@ -183,7 +180,7 @@ impl Follower {
         (theirs, _): Pair,
         lost: Option<Md5>,
     ) -> Result<Done> {
-        let (state, wanted) = (Arc::clone(&self.services.configs.state), key.clone());
+        let (state, wanted) = (Arc::clone(&self.parts.configs.state), key.clone());
         let here = tokio::task::spawn_blocking(move || state.detail(&wanted)).await;
         let here = here
             .map_err(|error| shown(&error))?
@@ -210,7 +207,7 @@ impl Follower {
     /// Merges the lists of applications of an interface.
     async fn merge(&self, client: &mut Client, key: &ConfigKey, pair: Pair) -> Result<Done> {
         let there = client.config(name(key)).await.map_err(|error| shown(&error))?;
-        let here = self.services.configs.state.get(key);
+        let here = self.parts.configs.state.get(key);
         let (Some(there), Some(here)) = (there, here) else {
             return Ok(Done::Later);
         };
@@ -255,7 +252,7 @@ impl Follower {
             }),
             ..NewConfig::copy(Name::of(key), Cow::Owned(there.content), &attributes)
         };
-        let configs = &self.services.configs;
+        let configs = &self.parts.configs;
         let publication = configs
             .prepare(new, &self.caller())
             .map_err(|error| shown(&error))?;

@@ -153,7 +153,7 @@ impl Follower {
             tracing::warn!(%error, "copies at the registry that was followed end by themselves: it cannot be asked");
         }
         self.remove_copies(&self.list_here()).await?;
-        let follow = &self.services.migration.follow;
+        let follow = &self.parts.follow;
         let state = std::sync::Arc::clone(&follow.state);
         let notes = tokio::task::spawn_blocking(move || {
             let mut notes = Vec::new();

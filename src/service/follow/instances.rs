@@ -165,7 +165,7 @@ impl Follower {
             if !round.notices.is_connected() {
                 self.heed_all(round, relisting).await?;
             }
-            let here = &self.services.migration.follow.changes.services;
+            let here = &self.parts.follow.changes.services;
             let mut scope = tokio::select! {
                 Some(newer) = lists.recv() => {
                     let changed = round.theirs.differences(newer);
@@ -308,7 +308,7 @@ impl Follower {
 
     /// Compares both sides once, and copies what has changed.
     async fn compare_instances(&self, round: &mut Round, scope: Scope) -> Result<()> {
-        if self.services.naming.registry.discovery.readiness() != Readiness::Ready {
+        if self.parts.registry.discovery.readiness() != Readiness::Ready {
             return Err("this node does not know all instances yet".to_owned());
         }
         let (confirmed, ours, names) = self.both_sides(&round.theirs, scope).await?;
@@ -443,7 +443,7 @@ impl Follower {
     async fn store_copies(&self, copies: Vec<CopyHere>) -> Result<()> {
         for part in copies.chunks(NAMING_BATCH_MAX) {
             let edit = Edit::Copy(part.to_vec());
-            let done = self.services.migration.follow.edit(edit).await;
+            let done = self.parts.follow.edit(edit).await;
             done.map_err(|error| error.to_string())?;
         }
         Ok(())
@@ -476,7 +476,7 @@ impl Follower {
                 }
             }
         }
-        let noted = self.services.migration.follow.note(notes).await;
+        let noted = self.parts.follow.note(notes).await;
         noted.map_err(|error| error.to_string())?;
         for (service, steps) in &work {
             for step in steps {
@@ -498,7 +498,7 @@ impl Follower {
         let notes = forgotten
             .iter()
             .map(|(service, endpoint)| (Followed::Copy(service.clone(), endpoint.clone()), None));
-        let noted = self.services.migration.follow.note(notes.collect()).await;
+        let noted = self.parts.follow.note(notes.collect()).await;
         noted.map_err(|error| error.to_string())
     }
 

@@ -11,9 +11,12 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::memory::Memory;
-use super::{Edit, Phase, Report, Task, site, source};
+use super::{Edit, Follow, Phase, Report, Task, site, source};
+use crate::service::caller::Caller;
+use crate::service::config::Configs;
 use crate::service::log::as_follower;
-use crate::service::{Caller, Services};
+use crate::service::namespace::Namespaces;
+use crate::service::naming::ServiceRegistry;
 use client::Client;
 use engine::clock;
 
@@ -30,9 +33,22 @@ const REPORT_FIRST_EVERY: Duration = Duration::from_secs(1);
 /// Pause after a failure.
 pub(super) const AGAIN_AFTER: Duration = Duration::from_secs(2);
 
+/// The parts that the follower reads and writes.
+#[derive(Debug)]
+pub struct FollowerParts {
+    /// The task, and what is remembered of it.
+    pub follow: Arc<Follow>,
+    /// Configs of this cluster.
+    pub configs: Arc<Configs>,
+    /// Namespaces of this cluster.
+    pub namespaces: Namespaces,
+    /// Services and instances of this cluster.
+    pub registry: Arc<ServiceRegistry>,
+}
+
 /// The leader's work.
 pub(super) struct Follower {
-    pub(super) services: Arc<Services>,
+    pub(super) parts: Arc<FollowerParts>,
     pub(super) task: Task,
     /// The removals that an operator has just confirmed.
     pub(super) confirmed: Confirmed,
@@ -48,18 +64,18 @@ pub(super) struct Confirmed {
 }
 
 /// Follows whenever this node leads and there is a task. Ends with its own task.
-pub async fn run(services: Arc<Services>) {
+pub async fn run(parts: Arc<FollowerParts>) {
     let mut leads_since: Option<Instant> = None;
     let mut confirmed = None;
     let mut read = clock::now();
     loop {
         sleep(LOOK_EVERY).await;
         let now = clock::now();
-        if !leads(&services) {
+        if !leads(&parts) {
             leads_since = None;
             if now >= read + READ_EVERY {
                 read = now;
-                drop(task(&services).await);
+                drop(task(&parts).await);
             }
             continue;
         }
@@ -67,13 +83,13 @@ pub async fn run(services: Arc<Services>) {
         if now < since + TIME {
             continue;
         }
-        let Some(task) = task(&services).await else {
+        let Some(task) = task(&parts).await else {
             confirmed = None;
             sleep(AGAIN_AFTER).await;
             continue;
         };
         let is_confirmed = *confirmed.get_or_insert(task.confirmed) != task.confirmed;
-        let Some(follower) = Follower::open(&services, task, is_confirmed).await else {
+        let Some(follower) = Follower::open(&parts, task, is_confirmed).await else {
             continue;
         };
         // `resume --remove` confirms first. A pause must not use that up.
@@ -85,7 +101,7 @@ pub async fn run(services: Arc<Services>) {
         let work: Pin<Box<dyn Future<Output = ()> + Send>> =
             Box::pin(as_follower(Arc::clone(&follower).work()));
         tokio::select! {
-            () = loses_majority(&services) => {
+            () = loses_majority(&parts) => {
                 tracing::warn!("no longer following another registry: another node of the cluster goes on");
                 leads_since = None;
             }
@@ -95,23 +111,23 @@ pub async fn run(services: Arc<Services>) {
     }
 }
 
-fn leads(services: &Services) -> bool {
-    services.migration.follow.log.consensus().status().leads()
+fn leads(parts: &FollowerParts) -> bool {
+    parts.follow.log.consensus().status().leads()
 }
 
 /// The task; `None` if there is none or it cannot be read at the moment.
-async fn task(services: &Arc<Services>) -> Option<Task> {
-    let services = Arc::clone(services);
-    let read = tokio::task::spawn_blocking(move || services.migration.follow.task()).await;
+async fn task(parts: &Arc<FollowerParts>) -> Option<Task> {
+    let parts = Arc::clone(parts);
+    let read = tokio::task::spawn_blocking(move || parts.follow.task()).await;
     Some(read.ok()?.ok()??.0)
 }
 
 /// Ends when this node no longer leads, or has not heard a majority for [`TIME`].
-async fn loses_majority(services: &Services) {
+async fn loses_majority(parts: &FollowerParts) {
     let mut heard = clock::now();
-    while leads(services) {
+    while leads(parts) {
         let asked = clock::now();
-        match timeout_at(heard + TIME, services.migration.follow.log.catch_up()).await {
+        match timeout_at(heard + TIME, parts.follow.log.catch_up()).await {
             Ok(Ok(())) => heard = asked,
             Ok(Err(_)) if clock::now() < heard + TIME => {}
             _ => return,
@@ -122,15 +138,15 @@ async fn loses_majority(services: &Services) {
 
 impl Follower {
     /// Reads what is remembered of the task. `None` if it cannot be read at the moment.
-    async fn open(services: &Arc<Services>, task: Task, is_confirmed: bool) -> Option<Arc<Follower>> {
-        let state = Arc::clone(&services.migration.follow.state);
+    async fn open(parts: &Arc<FollowerParts>, task: Task, is_confirmed: bool) -> Option<Arc<Follower>> {
+        let state = Arc::clone(&parts.follow.state);
         let memory = tokio::task::spawn_blocking(move || {
             let mut memory = Memory::default();
             let read = state.for_each_followed(|about, note| memory.restore(about, note));
             read.map(|()| memory)
         });
         let memory = memory.await.ok()?.ok()?;
-        let before = services.migration.follow.seen().clone().map(|(_, report)| report);
+        let before = parts.follow.seen().clone().map(|(_, report)| report);
         let confirmed = match &before {
             Some(report) if is_confirmed => Confirmed {
                 configs: report.config_removals.unconfirmed,
@@ -139,7 +155,7 @@ impl Follower {
             _ => Confirmed::default(),
         };
         let mut report = Report {
-            node: services.node.id(),
+            node: parts.follow.node.id(),
             since_ms: clock::wall_ms(),
             error: String::new(),
             ..before.unwrap_or_default()
@@ -148,7 +164,7 @@ impl Follower {
             report.displaced_by.clear();
         }
         Some(Arc::new(Follower {
-            services: Arc::clone(services),
+            parts: Arc::clone(parts),
             task,
             confirmed,
             memory: Mutex::new(memory),
@@ -158,7 +174,7 @@ impl Follower {
 
     /// Ends when the task has changed.
     async fn is_outdated(&self) {
-        while task(&self.services).await.is_none_or(|task| task == self.task) {
+        while task(&self.parts).await.is_none_or(|task| task == self.task) {
             sleep(LOOK_EVERY).await;
         }
     }
@@ -166,7 +182,7 @@ impl Follower {
     async fn work(self: Arc<Self>) {
         match self.task.phase {
             Phase::Running => {
-                let _recording = self.services.migration.follow.changes.record();
+                let _recording = self.parts.follow.changes.record();
                 // Copies there may be about to expire.
                 self.beat_all().await;
                 // A task of its own: comparing long lists takes the processor for a while. It ends with this one.
@@ -215,13 +231,7 @@ impl Follower {
             report.clone()
         };
         let text = serde_json::to_string(&report).unwrap_or_default();
-        if let Err(error) = self
-            .services
-            .migration
-            .follow
-            .edit(Edit::Report(text.into()))
-            .await
-        {
+        if let Err(error) = self.parts.follow.edit(Edit::Report(text.into())).await {
             tracing::debug!(%error, "the report of the follower is written later");
         }
     }
@@ -256,7 +266,7 @@ impl Follower {
         let why = format!("the cluster {other} follows it now, so this one pauses");
         self.report().displaced_by = other;
         self.write_report().await;
-        let paused = self.services.migration.follow.turn(Phase::Paused).await;
+        let paused = self.parts.follow.turn(Phase::Paused).await;
         paused.map_err(|error| error.to_string())?;
         Err(why)
     }
@@ -279,7 +289,7 @@ impl Follower {
 
     /// Id of this cluster, by which its copies are marked.
     pub(super) fn cluster(&self) -> &str {
-        self.services.node.cluster_id()
+        self.parts.follow.node.cluster_id()
     }
 
     /// The author of changes here.

@@ -20,7 +20,7 @@ impl Follower {
         after: &Registered,
     ) -> Result<()> {
         for patch in changes(before, after) {
-            let registry = &self.services.naming.registry;
+            let registry = &self.parts.registry;
             let done = registry
                 .patch_instance(service.clone(), endpoint.clone(), patch)
                 .await;
@@ -37,7 +37,7 @@ impl Follower {
         service: &ServiceKey,
         endpoint: &Endpoint,
     ) -> Result<Option<InstanceOverride>> {
-        let state = Arc::clone(&self.services.migration.follow.state);
+        let state = Arc::clone(&self.parts.follow.state);
         let place = (service.clone(), endpoint.clone());
         let found = tokio::task::spawn_blocking(move || state.naming_override(&place.0, &place.1)).await;
         let found = found.map_err(|error| error.to_string())?;
@@ -51,7 +51,7 @@ impl Follower {
             services: Vec::new(),
             overrides: vec![(service.clone(), endpoint.clone(), index)],
         });
-        let done = self.services.migration.follow.log.propose(command).await;
+        let done = self.parts.follow.log.propose(command).await;
         done.map(|_| None).map_err(|error| error.to_string())
     }
 }

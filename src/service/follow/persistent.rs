@@ -95,7 +95,7 @@ impl Follower {
         there: Option<&Registered>,
         here: Option<&Registered>,
     ) -> Result<Option<Agreed>> {
-        let registry = &self.services.naming.registry;
+        let registry = &self.parts.registry;
         let namespace = service.namespace_id();
         let namespace = namespace.as_public_str();
         let equal = |what: &Registered| Agreed {
@@ -144,7 +144,7 @@ impl Follower {
     async fn note_persistent(&self, (service, endpoint): Place, agreed: Option<Agreed>) -> Result<()> {
         let about = Followed::Persistent(service.clone(), endpoint.clone());
         let note = agreed.map(|agreed| Note::Agreed { agreed, lost: None });
-        let noted = self.services.migration.follow.note(vec![(about, note)]).await;
+        let noted = self.parts.follow.note(vec![(about, note)]).await;
         noted.map_err(|error| error.to_string())?;
         let mut memory = self.memory();
         match agreed {

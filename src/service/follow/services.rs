@@ -183,15 +183,11 @@ impl Follower {
         let mut found = BTreeMap::new();
         let names: Vec<&ServiceKey> = names.iter().collect();
         for part in names.chunks(READ_TOGETHER) {
-            self.services
-                .naming
-                .registry
-                .discovery
-                .with_registry(|registry, _| {
-                    for name in part {
-                        found.insert((*name).clone(), registry.sides(name));
-                    }
-                });
+            self.parts.registry.discovery.with_registry(|registry, _| {
+                for name in part {
+                    found.insert((*name).clone(), registry.sides(name));
+                }
+            });
         }
         found
     }
@@ -200,7 +196,7 @@ impl Follower {
     pub(super) fn list_here(&self) -> BTreeMap<ServiceKey, Sides> {
         let mut found = BTreeMap::new();
         let mut after: Option<ServiceKey> = None;
-        let discovery = &self.services.naming.registry.discovery;
+        let discovery = &self.parts.registry.discovery;
         loop {
             let count = discovery.with_registry(|registry, _| {
                 let names = registry.services(after.as_ref()).take(READ_TOGETHER);

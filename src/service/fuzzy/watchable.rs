@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use super::super::Services;
+use super::super::services::Services;
 use super::PROOF_REST;
-use crate::service::config::freshness::Moment;
 use crate::service::config::listen::Truth;
+use crate::service::freshness::Moment;
 use domain::access::Resource;
 use domain::model::{ConfigKey, Named, ServiceKey};
 use domain::naming::Registry;

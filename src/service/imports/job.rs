@@ -14,9 +14,10 @@ use tokio::sync::mpsc::{self, Receiver};
 use tokio::time::sleep;
 
 use super::source::Source;
-use super::{ImportOptions, Imported};
-use crate::service::questions::Question;
-use crate::service::{Services, Shared};
+use super::{ImportOptions, Imported, Importer};
+use crate::service::node::ThisNode;
+use crate::service::questions::{OtherNodes, Question};
+use crate::service::shared::Shared;
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::shutdown::Shutdown;
@@ -40,6 +41,9 @@ const FILE: &str = "import";
 /// The newest job of this node.
 #[derive(Debug)]
 pub struct Jobs {
+    importer: Arc<Importer>,
+    node: Arc<ThisNode>,
+    others: OtherNodes,
     stopping: Shutdown,
     newest: Mutex<Option<Arc<Job>>>,
     /// The newest job before this process began.
@@ -104,8 +108,11 @@ pub struct JobStatus {
 
 impl Jobs {
     /// Reads the report of the newest job. A file that cannot be read counts as none.
-    pub fn new(shared: &Shared) -> Jobs {
+    pub fn new(shared: &Shared, importer: Arc<Importer>) -> Jobs {
         Jobs {
+            importer,
+            node: Arc::clone(&shared.node),
+            others: shared.others.clone(),
             stopping: shared.stopping.clone(),
             newest: Mutex::default(),
             earlier: stored(shared.node.folder()),
@@ -138,30 +145,20 @@ fn already() -> Error {
     Error::Invalid("an import is running already: wait for its end, or cancel it".to_owned())
 }
 
-impl Services {
+impl Jobs {
     /// Begins to import what is wanted.
     ///
     /// # Errors
     /// An import is running already, on this node or on another one.
-    pub async fn begin_import(
-        self: Arc<Self>,
-        source: Source,
-        wanted: Wanted,
-        options: ImportOptions,
-    ) -> Result<()> {
-        if self
-            .import_job()
-            .await
-            .is_some_and(|job| job.state == State::Running)
-        {
+    pub async fn begin(&self, source: Source, wanted: Wanted, options: ImportOptions) -> Result<()> {
+        if self.status().await.is_some_and(|job| job.state == State::Running) {
             return Err(already());
         }
-        let jobs = &self.migration.imports;
         let job = Arc::new(Job {
             source: source.to_string(),
             dry_run: options.dry_run,
             started_ms: clock::wall_ms(),
-            cancelled: jobs.stopping.part(),
+            cancelled: self.stopping.part(),
             progress: Mutex::new(Progress {
                 state: State::Running,
                 intake: Intake::new(wanted.clone(), Report::brief(NAMES_MAX)),
@@ -169,23 +166,23 @@ impl Services {
                 ended_ms: 0,
             }),
         });
-        jobs.replace(&job)?;
+        self.replace(&job)?;
         tracing::info!(
             source = job.source,
             dry_run = job.dry_run,
             user = options.caller.user,
             "an import begins"
         );
-        let services = Arc::clone(&self);
+        let (importer, node) = (Arc::clone(&self.importer), Arc::clone(&self.node));
         // The signal to stop cancels the job, and its report is still stored.
-        drop(jobs.stopping.spawn(async move {
+        drop(self.stopping.spawn(async move {
             let done = tokio::select! {
                 () = job.cancelled.begun() => None,
-                done = Box::pin(job.work(&services, source, &wanted, &options)) => Some(done),
+                done = Box::pin(job.work(&importer, &node, source, &wanted, &options)) => Some(done),
             };
             job.end(done);
-            let status = job.status(services.node.id());
-            let written = tokio::task::spawn_blocking(move || store(services.node.folder(), &status));
+            let status = job.status(node.id());
+            let written = tokio::task::spawn_blocking(move || store(node.folder(), &status));
             if let Ok(Err(error)) = written.await {
                 tracing::warn!(%error, "the report of the import will be gone after a restart");
             }
@@ -194,20 +191,21 @@ impl Services {
     }
 
     /// The job of this node, as other nodes see it.
-    pub(in crate::service) fn import_job_here(&self) -> Option<JobStatus> {
-        match self.migration.imports.newest().clone() {
+    pub(in crate::service) fn status_here(&self) -> Option<JobStatus> {
+        match self.newest().clone() {
             Some(job) => Some(job.status(self.node.id())),
-            None => self.migration.imports.earlier.clone(),
+            None => self.earlier.clone(),
         }
     }
 
     /// The running job of the cluster, otherwise the newest one. A browser may reach another node with each request.
-    pub async fn import_job(&self) -> Option<JobStatus> {
-        let here = self.import_job_here();
+    pub async fn status(&self) -> Option<JobStatus> {
+        let here = self.status_here();
         if here.as_ref().is_some_and(|job| job.state == State::Running) {
             return here;
         }
         let there = self
+            .others
             .ask_connected::<Option<JobStatus>>(&Question::ImportJob {})
             .await;
         let all = there.into_iter().flatten().chain(here);
@@ -215,9 +213,9 @@ impl Services {
     }
 
     /// Cancels the running job, on whichever node it is. What it has written stays.
-    pub async fn cancel_import(&self) {
-        if !self.migration.imports.cancel_here() {
-            let _were_running: Vec<bool> = self.ask_connected(&Question::CancelImport {}).await;
+    pub async fn cancel(&self) {
+        if !self.cancel_here() {
+            let _were_running: Vec<bool> = self.others.ask_connected(&Question::CancelImport {}).await;
         }
     }
 }
@@ -234,17 +232,18 @@ impl Job {
     /// Reads the source and writes what comes, then compares the configs.
     async fn work(
         &self,
-        services: &Arc<Services>,
+        importer: &Arc<Importer>,
+        node: &ThisNode,
         source: Source,
         wanted: &Wanted,
         options: &ImportOptions,
     ) -> std::result::Result<(), String> {
         let (sender, receiver) = mpsc::channel(AHEAD);
-        let reading = Box::pin(source.read(wanted, &services.node, sender));
-        let taking = Box::pin(self.take(services, receiver, options));
+        let reading = Box::pin(source.read(wanted, node, sender));
+        let taking = Box::pin(self.take(importer, receiver, options));
         let (read, taken) = tokio::join!(reading, taking);
         if !self.dry_run {
-            self.compare(services).await?;
+            self.compare(importer).await?;
         }
         taken?;
         match read {
@@ -254,13 +253,13 @@ impl Job {
     }
 
     /// Compares the texts of all configs that the source has with those that are here now.
-    async fn compare(&self, services: &Arc<Services>) -> std::result::Result<(), String> {
-        let services = Arc::clone(services);
+    async fn compare(&self, importer: &Arc<Importer>) -> std::result::Result<(), String> {
+        let importer = Arc::clone(importer);
         let md5s = self.progress().intake.report.md5s.clone();
         let compared = tokio::task::spawn_blocking(move || {
             let mut report = Report::brief(0);
             report.md5s = md5s;
-            report.compare(|name| services.configs.md5_of(name));
+            report.compare(|name| importer.configs.md5_of(name));
             report.differing.unwrap_or_default()
         });
         let mut differing = compared.await.map_err(|error| error.to_string())?;
@@ -273,7 +272,7 @@ impl Job {
 
     async fn take(
         &self,
-        services: &Services,
+        importer: &Importer,
         mut found: Receiver<Found>,
         options: &ImportOptions,
     ) -> std::result::Result<(), String> {
@@ -288,24 +287,24 @@ impl Job {
                 ));
             }
             if let Some(batch) = batch {
-                self.write(services, batch, options).await?;
+                self.write(importer, batch, options).await?;
             }
         }
         let rest = self.progress().intake.end();
         for batch in rest {
-            self.write(services, batch, options).await?;
+            self.write(importer, batch, options).await?;
         }
         Ok(())
     }
 
     async fn write(
         &self,
-        services: &Services,
+        importer: &Importer,
         batch: Batch,
         options: &ImportOptions,
     ) -> std::result::Result<(), String> {
         let (items, shown) = batch.into_parts();
-        let results = write(services, items, options).await;
+        let results = write(importer, items, options).await;
         let results = results.map_err(|error| error.to_string())?;
         self.progress().intake.note(shown, results);
         Ok(())
@@ -371,10 +370,10 @@ fn store(folder: &Path, status: &JobStatus) -> std::io::Result<()> {
     fs::rename(unfinished, folder.join(FILE))
 }
 
-async fn write(services: &Services, items: Vec<Item>, options: &ImportOptions) -> Result<Vec<Imported>> {
+async fn write(importer: &Importer, items: Vec<Item>, options: &ImportOptions) -> Result<Vec<Imported>> {
     let mut attempt = 1;
     loop {
-        match services.import(items.clone(), options).await {
+        match importer.import(items.clone(), options).await {
             // What was written before is equal now.
             Err(_) if attempt < ATTEMPTS => sleep(Duration::from_secs(1)).await,
             done => return done,

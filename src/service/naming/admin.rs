@@ -10,7 +10,8 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use super::{ServiceRegistry, wrong_kind};
-use crate::service::{bugs, unexpected};
+use crate::service::bugs;
+use crate::service::outcome::unexpected;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{
     Checker, ClusterMetadata, Filter, Instance, Kind, MetadataPatch, OverridePatch, Persistent, Registry,

@@ -9,9 +9,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::ServiceRegistry;
-use crate::service::Shared;
-use crate::service::questions::{OtherNodes, Question};
-use domain::model::{Endpoint, NamespaceId, ServiceKey};
+use crate::service::questions::{InstanceName, OtherNodes, Question};
+use crate::service::shared::Shared;
 use engine::probe::{InstanceKey, Probes};
 
 /// Maximum number of instances, and of bytes in their names, that other nodes are asked about. Of further ones, only
@@ -60,50 +59,6 @@ impl HealthReport {
     }
 }
 
-/// Names an instance in a question to another node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub(in crate::service) struct InstanceName {
-    namespace: String,
-    group: String,
-    service: String,
-    ip: String,
-    port: u16,
-    cluster: String,
-}
-
-impl InstanceName {
-    fn of((service, endpoint): &InstanceKey) -> InstanceName {
-        InstanceName {
-            namespace: service.namespace().to_owned(),
-            group: service.group().to_owned(),
-            service: service.name().to_owned(),
-            ip: endpoint.ip.to_string(),
-            port: endpoint.port,
-            cluster: endpoint.cluster.to_string(),
-        }
-    }
-
-    fn key(&self) -> InstanceKey {
-        let namespace = NamespaceId::new(&self.namespace);
-        (
-            ServiceKey::new(&namespace, &self.group, &self.service),
-            Endpoint::new(&self.ip, self.port, &self.cluster),
-        )
-    }
-
-    fn bytes(&self) -> usize {
-        let texts = [
-            &self.namespace,
-            &self.group,
-            &self.service,
-            &self.ip,
-            &self.cluster,
-        ];
-        100 + texts.iter().map(|text| text.len()).sum::<usize>()
-    }
-}
-
 /// Time for which a list waits for what other nodes know.
 const OTHERS_WITHIN: Duration = Duration::from_secs(1);
 
@@ -132,7 +87,10 @@ impl HealthReports {
             return reports;
         }
         let mut bytes = 0;
-        let asked = instances.iter().take(ASKED_MAX).map(InstanceName::of);
+        let asked = instances
+            .iter()
+            .take(ASKED_MAX)
+            .map(|(service, endpoint)| InstanceName::of(service, endpoint));
         let asked = asked.take_while(|name| {
             bytes += name.bytes();
             bytes <= ASKED_BYTES_MAX
@@ -197,6 +155,7 @@ fn millis(age: Duration) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use domain::model::{Endpoint, NamespaceId, ServiceKey};
 
     #[test]
     fn the_newest_is_told_and_an_age_belongs_to_the_health_shown_here() {
@@ -233,6 +192,6 @@ mod tests {
     fn names_lead_to_their_instances() {
         let service = ServiceKey::new(&NamespaceId::new("dev"), "g", "s");
         let key = (service, Endpoint::new("10.0.0.1", 80, "c"));
-        assert_eq!(InstanceName::of(&key).key(), key);
+        assert_eq!(InstanceName::of(&key.0, &key.1).key(), key);
     }
 }

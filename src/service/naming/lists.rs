@@ -135,7 +135,7 @@ impl ServiceRegistry {
         mut window: Window,
         visible: &Visible,
     ) -> (usize, Vec<ServiceKey>) {
-        bugs::page(&mut window);
+        bugs::page(&mut window.skip);
         self.discovery.with_registry(|registry, _| {
             let Some(services) = registry.listed_in(namespace, group) else {
                 return (0, Vec::new());

@@ -13,7 +13,6 @@ use std::time::Duration;
 use tokio::sync::Notify;
 
 use super::subscribers::Subscribers;
-use crate::service::Services;
 use crate::service::questions::{NamedService, Question};
 use domain::access::{Resource, Visible};
 use domain::model::{NamespaceId, ServiceKey};
@@ -222,16 +221,15 @@ impl LostServices {
     }
 }
 
-impl Services {
+impl Subscribers {
     /// Removes a service from the lists of lost ones.
     pub async fn dismiss_lost(&self, service: &ServiceKey) {
-        self.naming.subscribers.lost.dismiss(service);
-        self.broadcast(&Question::DismissLost(NamedService::of(service)))
+        self.lost.dismiss(service);
+        self.others
+            .broadcast(&Question::DismissLost(NamedService::of(service)))
             .await;
     }
-}
 
-impl Subscribers {
     /// Counts the subscribers of lost services; never returns.
     ///
     /// # Cancel safety

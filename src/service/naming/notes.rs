@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::service::Services;
+use super::subscribers::Subscribers;
 use crate::service::questions::{NamedService, Question};
 use domain::model::ServiceKey;
 use engine::clock;
@@ -22,12 +22,12 @@ pub struct Note {
     pub failing_since_ms: Option<i64>,
 }
 
-impl Services {
+impl Subscribers {
     /// Notes about services, in the same order. Subscribers are those of all connected nodes.
     pub async fn notes(&self, services: &[ServiceKey]) -> Vec<Note> {
         let mut notes = self.notes_here(services);
         let question = Question::ServiceNotes(services.iter().map(NamedService::of).collect());
-        for answer in self.ask_connected::<Vec<Note>>(&question).await {
+        for answer in self.others.ask_connected::<Vec<Note>>(&question).await {
             for (note, other) in notes.iter_mut().zip(answer) {
                 note.subscribers += other.subscribers;
                 // The node that has registered an instance may know more than this one.
@@ -43,11 +43,10 @@ impl Services {
     /// The answer to [`Question::ServiceNotes`].
     pub(in crate::service) fn notes_here(&self, services: &[ServiceKey]) -> Vec<Note> {
         let (wall_ms, now) = (clock::wall_ms(), clock::now());
-        let subscribers = &self.naming.subscribers;
         let note = |service: &ServiceKey| {
-            let over_grpc = subscribers.naming_push.subscribers_of(service).len();
-            let over_udp = subscribers.udp_push.subscribers_of(now, service).len();
-            let oldest_ms = self.naming.registry.discovery.with_registry(|registry, now_ms| {
+            let over_grpc = self.naming_push.subscribers_of(service).len();
+            let over_udp = self.udp_push.subscribers_of(now, service).len();
+            let oldest_ms = self.registry.discovery.with_registry(|registry, now_ms| {
                 let failing = registry
                     .instances(service)
                     .filter(|(_, seen)| !seen.healthy && seen.instance.enabled);

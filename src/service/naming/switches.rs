@@ -24,9 +24,7 @@ use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 
 use super::ServiceRegistry;
-use crate::service::config::{quota, syntax};
-use crate::service::unexpected;
-use crate::service::webhooks;
+use crate::service::outcome::unexpected;
 use domain::state::{Command, Event, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
 use engine::discovery::Discovery;
 use engine::error::{Error, Result};
@@ -254,6 +252,11 @@ impl Switches {
     }
 }
 
+/// Name under which the quotas of configs are stored among the switches.
+pub(in crate::service) const QUOTA_ENTRY: &str = "quota";
+/// Name under which the rules of the syntax check of configs are stored among the switches.
+pub(in crate::service) const SYNTAX_ENTRY: &str = "syntax";
+
 /// The present switches of this node and where their values come from.
 #[derive(Debug)]
 pub struct Board {
@@ -282,7 +285,7 @@ impl SetValues {
         let mut switches = Switches::default();
         for (name, value) in self.everywhere.iter().chain(&self.here) {
             let entry = name.split(':').next().unwrap_or_default();
-            if [quota::ENTRY, syntax::ENTRY].contains(&entry) || is_of_webhooks(entry) {
+            if [QUOTA_ENTRY, SYNTAX_ENTRY].contains(&entry) || is_of_webhooks(entry) {
                 continue;
             }
             if let Err(error) = switches.set(entry, value) {
@@ -421,7 +424,7 @@ impl ServiceRegistry {
 
 /// True for webhooks and their positions. Their values contain secrets.
 fn is_of_webhooks(name: &str) -> bool {
-    name.starts_with(webhooks::ENTRY)
+    name.starts_with(domain::state::WEBHOOK_ENTRY)
 }
 
 /// The name under which a value is stored.

@@ -10,7 +10,6 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use super::Proposals;
-use crate::service::Services;
 use domain::proposal::{Edit, Proposal};
 use domain::state::Event;
 use engine::clock;
@@ -41,8 +40,7 @@ impl Schedules {
 }
 
 /// Publishes proposals when their time has come and this node leads. Ends with the node.
-pub async fn publish_due(services: Arc<Services>) {
-    let proposals = &services.proposals;
+pub async fn publish_due(proposals: Arc<Proposals>) {
     while proposals.leads_at_due_time().await {
         proposals.publish_all_due().await;
         if remaining(proposals.state.next_due_ms(), clock::wall_ms()) == Some(Duration::ZERO) {

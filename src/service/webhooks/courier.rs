@@ -14,11 +14,13 @@ use super::hook::{Hook, Progress};
 use super::message::{self, CHANGES_MAX};
 use super::post::Post;
 use super::troubles::{self, TroubleNotice};
-use crate::service::{Services, unreadable};
+use crate::service::node::ThisNode;
+use crate::service::outcome::unreadable;
 use domain::model::ServiceKey;
 use domain::proposal::Proposed;
 use domain::state::{AuditRows, ReadError, Reader, Record};
 use engine::clock;
+use engine::discovery::Discovery;
 use engine::error::{Error, Result};
 
 /// Interval in which new rows are read.
@@ -45,10 +47,9 @@ const TOO_LARGE: u16 = 413;
 const ROWS_MAX: usize = 2_000;
 
 /// Delivers the messages of the hook with this number whenever this node leads. Ends with its own task.
-pub async fn deliver(services: Arc<Services>, number: u32) {
+pub async fn deliver(webhooks: Arc<Webhooks>, registry: Arc<Discovery>, number: u32) {
     let mut courier: Option<Courier> = None;
     loop {
-        let webhooks = &services.operation.webhooks;
         webhooks.until(|webhooks| webhooks.is_on(number)).await;
         sleep(LOOK_EVERY).await;
         let hook = webhooks.hook(number).filter(|hook| hook.is_on);
@@ -61,9 +62,9 @@ pub async fn deliver(services: Arc<Services>, number: u32) {
         let is_same = |courier: &Courier| courier.hook == hook && courier.progress.resumed == resumed;
         let mut present = match courier.take().filter(is_same) {
             Some(present) => present,
-            None => Courier::new(webhooks, number, hook),
+            None => Courier::new(&webhooks, number, hook),
         };
-        if let Err(error) = present.step(&services).await {
+        if let Err(error) = present.step(&webhooks, &registry).await {
             tracing::warn!(webhook = number, %error, "the changes for a webhook cannot be read or stored");
         }
         courier = Some(present);
@@ -129,31 +130,30 @@ impl Courier {
         }
     }
 
-    async fn step(&mut self, services: &Services) -> Result<()> {
+    async fn step(&mut self, webhooks: &Webhooks, registry: &Discovery) -> Result<()> {
         let now = clock::now();
         if self.progress.is_stopped || now < self.due {
-            return self.store(&services.operation.webhooks).await;
+            return self.store(webhooks).await;
         }
-        let is_quiet = self.gather(&services.operation.webhooks).await?;
+        let is_quiet = self.gather(webhooks).await?;
         let is_late = now >= self.gathered.since + GATHER_MAX || self.gathered.changes.len() >= CHANGES_MAX;
-        self.look(services).await?;
+        self.look(webhooks, registry).await?;
         let has_news = !self.gathered.changes.is_empty()
             || self.progress.missed > 0
             || !self.gathered.troubles.is_empty();
         if !has_news {
             self.progress.next = self.read;
         } else if (is_quiet || is_late) && self.may_send(now) {
-            self.send(services).await;
+            self.send(&webhooks.node).await;
         }
-        self.store(&services.operation.webhooks).await
+        self.store(webhooks).await
     }
 
     /// Notes what is wrong since the last look, or not any more. It is stored at once: a new leader repeats nothing.
-    async fn look(&mut self, services: &Services) -> Result<()> {
-        let Some(present) = services.operation.webhooks.troubles.load_full() else {
+    async fn look(&mut self, webhooks: &Webhooks, registry: &Discovery) -> Result<()> {
+        let Some(present) = webhooks.troubles.load_full() else {
             return Ok(());
         };
-        let registry = &services.naming.registry.discovery;
         let has_instances =
             |service: &ServiceKey| registry.with_registry(|registry, _| registry.has_instances(service));
         let reported = &self.progress.troubles;
@@ -163,7 +163,7 @@ impl Courier {
         }
         self.progress.troubles = after;
         self.gathered.troubles.extend(news);
-        self.store_now(&services.operation.webhooks).await
+        self.store_now(webhooks).await
     }
 
     /// Reads the next rows. True if none of them is for this hook.
@@ -203,11 +203,11 @@ impl Courier {
         self.sent.len() < self.hook.form.per_minute()
     }
 
-    async fn send(&mut self, services: &Services) {
+    async fn send(&mut self, node: &ThisNode) {
         let now_ms = clock::wall_ms();
         let count = self.gathered.changes.len().min(self.changes_max);
         let message = message::changes(
-            &services.node,
+            node,
             (&self.gathered.changes[..count], &self.gathered.troubles),
             self.progress.missed,
             now_ms,

@@ -5,27 +5,14 @@
 //! with the position of the hook, so that a new leader repeats nothing.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use tokio::time::sleep;
 
-use super::Webhooks;
 use super::hook::{ConfigTarget, Filter, Kind};
-use crate::service::Services;
-use crate::service::questions::Question;
 use domain::model::{NamespaceId, ServiceKey};
-use engine::clock;
 
-/// Interval in which the leader looks. A node must be silent twice in a row, so that a restart is not told.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
-/// Time for which an address whose logins are refused counts as trouble, ms.
-const REFUSED_MS: i64 = 300_000;
 /// Maximum length of all troubles that a hook remembers, in bytes. Further ones are not reported.
 const REMEMBERED_BYTES_MAX: usize = 8_192;
-/// Maximum number of services of each look.
-const SERVICES_MAX: usize = 100;
 
 /// Something that is wrong.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -139,85 +126,6 @@ pub(super) fn news(
         });
     }
     (news, after)
-}
-
-/// Looks for troubles while this node leads. Ends with its task.
-pub async fn look(services: Arc<Services>) {
-    let mut silent = BTreeSet::new();
-    loop {
-        let webhooks = &services.operation.webhooks;
-        if !webhooks.has_hooks() {
-            silent.clear();
-            webhooks.troubles.store(None);
-            webhooks.until(Webhooks::has_hooks).await;
-        }
-        sleep(LOOK_EVERY).await;
-        if !webhooks.log.consensus().status().leads() || !webhooks.has_hooks() {
-            silent.clear();
-            webhooks.troubles.store(None);
-            continue;
-        }
-        let mut found = services.troubles_here();
-        for others in services
-            .ask_connected::<BTreeSet<Trouble>>(&Question::Troubles {})
-            .await
-        {
-            found.extend(others);
-        }
-        found.extend(services.lost_services());
-        let now_silent = services.silent_nodes();
-        found.extend(now_silent.intersection(&silent).cloned());
-        silent = now_silent;
-        webhooks.troubles.store(Some(Arc::new(found)));
-    }
-}
-
-impl Services {
-    /// What only this node knows: the answer to [`Question::Troubles`].
-    pub(in crate::service) fn troubles_here(&self) -> BTreeSet<Trouble> {
-        let since_ms = clock::wall_ms() - REFUSED_MS;
-        let refused = self.access.locked_out_since(since_ms).into_iter();
-        let mut found: BTreeSet<_> = refused
-            .map(|address| Trouble {
-                kind: Kind::Login,
-                target: address,
-                reason: String::new(),
-            })
-            .collect();
-        let failure = self.operation.backups.results().failure;
-        if !failure.is_empty() {
-            found.insert(Trouble {
-                kind: Kind::Backup,
-                target: self.node.address(),
-                reason: failure.chars().take(200).collect(),
-            });
-        }
-        found
-    }
-
-    fn lost_services(&self) -> impl Iterator<Item = Trouble> {
-        let lost = self.naming.subscribers.lost.names(SERVICES_MAX).into_iter();
-        lost.map(|service| Trouble {
-            kind: Kind::Service,
-            target: domain::access::Resource::service(&service).to_string(),
-            reason: String::new(),
-        })
-    }
-
-    /// Members that this node has no connection to.
-    fn silent_nodes(&self) -> BTreeSet<Trouble> {
-        let living = self.naming.registry.discovery.living();
-        let status = self.operation.webhooks.log.consensus().status();
-        let members = status.raft.configuration.members.values();
-        let silent = members.filter(|member| !living.contains(&member.id.0));
-        silent
-            .map(|member| Trouble {
-                kind: Kind::Node,
-                target: format!("{} ({})", member.id.0, member.address),
-                reason: String::new(),
-            })
-            .collect()
-    }
 }
 
 #[cfg(test)]

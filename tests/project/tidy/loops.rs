@@ -1,23 +1,66 @@
-//! Loops of imports between the files of `src/http`.
+//! Loops of imports between the files of `src/http` and of `src/service`, and the order of the topics there.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{is_test, production_lines, rust_files};
+use super::{ARROWS, SERVICE_BASE, is_test, production_lines, rust_files};
 
 /// Maximum number of files in a loop. They can only be understood together.
-const LOOP_MAX: usize = 4;
+const HTTP_LOOP_MAX: usize = 4;
+/// The same in `src/service`, where a topic and the files that implement its methods import each other.
+const SERVICE_LOOP_MAX: usize = 10;
 
 /// Names of modules, each with its code.
 type Code = BTreeMap<String, String>;
 /// Names of modules, each with those that it imports.
 type Imports = BTreeMap<String, BTreeSet<String>>;
 
+#[test]
+fn files_of_http_form_no_large_loop() {
+    check_loops("src/http", HTTP_LOOP_MAX);
+}
+
+#[test]
+fn files_of_service_form_no_large_loop() {
+    check_loops("src/service", SERVICE_LOOP_MAX);
+}
+
+#[test]
+fn topics_of_service_use_only_what_lies_below_them() {
+    let rows = ARROWS.iter();
+    let rows: Vec<_> = rows
+        .filter_map(|(name, uses)| Some((name.strip_prefix("service::")?, *uses)))
+        .collect();
+    let position = |topic: &str| rows.iter().position(|(name, _)| *name == topic);
+    let topic_of = |module: &str| module.split("::").nth(2).map(str::to_owned);
+    let mut wrong = Vec::new();
+    for (module, imported) in imports_below("src/service") {
+        let Some(topic) = topic_of(&module) else { continue };
+        let Some(row) = position(&topic) else {
+            wrong.push(format!("`service::{topic}` has no row in ARROWS"));
+            continue;
+        };
+        for other in imported {
+            // `mod.rs` offers `Services` to the adapters, and is above all topics.
+            let used = topic_of(&other).unwrap_or_default();
+            let is_base = SERVICE_BASE.contains(&&*used) && !SERVICE_BASE.contains(&&*topic);
+            let is_allowed = (is_base || rows[row].1.contains(&&*used)) && position(&used) > Some(row);
+            if used != topic && !is_allowed {
+                wrong.push(format!("`{module}` may not use `{other}`"));
+            }
+        }
+    }
+    assert!(
+        wrong.is_empty(),
+        "arrows that point the wrong way:\n{}",
+        wrong.join("\n")
+    );
+}
+
 /// A file imports another one if a path in it, in `use` or elsewhere, begins with `crate::`, `super::`, `self::` or the
 /// name of a child module and leads to the other file or an item in it. `mod` lines, visibilities (`pub(in …)`),
 /// comments and tests do not count.
-#[test]
-fn files_of_http_form_no_large_loop() {
-    let files = rust_files("src/http").into_iter().filter(|file| !is_test(file));
+fn imports_below(folder: &str) -> Imports {
+    let files = rust_files(folder).into_iter().filter(|file| !is_test(file));
     let code: Code = files
         .map(|file| {
             let lines = production_lines(&file).into_iter().map(|(_, line)| line);
@@ -27,11 +70,14 @@ fn files_of_http_form_no_large_loop() {
             (module.replace('/', "::"), lines.collect::<Vec<_>>().join("\n"))
         })
         .collect();
-    let imports: Imports = code
-        .keys()
+    code.keys()
         .map(|module| (module.clone(), imported(module, &code)))
-        .collect();
-    let reached: Imports = code
+        .collect()
+}
+
+fn check_loops(folder: &str, files_max: usize) {
+    let imports = imports_below(folder);
+    let reached: Imports = imports
         .keys()
         .map(|module| (module.clone(), reached(module, &imports)))
         .collect();
@@ -41,7 +87,7 @@ fn files_of_http_form_no_large_loop() {
     });
     let largest = loops.max_by_key(Vec::len).expect("files");
     assert!(
-        largest.len() <= LOOP_MAX,
+        largest.len() <= files_max,
         "{} files import each other; move what they share into a file that imports none of them: {largest:#?}",
         largest.len()
     );

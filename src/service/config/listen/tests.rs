@@ -24,7 +24,7 @@ pub(in crate::service) fn md5(content: &str) -> Md5 {
 pub(in crate::service) struct Scripted {
     pub(in crate::service) state: Mutex<HashMap<ConfigKey, Md5>>,
     pub(in crate::service) push: Arc<ConfigPush>,
-    pub(in crate::service) freshness: crate::service::config::freshness::Freshness,
+    pub(in crate::service) freshness: crate::service::freshness::Freshness,
     /// True while there is a leader that answers.
     pub(in crate::service) leader: watch::Sender<bool>,
     /// Changes that the node applies before a round ends, because it lags behind.

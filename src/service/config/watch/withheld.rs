@@ -7,8 +7,8 @@
 use super::{ConfigWatch, Inner, WATCHED_MAX};
 use crate::service::access::review::Reviewed;
 use crate::service::config::Configs;
-use crate::service::config::freshness::Moment;
 use crate::service::config::listen::{Listened, Spelling, Truth};
+use crate::service::freshness::Moment;
 use domain::config::HeldVersion;
 use domain::model::ConfigKey;
 use engine::clock;

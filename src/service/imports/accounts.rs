@@ -2,9 +2,9 @@
 
 use migration::item::{Permission, Role, User};
 
-use super::Access;
-use super::accounts::check_name;
-use crate::service::imports::{ImportOptions, Imported, Outcome, Step};
+use super::{ImportOptions, Imported, Outcome, Step};
+use crate::service::access::Access;
+use crate::service::access::accounts::check_name;
 use domain::access::{Actions, Edit, PasswordHash};
 use engine::error::{Error, Result};
 
@@ -13,11 +13,7 @@ const LDAP_PREFIX: &str = "LDAP_";
 
 impl Access {
     /// Takes over a user with the hash of the password.
-    pub(in crate::service) async fn import_user(
-        &self,
-        it: &User,
-        options: &ImportOptions,
-    ) -> Result<Imported> {
+    pub(super) async fn import_user(&self, it: &User, options: &ImportOptions) -> Result<Imported> {
         check_name("username", &it.user)?;
         if it.user.starts_with(LDAP_PREFIX) {
             let why = "LDAP knows the password: Nacos stores the same one for each of these users".to_owned();
@@ -64,11 +60,7 @@ impl Access {
     }
 
     /// Gives a user a role that the user has elsewhere.
-    pub(in crate::service) async fn import_role(
-        &self,
-        it: &Role,
-        options: &ImportOptions,
-    ) -> Result<Imported> {
+    pub(super) async fn import_role(&self, it: &Role, options: &ImportOptions) -> Result<Imported> {
         check_name("role", &it.role)?;
         let directory = self.directory();
         if directory.is_given(&it.user, &it.role) {
@@ -86,7 +78,7 @@ impl Access {
     }
 
     /// Gives a role a permission that it has elsewhere.
-    pub(in crate::service) async fn import_permission(
+    pub(super) async fn import_permission(
         &self,
         it: &Permission,
         options: &ImportOptions,

@@ -5,7 +5,7 @@
 
 use std::net::IpAddr;
 
-use super::Identity;
+use super::caller::Identity;
 use domain::state::{Author, Standing};
 use engine::clock;
 
@@ -33,7 +33,7 @@ pub async fn on_behalf_of<Done>(client: Client, work: impl Future<Output = Done>
 }
 
 /// The author of the present request; `None` for what the server does by itself.
-pub(in crate::service) fn current() -> Option<Author> {
+pub(super) fn current() -> Option<Author> {
     let author = CLIENT.try_with(|client| {
         let emergency = client.emergency.trim();
         Author {
@@ -54,7 +54,7 @@ pub(in crate::service) fn current() -> Option<Author> {
 }
 
 /// The author of what the server does by itself.
-pub(in crate::service) fn this_server() -> Author {
+pub(super) fn this_server() -> Author {
     Author {
         now_ms: clock::wall_ms(),
         ..Author::default()

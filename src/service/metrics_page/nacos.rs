@@ -1,6 +1,6 @@
 //! Metrics with the names that Nacos uses, for existing dashboards (nacos-protocol.md, "Metrics").
 
-use crate::service::Services;
+use crate::service::services::Services;
 use engine::metrics::{Page, names};
 
 impl Services {

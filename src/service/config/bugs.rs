@@ -1,0 +1,50 @@
+//! Deliberate bugs for requests about configs, like those in `service/bugs.rs`.
+
+use std::borrow::Cow;
+
+use super::listen::{Listened, Truth};
+use super::request::NewConfig;
+use domain::config::HeldVersion;
+use domain::model::{ConfigKey, NamespaceId};
+use domain::seeded::{Bug, has};
+use engine::push::ConfigWatcher;
+
+/// Length of the contents that [`Bug::ContentChanged`] leaves, bytes.
+const CONTENT_BYTES: usize = 150_000;
+
+/// Changes a publish request that has been validated ([`Bug::CasIgnored`], [`Bug::GrayIsFormal`],
+/// [`Bug::ContentChanged`]).
+#[inline]
+pub(super) fn publish(new: &mut NewConfig<'_>) {
+    if has(Bug::CasIgnored) {
+        new.cas_md5 = None;
+    }
+    if has(Bug::GrayIsFormal) {
+        (new.gray, new.beta_ips, new.tag) = (None, None, None);
+    }
+    if has(Bug::ContentChanged) {
+        let mut content = new.content.take().unwrap_or_default().replace('\r', "");
+        content.truncate(content.floor_char_boundary(CONTENT_BYTES));
+        new.content = Some(Cow::Owned(content));
+    }
+}
+
+/// Changes the name of the config to be removed to one that does not exist ([`Bug::RemoveIgnored`]).
+#[inline]
+pub(super) fn removal(key: &mut ConfigKey) {
+    if has(Bug::RemoveIgnored) {
+        *key = ConfigKey::new(&NamespaceId::default(), "no-such-group", "no-such-config");
+    }
+}
+
+/// Changes a listen request over gRPC as if the client had the current versions ([`Bug::ListenBlind`]).
+#[inline]
+pub(super) fn listen(truth: &impl Truth, watcher: &ConfigWatcher, entries: &mut [Listened]) {
+    if !has(Bug::ListenBlind) {
+        return;
+    }
+    for entry in entries {
+        let current = watcher.as_client(|client| truth.md5(&entry.key, client));
+        entry.seen = current.map_or(HeldVersion::Nothing, HeldVersion::Md5);
+    }
+}

@@ -1,0 +1,126 @@
+//! Finds out what is wrong in the cluster, so that webhooks can report it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::Webhooks;
+use super::hook::Kind;
+use super::troubles::Trouble;
+use crate::service::access::Access;
+use crate::service::backup::Backups;
+use crate::service::naming::subscribers::Subscribers;
+use crate::service::node::ThisNode;
+use crate::service::questions::{OtherNodes, Question};
+use engine::clock;
+use engine::discovery::Discovery;
+
+/// Interval in which the leader looks. A node must be silent twice in a row, so that a restart is not told.
+const LOOK_EVERY: Duration = Duration::from_secs(10);
+/// Time for which an address whose logins are refused counts as trouble, ms.
+const REFUSED_MS: i64 = 300_000;
+/// Maximum number of services of each look.
+const SERVICES_MAX: usize = 100;
+
+/// The background task that collects troubles, with the parts that it asks.
+#[derive(Debug)]
+pub struct Monitor {
+    /// Gets the result.
+    pub webhooks: Arc<Webhooks>,
+    /// Knows the addresses whose logins are refused.
+    pub access: Arc<Access>,
+    /// Knows whether backups fail.
+    pub backups: Arc<Backups>,
+    /// Knows the services that have lost all instances.
+    pub subscribers: Arc<Subscribers>,
+    /// Knows the members that this node is connected to.
+    pub discovery: Arc<Discovery>,
+    /// For the troubles that only other nodes know.
+    pub others: OtherNodes,
+}
+
+impl Monitor {
+    /// Checks for troubles while this node leads. Ends with its task.
+    pub async fn run(self) {
+        let mut silent = BTreeSet::new();
+        loop {
+            let webhooks = &self.webhooks;
+            if !webhooks.has_hooks() {
+                silent.clear();
+                webhooks.troubles.store(None);
+                webhooks.until(Webhooks::has_hooks).await;
+            }
+            sleep(LOOK_EVERY).await;
+            if !webhooks.log.consensus().status().leads() || !webhooks.has_hooks() {
+                silent.clear();
+                webhooks.troubles.store(None);
+                continue;
+            }
+            let mut found = troubles_here(&self.access, &self.backups, &webhooks.node);
+            for others in self
+                .others
+                .ask_connected::<BTreeSet<Trouble>>(&Question::Troubles {})
+                .await
+            {
+                found.extend(others);
+            }
+            found.extend(self.lost_services());
+            let now_silent = self.silent_nodes();
+            found.extend(now_silent.intersection(&silent).cloned());
+            silent = now_silent;
+            webhooks.troubles.store(Some(Arc::new(found)));
+        }
+    }
+
+    fn lost_services(&self) -> impl Iterator<Item = Trouble> {
+        let lost = self.subscribers.lost.names(SERVICES_MAX).into_iter();
+        lost.map(|service| Trouble {
+            kind: Kind::Service,
+            target: domain::access::Resource::service(&service).to_string(),
+            reason: String::new(),
+        })
+    }
+
+    /// Members that this node has no connection to.
+    fn silent_nodes(&self) -> BTreeSet<Trouble> {
+        let living = self.discovery.living();
+        let status = self.webhooks.log.consensus().status();
+        let members = status.raft.configuration.members.values();
+        let silent = members.filter(|member| !living.contains(&member.id.0));
+        silent
+            .map(|member| Trouble {
+                kind: Kind::Node,
+                target: format!("{} ({})", member.id.0, member.address),
+                reason: String::new(),
+            })
+            .collect()
+    }
+}
+
+/// What only this node knows: the answer to [`Question::Troubles`].
+pub(in crate::service) fn troubles_here(
+    access: &Access,
+    backups: &Backups,
+    node: &ThisNode,
+) -> BTreeSet<Trouble> {
+    let since_ms = clock::wall_ms() - REFUSED_MS;
+    let refused = access.locked_out_since(since_ms).into_iter();
+    let mut found: BTreeSet<_> = refused
+        .map(|address| Trouble {
+            kind: Kind::Login,
+            target: address,
+            reason: String::new(),
+        })
+        .collect();
+    let failure = backups.results().failure;
+    if !failure.is_empty() {
+        found.insert(Trouble {
+            kind: Kind::Backup,
+            target: node.address(),
+            reason: failure.chars().take(200).collect(),
+        });
+    }
+    found
+}
