@@ -237,7 +237,7 @@ pub struct GrpcError {
     /// True for an `ErrorResponse`, which clients throw as an exception and usually retry. False for an answer of the
     /// request's own type, which they return to the application.
     pub throws: bool,
-    /// Its text.
+    /// Text of the error.
     pub message: String,
 }
 

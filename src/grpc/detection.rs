@@ -19,7 +19,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 /// A client is disconnected if it has read nothing for this long although data are waiting for it.
 const STUCK_MAX: Duration = Duration::from_secs(300);
 /// Interval of the checks.
-const LOOK_EVERY: Duration = Duration::from_secs(3);
+const CHECK_EVERY: Duration = Duration::from_secs(3);
 
 /// What to do about a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,7 +55,7 @@ struct LivenessCheck {
 /// # Cancel safety
 /// Cancel safe.
 pub(super) async fn watch(gateway: Arc<Gateway>) {
-    let mut ticks = interval(LOOK_EVERY);
+    let mut ticks = interval(CHECK_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut asked: HashMap<Arc<str>, LivenessCheck> = HashMap::new();
     loop {
@@ -64,7 +64,7 @@ pub(super) async fn watch(gateway: Arc<Gateway>) {
         let mut gone = Gone::default();
         for client in gateway.connections.clients() {
             let before = asked.get(&client.id).copied();
-            if let Some(since) = look_at(&gateway, &client, before, &mut gone) {
+            if let Some(since) = check_client(&gateway, &client, before, &mut gone) {
                 still_asked.insert(client.id.clone(), since);
             }
         }
@@ -79,7 +79,7 @@ pub(super) async fn watch(gateway: Arc<Gateway>) {
 }
 
 /// Checks one client. Returns when it was asked, if an answer is pending.
-fn look_at(
+fn check_client(
     gateway: &Gateway,
     client: &Client,
     asked: Option<LivenessCheck>,

@@ -23,7 +23,7 @@ use domain::access::{Directory, Kind, Visible};
 use engine::clock;
 
 /// Interval of the checks for changed permissions.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const CHECK_EVERY: Duration = Duration::from_millis(500);
 
 /// Interval of the records of clients without a login.
 const NOTE_EVERY: Duration = Duration::from_secs(60);
@@ -78,7 +78,7 @@ pub(super) async fn watch(gateway: Arc<Gateway>) {
     let mut looks = 0;
     let mut noted: Option<Instant> = None;
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(CHECK_EVERY).await;
         if !access.observes() {
             noted = None;
         } else if noted.is_none_or(|noted| clock::now().saturating_duration_since(noted) >= NOTE_EVERY) {

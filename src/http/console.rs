@@ -7,12 +7,12 @@ mod cluster;
 mod files;
 mod find;
 mod follow;
-mod foresight;
 mod imports;
 mod lost;
 mod maintenance;
 mod neighbours;
 mod notes;
+mod preview;
 mod session;
 mod stages;
 mod webhooks;
@@ -26,7 +26,7 @@ pub(super) static ROWS: &[&[Route]] = &[
     files::ROWS,
     find::ROWS,
     follow::ROWS,
-    foresight::ROWS,
+    preview::ROWS,
     imports::ROWS,
     lost::ROWS,
     maintenance::ROWS,

@@ -15,13 +15,13 @@ use engine::error::{Error, Result};
 /// A request whose body has been read.
 #[derive(Debug)]
 pub(super) struct Request {
-    /// Its method.
+    /// Method of the request.
     pub method: Method,
     /// The target. For a very long request line, only the part before the `?`.
     pub uri: Uri,
-    /// Its headers.
+    /// Headers of the request.
     pub headers: HeaderMap,
-    /// Its body.
+    /// Body of the request.
     pub body: Bytes,
     /// The file of a large form. `body` then contains an empty file in its place.
     pub upload: Option<Upload>,

@@ -13,10 +13,10 @@ use engine::consensus::Handle;
 use engine::settings;
 
 /// Interval of the checks until everything is prepared.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const CHECK_EVERY: Duration = Duration::from_millis(50);
 
 /// Interval of the checks of the secrets for tokens while everything works.
-const LOOK_AT_SECRETS_EVERY: Duration = Duration::from_secs(1);
+const CHECK_SECRETS_EVERY: Duration = Duration::from_secs(1);
 
 /// Time limit for a change to be applied. After it, the next check tries again.
 const WITHIN: Duration = Duration::from_secs(10);
@@ -60,7 +60,7 @@ async fn begin(
         if directory.secret().is_some() && has_administrator {
             break;
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(CHECK_EVERY).await;
         if reader.feature_level() < ACCESS_LEVEL || !handle.status().leads() {
             continue;
         }
@@ -130,9 +130,9 @@ async fn keep_secrets(handle: &Handle, reader: &Reader, cluster: &str, settings:
         let directory = reader.access();
         let is_urgent = !is_stored && (directory.secret().is_none() || reader.feature_level() >= LEVEL_3);
         let pause = if is_urgent {
-            LOOK_EVERY
+            CHECK_EVERY
         } else {
-            LOOK_AT_SECRETS_EVERY
+            CHECK_SECRETS_EVERY
         };
         tokio::time::sleep(pause).await;
         if reader.feature_level() < LEVEL_3 {

@@ -14,7 +14,7 @@ use engine::clock;
 use engine::settings::Backups as Plan;
 
 /// Interval of the checks whether a backup is due.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const CHECK_EVERY: Duration = Duration::from_secs(1);
 
 /// Time until the next attempt after a failure.
 const AGAIN_AFTER_MS: i64 = 60_000;
@@ -24,7 +24,7 @@ pub(super) async fn make(backups: Arc<Backups>, plan: Plan) {
     let every_ms = i64::try_from(plan.every.as_millis()).unwrap_or(i64::MAX);
     let mut failed_ms = i64::MIN;
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(CHECK_EVERY).await;
         let now_ms = clock::wall_ms();
         if now_ms.saturating_sub(failed_ms) < AGAIN_AFTER_MS {
             continue;

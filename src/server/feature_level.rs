@@ -22,10 +22,10 @@ use engine::consensus::{Handle, NodeStatus};
 use engine::settings::Cluster;
 
 /// Interval of the checks. A longer one would only delay the first use of new features.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const CHECK_EVERY: Duration = Duration::from_secs(1);
 
 /// Interval after the start of a node. Programs that set up a new server use new features as soon as it is ready.
-const LOOK_AT_FIRST_EVERY: Duration = Duration::from_millis(20);
+const CHECK_AT_FIRST_EVERY: Duration = Duration::from_millis(20);
 
 /// Time after which a started node looks less often.
 const FIRST: Duration = Duration::from_secs(10);
@@ -53,7 +53,7 @@ pub(super) async fn raise(handle: Handle, reader: Arc<Reader>, peers: Arc<Peers>
     let started = clock::now();
     loop {
         let is_new = clock::now().saturating_duration_since(started) < FIRST;
-        tokio::time::sleep(if is_new { LOOK_AT_FIRST_EVERY } else { LOOK_EVERY }).await;
+        tokio::time::sleep(if is_new { CHECK_AT_FIRST_EVERY } else { CHECK_EVERY }).await;
         let level = reader.feature_level();
         let Some(next) = common_level(&handle.status(), &peers, supported).filter(|next| *next > level)
         else {

@@ -117,7 +117,7 @@ pub(super) async fn gather(
     loop {
         let mut waits_for = Vec::new();
         for address in &others {
-            match look(address, settings, token).await? {
+            match probe_node(address, settings, token).await? {
                 NodeState::Cluster => return Ok(Gathered::Member((*address).clone())),
                 NodeState::Nothing => {}
                 NodeState::Silence(why) => waits_for.push(format!("{address} ({why})")),
@@ -157,7 +157,7 @@ fn log_state(next_log: &mut Instant, waits_for: &[String], is_first: bool) {
     }
 }
 
-async fn look(
+async fn probe_node(
     address: &str,
     settings: &settings::Cluster,
     token: &ClusterToken,

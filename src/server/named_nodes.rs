@@ -15,10 +15,10 @@ use engine::consensus::Handle;
 use engine::settings::Cluster;
 
 /// Interval of the checks.
-const LOOK_EVERY: Duration = Duration::from_secs(60);
+const CHECK_EVERY: Duration = Duration::from_secs(60);
 
 /// Time until the first check, in which a leader is found.
-const LOOK_FIRST: Duration = Duration::from_secs(3);
+const CHECK_FIRST: Duration = Duration::from_secs(3);
 
 /// Time limit for the connection to one node.
 const ASK_WITHIN: Duration = Duration::from_secs(3);
@@ -31,7 +31,7 @@ pub(super) async fn watch(handle: Handle, token: ClusterToken, settings: Cluster
     }
     let credentials = Credentials::new(token, Kind::Operator, Identity::operator());
     let mut logged = None;
-    let mut pause = LOOK_FIRST;
+    let mut pause = CHECK_FIRST;
     loop {
         tokio::time::sleep(pause).await;
         let status = handle.status();
@@ -55,7 +55,7 @@ pub(super) async fn watch(handle: Handle, token: ClusterToken, settings: Cluster
             logged.clone_from(&found);
         }
         peers.warnings.set_misled(found);
-        pause = LOOK_EVERY;
+        pause = CHECK_EVERY;
     }
 }
 

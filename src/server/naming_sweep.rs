@@ -16,7 +16,7 @@ use engine::consensus::Handle;
 use engine::discovery::{Discovery, Readiness};
 
 /// Interval of the checks.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
+const CHECK_EVERY: Duration = Duration::from_secs(10);
 /// Time for which unused settings are kept, in ms (Nacos: `empty-service.expired-time`).
 const KEPT_MS: u64 = 60_000;
 /// Time limit for a removal to be applied. After it, the next check tries again.
@@ -31,7 +31,7 @@ struct Idle<T>(HashMap<T, (u64, Index)>);
 impl<T: Clone + Eq + Hash> Idle<T> {
     /// Updates the list with the items that are unused now. Returns those that have been unused and unchanged for long
     /// enough.
-    fn look(&mut self, now_ms: u64, idle: Vec<(T, Index)>) -> Vec<(T, Index)> {
+    fn update(&mut self, now_ms: u64, idle: Vec<(T, Index)>) -> Vec<(T, Index)> {
         let mut since = HashMap::with_capacity(idle.len());
         let mut due = Vec::new();
         for (thing, changed) in idle {
@@ -63,7 +63,7 @@ pub(super) async fn sweep(
     let mut services = Idle(HashMap::new());
     let mut instances = Idle(HashMap::new());
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(CHECK_EVERY).await;
         // Before the registry knows all instances, services would wrongly appear to be empty.
         if !handle.status().leads() || discovery.readiness() != Readiness::Ready {
             services.forget();
@@ -74,8 +74,8 @@ pub(super) async fn sweep(
         let found = tokio::task::spawn_blocking(move || find(&state, &registry, keep_services)).await;
         let Ok(Some((empty, gone))) = found else { continue };
         let now_ms = discovery.now_ms();
-        let empty = services.look(now_ms, empty);
-        let gone = instances.look(now_ms, gone);
+        let empty = services.update(now_ms, empty);
+        let gone = instances.update(now_ms, gone);
         propose(&handle, empty, gone).await;
     }
 }
@@ -155,14 +155,14 @@ mod tests {
     fn a_minute_of_no_use_counts_from_the_newest_change() {
         let mut idle = Idle(HashMap::new());
         let one = |index| vec![("a", Index(index))];
-        assert_eq!(idle.look(0, one(1)), []);
-        assert_eq!(idle.look(59_999, one(1)), []);
-        assert_eq!(idle.look(60_000, one(1)), one(1));
-        assert_eq!(idle.look(60_001, one(2)), [], "changed");
-        assert_eq!(idle.look(120_000, vec![]), [], "of use again");
-        assert_eq!(idle.look(130_000, one(2)), []);
-        assert_eq!(idle.look(190_000, one(2)), one(2));
+        assert_eq!(idle.update(0, one(1)), []);
+        assert_eq!(idle.update(59_999, one(1)), []);
+        assert_eq!(idle.update(60_000, one(1)), one(1));
+        assert_eq!(idle.update(60_001, one(2)), [], "changed");
+        assert_eq!(idle.update(120_000, vec![]), [], "of use again");
+        assert_eq!(idle.update(130_000, one(2)), []);
+        assert_eq!(idle.update(190_000, one(2)), one(2));
         idle.forget();
-        assert_eq!(idle.look(200_000, one(2)), []);
+        assert_eq!(idle.update(200_000, one(2)), []);
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use raft::NodeId;
 
 use super::health_checks::Checks;
-use super::{blocking, discovery, lock_ends, naming_sweep};
+use super::{blocking, discovery, lock_expiry, naming_sweep};
 use crate::grpc::Connections;
 use crate::service::ai::index::McpIndex;
 use crate::service::ai::resources::AppliedResources;
@@ -121,7 +121,7 @@ impl Observers {
     pub(super) fn start(&self, handle: &Handle, reader: &Arc<Reader>, settings: &Naming, node: &Shutdown) {
         node.spawn_while_running(Arc::clone(&self.config_push).run());
         self.checks.clone().start(handle.clone(), node);
-        node.spawn_while_running(lock_ends::end(handle.clone(), Arc::clone(&self.locks)));
+        node.spawn_while_running(lock_expiry::end(handle.clone(), Arc::clone(&self.locks)));
         node.spawn_while_running(naming_sweep::sweep(
             handle.clone(),
             Arc::clone(reader),

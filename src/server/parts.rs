@@ -8,14 +8,14 @@ use tokio::net::UdpSocket;
 use super::observers::Observers;
 use super::peer_connections::PeerConnections;
 use super::ports::Ports;
-use super::{Tuning, access, backups, errands};
+use super::{Tuning, access, backups, local_commands};
 use crate::service::access::Access;
 use crate::service::access::company::CompanyLogins;
 use crate::service::ai::AiRegistry;
 use crate::service::backup::Backups;
 use crate::service::clients::Clients;
 use crate::service::cluster::Cluster;
-use crate::service::cluster::ends::Notices;
+use crate::service::cluster::expiry::Notices;
 use crate::service::config::Configs;
 use crate::service::follow::{self, Follow, FollowerParts};
 use crate::service::imports::{Importer, Jobs};
@@ -106,14 +106,14 @@ pub(super) fn services(from: &Foundation<'_>, company: CompanyLogins) -> Arc<Ser
 
 fn operation(from: &Foundation<'_>, shared: &Shared) -> Operation {
     let settings = &from.settings.operation;
-    let way = webhooks::Way {
+    let egress = webhooks::Egress {
         guard: Guard::new(settings.webhook_networks.clone(), vec![1..=u16::MAX]),
         proxy: settings.http_proxy.as_ref().map(|url| url.expose().to_owned()),
     };
     Operation {
         backups: Arc::new(Backups::new(shared, &from.settings.storage)),
         metrics: Arc::clone(&shared.metrics),
-        webhooks: Arc::new(Webhooks::new(shared, Arc::clone(&from.observers.board), way)),
+        webhooks: Arc::new(Webhooks::new(shared, Arc::clone(&from.observers.board), egress)),
     }
 }
 
@@ -232,7 +232,7 @@ pub(super) async fn start(
         Arc::clone(&services.node),
         settings.access.clone(),
     ));
-    stopping.spawn_while_running(errands::follow(
+    stopping.spawn_while_running(local_commands::serve(
         Arc::clone(&services.access),
         settings.storage.dir.clone(),
     ));

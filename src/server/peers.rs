@@ -16,7 +16,7 @@ pub(super) use self::membership::is_loopback;
 use self::membership::too_old;
 use self::warnings::Warnings;
 use crate::service::Services;
-use crate::service::cluster::ends::Notice;
+use crate::service::cluster::expiry::Notice;
 use domain::state::Reader;
 use engine::cluster::{
     BoxFuture, Call, CallReply, Identity, Kind, Local, PeerIdentity, PeerService, Presence, Refused,

@@ -11,7 +11,7 @@ use engine::clock;
 use engine::consensus::Handle;
 
 /// Interval of the checks, which is also the maximum delay.
-const LOOK_EVERY: Duration = Duration::from_secs(2);
+const CHECK_EVERY: Duration = Duration::from_secs(2);
 /// Time limit for a change to be applied. After it, the next check tries again.
 const WITHIN: Duration = Duration::from_secs(10);
 /// The author of these changes in the audit log.
@@ -20,7 +20,7 @@ const AUTHOR: &str = "rnacos";
 /// Makes the changes when they are due. Ends with its task.
 pub(super) async fn put_back(handle: Handle, reader: Arc<Reader>) {
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(CHECK_EVERY).await;
         if !handle.status().leads() {
             continue;
         }

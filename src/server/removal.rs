@@ -25,11 +25,11 @@ use engine::cluster::{Call, CallReply, StatusReport, Transport};
 use engine::consensus::{Handle, NodeStatus};
 
 /// Interval of the checks. An ordinary election takes less time.
-const LOOK_EVERY: Duration = Duration::from_millis(1_500);
+const CHECK_EVERY: Duration = Duration::from_millis(1_500);
 
 /// Interval for a node that has not had a leader since it started. A member hears from the leader within two heartbeats
 /// after its first connection. A node that was removed while it was stopped should not serve outdated data for long.
-const LOOK_FIRST: Duration = Duration::from_millis(250);
+const CHECK_FIRST: Duration = Duration::from_millis(250);
 
 /// Time limit for asking one member.
 const ASK_WITHIN: Duration = Duration::from_secs(1);
@@ -67,12 +67,12 @@ struct Sighting {
 pub(super) async fn watch(handle: Handle, transport: Transport, removal: watch::Sender<Option<Removal>>) {
     let mut sighting = None;
     let mut was_alone = false;
-    let mut pause = LOOK_FIRST;
+    let mut pause = CHECK_FIRST;
     loop {
         tokio::time::sleep(pause).await;
         let status = handle.status();
         if status.leader().is_some() {
-            pause = LOOK_EVERY;
+            pause = CHECK_EVERY;
             (sighting, was_alone) = (None, false);
             continue;
         }

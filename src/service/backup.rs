@@ -45,7 +45,7 @@ pub struct Backups {
 pub struct BackupResults {
     /// Start of the newest backup that was verified by reading it again, ms since 1970; 0: none.
     pub good_ms: i64,
-    /// Its size in bytes.
+    /// The backup's size in bytes.
     pub bytes: u64,
     /// Number of failed backups since the start of the server.
     pub failures: u64,

@@ -1,7 +1,7 @@
 //! Members of the cluster, their health and their load, as this node sees them.
 
 pub(super) mod agreement;
-pub mod ends;
+pub mod expiry;
 pub mod health;
 pub mod members;
 pub mod nodes;
@@ -12,7 +12,7 @@ use std::sync::Arc;
 use raft::Index;
 
 use self::agreement::Agreement;
-use self::ends::Notices;
+use self::expiry::Notices;
 use self::trends::Trends;
 use super::clients::Clients;
 use super::log::ReplicatedLog;

@@ -3,10 +3,10 @@
 pub mod arrival;
 mod bugs;
 pub mod find;
-pub mod foresight;
 mod history;
 pub mod listen;
 mod listening;
+pub mod preview;
 pub mod quota;
 mod request;
 pub mod stages;
@@ -315,7 +315,7 @@ impl Configs {
         };
         match rule.impossible_address() {
             Some(wrong) if !is_known() => Err(Error::Invalid(format!(
-                "'{wrong}' is no IP address: enter addresses such as 10.0.0.7, separated by commas"
+                "'{wrong}' is not an IP address: enter addresses such as 10.0.0.7, separated by commas"
             ))),
             _ => Ok(()),
         }

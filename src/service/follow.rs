@@ -93,9 +93,9 @@ pub struct Status {
 pub struct LostContent {
     /// Namespace of the config.
     pub namespace_id: String,
-    /// Its group.
+    /// Group of the config.
     pub group_name: String,
-    /// Its data id.
+    /// Data id of the config.
     pub data_id: String,
     /// MD5 of the content.
     pub md5: String,

@@ -40,7 +40,7 @@ const BATCH: usize = 20;
 /// Maximum number of names that are accepted from a client for a pattern. Further ones are ignored.
 const KNOWN_MAX: usize = 2 * MATCHES_MAX;
 /// Maximum number of searches for the matches of a pattern if each becomes outdated because of many changes.
-const LOOKS_MAX: usize = 10;
+const SEARCHES_MAX: usize = 10;
 /// As for watches of configs.
 const PROOF_WITHIN: Duration = Duration::from_secs(10);
 const PROOF_REST: Duration = Duration::from_millis(100);
@@ -101,7 +101,7 @@ pub enum PatternWatchResult {
 }
 
 /// Sends pushes about patterns to a client.
-pub trait FuzzyCourier: Sized {
+pub trait FuzzyPusher: Sized {
     /// Sends a push when the future is first polled. Completes with true if the client has acknowledged it.
     fn carry(&self, push: FuzzyNotice) -> impl Future<Output = bool> + Send + 'static + use<Self>;
 }
@@ -157,11 +157,11 @@ impl Services {
             asked,
         };
         let text: Arc<str> = text.into();
-        let Some(must_look) = watch.register(&text, &said.pattern, visible) else {
+        let Some(must_search) = watch.register(&text, &said.pattern, visible) else {
             return Ok(PatternWatchResult::TooMany);
         };
-        if must_look {
-            self.look::<K>(&text, &said.pattern).await?;
+        if must_search {
+            self.search::<K>(&text, &said.pattern).await?;
         }
         let is_over = watch.push.matched(&text).is_some_and(|(_, over)| over);
         watch.say(text, said);
@@ -174,12 +174,12 @@ impl Services {
 
     /// Searches for the matches of a pattern on a thread that may block, because it may visit every name of the
     /// namespace.
-    async fn look<K: Watchable>(self: &Arc<Self>, text: &str, pattern: &FuzzyPattern) -> Result<()> {
-        let Some(began) = K::push(self).begin_search(text) else {
+    async fn search<K: Watchable>(self: &Arc<Self>, text: &str, pattern: &FuzzyPattern) -> Result<()> {
+        let Some(began) = K::push(self).begin_look(text) else {
             return Ok(());
         };
         let (services, pattern) = (Arc::clone(self), pattern.clone());
-        let found = tokio::task::spawn_blocking(move || K::look(&services, &pattern));
+        let found = tokio::task::spawn_blocking(move || K::find_matches(&services, &pattern));
         let found = found.await.map_err(|panic| Error::Internal(panic.to_string()))?;
         K::push(self).found(text, began, found);
         Ok(())
@@ -192,7 +192,7 @@ impl Services {
     pub async fn notify_fuzzy<K: Watchable>(
         self: &Arc<Self>,
         watch: &FuzzyWatch<K>,
-        courier: &impl FuzzyCourier,
+        pusher: &impl FuzzyPusher,
     ) {
         let mut teller = Teller::default();
         let mut under_way = RunningPushes::default();
@@ -200,7 +200,7 @@ impl Services {
             while let Some((subject, _)) = teller.outbox.take() {
                 let exists = |key: &K| K::exists(self, key);
                 match teller.notice(&subject, exists) {
-                    Some((notice, sent)) => under_way.add((subject, sent), courier.carry(notice)),
+                    Some((notice, sent)) => under_way.add((subject, sent), pusher.carry(notice)),
                     None => teller.outbox.drop_sent(&subject),
                 }
             }
@@ -274,11 +274,11 @@ impl Services {
         text: &str,
         pattern: &FuzzyPattern,
     ) -> Option<BTreeSet<K>> {
-        for _ in 0..LOOKS_MAX {
+        for _ in 0..SEARCHES_MAX {
             if let Some((keys, _)) = K::push(self).matched(text) {
                 return Some(keys);
             }
-            self.look::<K>(text, pattern).await.ok()?;
+            self.search::<K>(text, pattern).await.ok()?;
         }
         K::push(self).matched(text).map(|(keys, _)| keys)
     }
@@ -304,7 +304,7 @@ impl<K: Named> FuzzyWatch<K> {
             return None;
         }
         let watched = self.push.watch(text, pattern, self.number, &self.watcher);
-        let must_look = watched.ok()?;
+        let must_search = watched.ok()?;
         let wanted = wanted.patterns.entry(Arc::clone(text));
         let wanted = wanted.or_insert_with(|| WantedPattern {
             said: None,
@@ -312,7 +312,7 @@ impl<K: Named> FuzzyWatch<K> {
             is_changed: false,
         });
         wanted.see(visible);
-        Some(must_look)
+        Some(must_search)
     }
 
     fn say(&self, text: Arc<str>, said: Said<K>) {

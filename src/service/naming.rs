@@ -150,7 +150,7 @@ impl NewInstance<'_> {
 /// The instance that a client deregisters.
 #[derive(Clone, Debug)]
 pub struct Leaving {
-    /// Its address and cluster. If it is not in this cluster, it is looked for in all others.
+    /// The instance's address and cluster. If it is not in this cluster, it is looked for in all others.
     pub endpoint: Endpoint,
     /// The kind that the client has given, if any. If it is wrong, nothing happens, as recorded from Nacos.
     pub kind: Option<Kind>,

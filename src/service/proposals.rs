@@ -50,7 +50,7 @@ pub struct Proposals {
 pub struct ProposedText {
     /// `None`: the config is removed.
     pub content: Option<String>,
-    /// Its type.
+    /// Type of the config.
     pub r#type: Option<&'static str>,
     /// The published text; `None`: there is none.
     pub live: Option<String>,
@@ -208,16 +208,16 @@ impl Proposals {
             _ => None,
         };
         Ok(ProposedText {
-            content: publish.map(|publish| shown(&publish.content)),
+            content: publish.map(|publish| lossy_text(&publish.content)),
             r#type: publish.map(|publish| publish.kind.as_str()),
             is_outdated: match step.expected {
                 Expected::Anything => false,
                 Expected::Nothing => live_md5.is_some(),
                 Expected::Content(md5) => live_md5 != Some(md5),
             },
-            live: live.map(|(_, content)| shown(&content)),
+            live: live.map(|(_, content)| lossy_text(&content)),
             live_md5: live_md5.map(|md5| md5.to_string()).unwrap_or_default(),
-            base: base.map(|content| shown(&content)),
+            base: base.map(|content| lossy_text(&content)),
             attributes: publish.map(|publish| ProposedAttributes::of(publish)),
             changed_attributes: publish
                 .map_or_else(Vec::new, |publish| attributes::changes(&self.state, publish)),
@@ -327,7 +327,7 @@ pub(super) fn proposal_in(target: &str) -> Option<u64> {
     behind.split(' ').next()?.parse().ok()
 }
 
-fn shown(content: &[u8]) -> String {
+fn lossy_text(content: &[u8]) -> String {
     String::from_utf8_lossy(content).into_owned()
 }
 

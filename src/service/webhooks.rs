@@ -1,7 +1,7 @@
 //! Webhooks: other systems are told of changes.
 //!
 //! ```text
-//!  audit rows ──▶ Courier (one for each hook, on the leader): what the hook wants, gathered ──▶ one signed message at a time
+//!  audit rows ──▶ Delivery (one for each hook, on the leader): what the hook wants, gathered ──▶ one signed message at a time
 //!                    │                                                                                │
 //!                    └── position, at most every 10 s ◀── answered ───────────────────────────────────┘
 //! ```
@@ -13,12 +13,12 @@
 //! Hooks and positions are stored among the switches of the replicated state, with names that begin with `webhook`. Addresses
 //! are secrets, because those of chat programs contain a token: only their host is ever shown.
 
-mod courier;
-mod forms;
+mod delivery;
+mod format;
 mod hook;
 mod message;
 mod monitor;
-mod post;
+mod sender;
 mod troubles;
 
 use std::collections::BTreeSet;
@@ -28,14 +28,14 @@ use arc_swap::ArcSwapOption;
 use rand::RngExt as _;
 use serde::Serialize;
 
-pub use self::courier::deliver;
-pub use self::forms::Form;
+pub use self::delivery::deliver;
+pub use self::format::Format;
 pub use self::hook::{Filter, Hook, Kind};
 use self::hook::{Progress, hook_switch, progress_switch};
 pub use self::monitor::Monitor;
 pub(super) use self::monitor::troubles_here;
-pub use self::post::Way;
-use self::post::{Answered, Post};
+pub use self::sender::Egress;
+use self::sender::{ReceiverAnswer, Sender};
 pub(super) use self::troubles::Trouble;
 use super::log::ReplicatedLog;
 use super::naming::switches::Board;
@@ -60,7 +60,7 @@ pub struct Webhooks {
     state: Arc<Reader>,
     board: Arc<Board>,
     node: Arc<ThisNode>,
-    way: Way,
+    egress: Egress,
     /// What is wrong at present; `None` before the leader has looked.
     troubles: ArcSwapOption<BTreeSet<Trouble>>,
 }
@@ -68,15 +68,15 @@ pub struct Webhooks {
 /// A hook as it is shown: without its address and secret.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct ShownHook {
-    /// Its number.
+pub struct HookStatus {
+    /// Number of the webhook.
     pub number: u32,
-    /// Its name.
+    /// Name of the webhook.
     pub name: String,
     /// Host of its address.
     pub host: String,
     /// Format of the messages.
-    pub form: Form,
+    pub form: Format,
     /// What it is told.
     #[serde(flatten)]
     pub filter: Filter,
@@ -97,14 +97,14 @@ pub struct ShownHook {
 /// A new or changed hook. What is `None` stays as it is.
 #[derive(Clone, Debug, Default)]
 pub struct HookChange {
-    /// Its name.
+    /// Name of the webhook.
     pub name: Option<String>,
     /// Address of the receiver.
     pub url: Option<String>,
-    /// Secret for signatures. A new hook in the plain form gets one if there is none.
+    /// Secret for signatures. A new hook in the plain format gets one if there is none.
     pub secret: Option<String>,
     /// Format of the messages.
-    pub form: Option<Form>,
+    pub form: Option<Format>,
     /// What it is told.
     pub filter: Option<Filter>,
     /// Whether it is told anything.
@@ -113,13 +113,13 @@ pub struct HookChange {
 
 impl Webhooks {
     /// Creates this part of the services. `board` holds the hooks.
-    pub fn new(shared: &Shared, board: Arc<Board>, way: Way) -> Webhooks {
+    pub fn new(shared: &Shared, board: Arc<Board>, egress: Egress) -> Webhooks {
         Webhooks {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             board,
             node: Arc::clone(&shared.node),
-            way,
+            egress,
             troubles: ArcSwapOption::empty(),
         }
     }
@@ -128,17 +128,17 @@ impl Webhooks {
     ///
     /// # Errors
     /// The tables cannot be read.
-    pub fn all(&self) -> Result<Vec<ShownHook>> {
+    pub fn all(&self) -> Result<Vec<HookStatus>> {
         let end = self.state.audit_since(u64::MAX, 0).map_err(unreadable)?.next;
         let numbered = (1..=HOOKS_MAX).filter_map(|number| Some((number, self.hook(number)?)));
         Ok(numbered
-            .map(|(number, hook)| self.shown(number, hook, end))
+            .map(|(number, hook)| self.status(number, hook, end))
             .collect())
     }
 
-    fn shown(&self, number: u32, hook: Hook, end: u64) -> ShownHook {
+    fn status(&self, number: u32, hook: Hook, end: u64) -> HookStatus {
         let progress = self.progress(number);
-        ShownHook {
+        HookStatus {
             number,
             host: hook.host(),
             name: hook.name,
@@ -200,9 +200,9 @@ impl Webhooks {
             ..Hook::default()
         };
         hook.change(change)?;
-        hook.check_address(&self.way.guard)?;
-        if hook.form == Form::Plain && hook.secret.is_empty() {
-            hook.secret = post::new_secret(rand::rng().random());
+        hook.check_address(&self.egress.guard)?;
+        if hook.form == Format::Plain && hook.secret.is_empty() {
+            hook.secret = sender::new_secret(rand::rng().random());
         }
         self.begin_now(number, 0).await?;
         self.store(number, Some(&hook)).await?;
@@ -238,7 +238,7 @@ impl Webhooks {
         let has_moved = change.url.is_some();
         hook.change(change)?;
         if has_moved {
-            hook.check_address(&self.way.guard)?;
+            hook.check_address(&self.egress.guard)?;
         }
         if hook.is_on && !was_on {
             // It is not told what happened while it was off.
@@ -281,10 +281,10 @@ impl Webhooks {
     ///
     /// # Errors
     /// There is none with this number. A receiver that does not answer is no error.
-    pub async fn test(&self, number: u32) -> Result<Answered> {
+    pub async fn test(&self, number: u32) -> Result<ReceiverAnswer> {
         let hook = self.known(number)?;
         let message = message::test(&self.node, clock::wall_ms());
-        Ok(Post::new(&hook, &self.way).send(&message).await)
+        Ok(Sender::new(&hook, &self.egress).send(&message).await)
     }
 
     fn known(&self, number: u32) -> Result<Hook> {

@@ -22,7 +22,7 @@ use crate::grpc::guard::{self, Check};
 use crate::grpc::rights::Rights;
 use crate::service::access::Needs;
 use crate::service::access::review::Reviewed;
-use crate::service::fuzzy::{FuzzyCourier, FuzzyNotice, FuzzyWatch, PatternWatchResult};
+use crate::service::fuzzy::{FuzzyNotice, FuzzyPusher, FuzzyWatch, PatternWatchResult};
 use domain::access::Visible;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 
@@ -167,13 +167,13 @@ impl<K: Wording> Watching<K> {
         client.extension(|| {
             let watch = Arc::new(call.services().open_fuzzy_watch::<K>());
             let (alive, gone) = oneshot::channel::<Infallible>();
-            let courier = ToClient(Arc::clone(client), PhantomData::<fn() -> K>);
+            let pusher = ToClient(Arc::clone(client), PhantomData::<fn() -> K>);
             let (services, watched) = (Arc::clone(call.services()), Arc::clone(&watch));
             call.tasks().spawn_while_running(async move {
                 tokio::select! {
                     _ = gone => {}
-                    () = services.notify_fuzzy(&watched, &courier) => {
-                        let client = &courier.0;
+                    () = services.notify_fuzzy(&watched, &pusher) => {
+                        let client = &pusher.0;
                         tracing::info!(remote = %client.remote, "a fuzzy watch was never acknowledged: the client is disconnected");
                         client.close();
                     }
@@ -190,7 +190,7 @@ impl<K: Wording> Watching<K> {
 /// Sends notifications over the client's stream, with the messages for `K`.
 struct ToClient<K>(Arc<Client>, PhantomData<fn() -> K>);
 
-impl<K: Wording> FuzzyCourier for ToClient<K> {
+impl<K: Wording> FuzzyPusher for ToClient<K> {
     fn carry(&self, notice: FuzzyNotice) -> impl Future<Output = bool> + Send + 'static + use<K> {
         let client = Arc::clone(&self.0);
         async move {

@@ -34,7 +34,7 @@ pub(super) static ROWS: &[Route] = twins! {
 };
 
 /// A version as lists show it.
-fn shown(summary: &Summary, version: &str, state: State) -> Value {
+fn version_json(summary: &Summary, version: &str, state: State) -> Value {
     let detail = summary.version(version).unwrap_or_default();
     let since = summary.hidden_since(version).map(Value::from);
     let since = since.or_else(|| detail.get("release_date").cloned());
@@ -55,7 +55,7 @@ fn versions(call: Call<'_>) -> Result<Answer> {
     let all = summary.states();
     let all = all.filter(|(_, state)| wanted.is_none_or(|wanted| wanted == state.as_str()));
     let all: Vec<_> = all
-        .map(|(version, state)| shown(&summary, version, state))
+        .map(|(version, state)| version_json(&summary, version, state))
         .collect();
     call.reply(PageJson::from(page.part_of(all)))
 }
@@ -157,7 +157,7 @@ fn turn(call: &Call<'_>, version: Option<&str>, turn: McpTurn) -> Result<Answer>
             .await?;
         let summary = services.ai.mcp.summary(&namespace, named(&name))?;
         let state = summary.state(&version).unwrap_or(State::Offline);
-        Ok(shown(&summary, &version, state))
+        Ok(version_json(&summary, &version, state))
     })
 }
 
@@ -196,7 +196,7 @@ fn redraft(call: Call<'_>) -> Result<Answer> {
 /// Replaces the labels. They name published versions.
 fn set_labels(call: Call<'_>) -> Result<Answer> {
     let labels: BTreeMap<String, String> = serde_json::from_str(required(&call.params, "labels")?)
-        .map_err(|error| Error::Invalid(format!("labels is no JSON object of texts: {error}")))?;
+        .map_err(|error| Error::Invalid(format!("labels is not a JSON object of texts: {error}")))?;
     let (namespace, name) = server(&call, Action::Write)?;
     let summary = call.services.ai.mcp.summary(&namespace, named(&name))?;
     let wrong = labels

@@ -41,7 +41,7 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// A node in the format of Nacos (`Member`). Tools read address, state and version. Raft groups are left out, because
 /// this server has no named ones.
-fn shown(node: &Node) -> Value {
+fn node_json(node: &Node) -> Value {
     let (ip, port) = node.address.rsplit_once(':').unwrap_or((&node.address, ""));
     let port: u16 = port.parse().unwrap_or_default();
     json!({
@@ -65,7 +65,7 @@ fn state_name(node: &Node) -> &'static str {
 }
 
 /// All nodes, and this one.
-async fn look(services: &Services) -> Result<(Vec<Node>, Node)> {
+async fn all_and_this(services: &Services) -> Result<(Vec<Node>, Node)> {
     let (nodes, address) = (services.cluster.nodes().await, services.node.address());
     let own = nodes.iter().find(|node| node.address == address).cloned();
     let own = own.ok_or_else(|| Error::Internal(format!("the node {address} does not know itself")))?;
@@ -75,8 +75,8 @@ async fn look(services: &Services) -> Result<(Vec<Node>, Node)> {
 fn own(call: Call<'_>) -> Result<Answer> {
     let services = Arc::clone(call.services);
     call.reply_later(async move {
-        let (_, own) = look(&services).await?;
-        Ok(shown(&own))
+        let (_, own) = all_and_this(&services).await?;
+        Ok(node_json(&own))
     })
 }
 
@@ -116,15 +116,15 @@ fn nodes(call: Call<'_>) -> Result<Answer> {
     };
     let services = Arc::clone(call.services);
     call.reply_later(async move {
-        let (nodes, _) = look(&services).await?;
-        Ok(nodes.iter().filter(wanted).map(shown).collect::<Vec<_>>())
+        let (nodes, _) = all_and_this(&services).await?;
+        Ok(nodes.iter().filter(wanted).map(node_json).collect::<Vec<_>>())
     })
 }
 
 fn addresses(call: Call<'_>) -> Result<Answer> {
     let services = Arc::clone(call.services);
     call.reply_later(async move {
-        let (nodes, _) = look(&services).await?;
+        let (nodes, _) = all_and_this(&services).await?;
         Ok(nodes.into_iter().map(|node| node.address).collect::<Vec<_>>())
     })
 }

@@ -35,7 +35,7 @@ fn scope(call: &Call<'_>) -> Option<Scope> {
 }
 
 /// A quota, with the field names for group and namespace of the API version.
-fn shown(scope: &Scope, (quota, usage): (Quota, usize), names: [&str; 2]) -> Value {
+fn quota_json(scope: &Scope, (quota, usage): (Quota, usize), names: [&str; 2]) -> Value {
     let mut shown = serde_json::to_value(quota).unwrap_or_default();
     let [group, namespace] = names;
     let of = match scope {
@@ -65,7 +65,11 @@ fn get_v1(call: Call<'_>) -> Result<Answer> {
     };
     Ok(Answer::blocking(call.services, move |services| {
         let found = services.configs.quota(&scope);
-        Ok(coded_v1(200, None, shown(&scope, found, ["group", "tenant"])))
+        Ok(coded_v1(
+            200,
+            None,
+            quota_json(&scope, found, ["group", "tenant"]),
+        ))
     }))
 }
 
@@ -75,7 +79,7 @@ fn get_v3(call: Call<'_>) -> Result<Answer> {
     };
     call.reply_blocking(move |services| {
         let found = services.configs.quota(&scope);
-        Ok(shown(&scope, found, ["groupName", "namespaceId"]))
+        Ok(quota_json(&scope, found, ["groupName", "namespaceId"]))
     })
 }
 

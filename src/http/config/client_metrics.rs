@@ -28,7 +28,10 @@ fn of_node(call: Call<'_>) -> Result<Answer> {
     let (metered, dialect) = (allowed(&call)?, call.route.dialect);
     let services = Arc::clone(call.services);
     Ok(Answer::later(async move {
-        Ok(shown(dialect, services.clients.metrics_here(&metered).await))
+        Ok(reports_reply(
+            dialect,
+            services.clients.metrics_here(&metered).await,
+        ))
     }))
 }
 
@@ -41,11 +44,11 @@ fn of_cluster(call: Call<'_>) -> Result<Answer> {
         if dialect == Dialect::V3 {
             reports.insert("complete".to_owned(), is_complete.into());
         }
-        Ok(shown(dialect, reports))
+        Ok(reports_reply(dialect, reports))
     }))
 }
 
-fn shown(dialect: Dialect, reports: impl Serialize) -> Reply {
+fn reports_reply(dialect: Dialect, reports: impl Serialize) -> Reply {
     match dialect {
         // Unlike other JSON below `/v1/cs`, this has no charset.
         Dialect::V1Config => reply::json(JSON, &reports),

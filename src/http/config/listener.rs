@@ -214,7 +214,7 @@ struct ListenersJson {
 }
 
 /// Listening clients of a config (`config`), or configs of a client (`ip`), in the format of the API version.
-fn shown(dialect: Dialect, kind: &'static str, found: BTreeMap<String, String>) -> Reply {
+fn listeners_reply(dialect: Dialect, kind: &'static str, found: BTreeMap<String, String>) -> Reply {
     match dialect {
         Dialect::V3 => dialect.reply(json!({"queryType": kind, "listenersStatus": found})),
         _ => dialect.reply(ListenersJson {
@@ -233,7 +233,7 @@ fn of_config(call: Call<'_>) -> Result<Answer> {
             true => services.configs.listeners.listeners_of(&key),
             false => services.configs.listeners.listeners_everywhere(&key).await,
         };
-        Ok(shown(dialect, "config", addresses(found)))
+        Ok(listeners_reply(dialect, "config", addresses(found)))
     }))
 }
 
@@ -274,7 +274,7 @@ fn of_address(call: Call<'_>) -> Result<Answer> {
             .into_iter()
             .filter(|(key, _)| all || key.namespace() == namespace.as_str())
             .filter(|(key, _)| rights.permit(&Resource::config(key), Action::Read).is_ok());
-        Ok(shown(dialect, "ip", group_keys(found)))
+        Ok(listeners_reply(dialect, "ip", group_keys(found)))
     }))
 }
 

@@ -148,7 +148,7 @@ fn time(call: &Call<'_>, at_ms: i64) -> Result<Time> {
 /// change it. With a time, the permission to write is needed.
 fn save(call: Call<'_>) -> Result<Answer> {
     let body: SaveJson = serde_json::from_slice(&call.request.body)
-        .map_err(|error| Error::Invalid(format!("the body is no JSON object with changes: {error}")))?;
+        .map_err(|error| Error::Invalid(format!("the body is not a JSON object with changes: {error}")))?;
     if body.changes.is_empty() == body.rules.is_none() {
         return Err(Error::Invalid(
             "a proposal has changes of configs, or rules for approvals".to_owned(),
@@ -281,7 +281,7 @@ fn rules(call: Call<'_>) -> Result<Answer> {
 fn set_rules(call: Call<'_>) -> Result<Answer> {
     let namespace = namespace(&call)?;
     let rules = serde_json::from_str(call.params.required("rules")?)
-        .map_err(|error| Error::Invalid(format!("rules is no JSON list: {error}")))?;
+        .map_err(|error| Error::Invalid(format!("rules is not a JSON list: {error}")))?;
     let wanted = ProposedRules {
         namespace_id: namespace.as_public_str().to_owned(),
         rules,

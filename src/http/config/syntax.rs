@@ -36,7 +36,7 @@ fn set(call: Call<'_>) -> Result<Answer> {
         mode: Mode::from_name(mode)
             .ok_or_else(|| Error::Invalid(format!("mode '{mode}' is neither off, warn nor refuse")))?,
         patterns: serde_json::from_str(patterns.unwrap_or("[]"))
-            .map_err(|error| Error::Invalid(format!("patterns is no JSON list: {error}")))?,
+            .map_err(|error| Error::Invalid(format!("patterns is not a JSON list: {error}")))?,
     };
     let services = Arc::clone(call.services);
     call.done_after(

@@ -66,7 +66,7 @@ impl ChangeJson {
             Some("") => Expected::Nothing,
             Some(text) => {
                 let md5 = Md5::from_hex(text);
-                Expected::Content(md5.ok_or_else(|| Error::Invalid(format!("{text:?} is no MD5")))?)
+                Expected::Content(md5.ok_or_else(|| Error::Invalid(format!("{text:?} is not an MD5")))?)
             }
         })
     }
@@ -131,7 +131,7 @@ impl ChangeJson {
 fn change_together(mut call: Call<'_>) -> Result<Answer> {
     let changes = call.params.take("changes").filter(|text| !text.trim().is_empty());
     let changes: Vec<ChangeJson> = serde_json::from_str(&changes.ok_or(Error::missing("changes"))?)
-        .map_err(|error| Error::Invalid(format!("changes is no JSON list of changes: {error}")))?;
+        .map_err(|error| Error::Invalid(format!("changes is not a JSON list of changes: {error}")))?;
     let (caller, configs) = (call.caller(), &call.services.configs);
     let namespace = names::config(&call.params).namespace;
     let message = call.params.any(&["message", "publishMessage", "changeMessage"]);

@@ -277,8 +277,9 @@ pub(super) fn clone(call: Call<'_>) -> Result<Answer> {
     let (source, into) = from_and_to(&call.params, call.route.dialect);
     let into = valid(Some(into.ok_or(Error::missing(name))?))?;
     let (target, dialect) = (target(&call, into)?, call.route.dialect);
-    let chosen: Vec<CopyJson> = serde_json::from_slice(&call.request.body)
-        .map_err(|error| Error::Invalid(format!("the body is no JSON list of configs to copy: {error}")))?;
+    let chosen: Vec<CopyJson> = serde_json::from_slice(&call.request.body).map_err(|error| {
+        Error::Invalid(format!("the body is not a JSON list of configs to copy: {error}"))
+    })?;
     let none = |why| nothing(dialect, why, json!({"succCount": 0}));
     if chosen.is_empty() {
         return Ok(Answer::Ready(none(Nothing::NotChosen)));

@@ -48,10 +48,10 @@ fn get(call: Call<'_>) -> Result<Answer> {
             data: beta.map(|gray| GrayJson::from(gray.as_ref()).to_value()),
         });
     }
-    read(&call, key, |reading| Ok(shown(reading)))
+    read(&call, key, |reading| Ok(config_reply(reading)))
 }
 
-fn shown(reading: Option<Reading>) -> Reply {
+fn config_reply(reading: Option<Reading>) -> Reply {
     match reading {
         None => reply::reply(StatusCode::NOT_FOUND, Some(JSON_UTF8), "config data not exist\n"),
         Some(reading) => {

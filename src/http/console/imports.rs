@@ -36,8 +36,8 @@ fn import(call: Call<'_>) -> Result<Answer> {
     call.reply_later(async move {
         let items = tokio::task::spawn_blocking(move || serde_json::from_slice::<Vec<Item>>(&body)).await;
         let items = items.map_err(|error| Error::Internal(error.to_string()))?;
-        let items =
-            items.map_err(|error| Error::Invalid(format!("the body is no JSON list of items: {error}")))?;
+        let items = items
+            .map_err(|error| Error::Invalid(format!("the body is not a JSON list of items: {error}")))?;
         if items.len() > ITEMS_MAX {
             let why = format!(
                 "{} items are more than {ITEMS_MAX}: send them in parts",

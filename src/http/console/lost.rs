@@ -32,13 +32,13 @@ impl<Services> WithLost<Services> {
     pub(super) fn new(found: Services, lost: &[LostService], lost_count: usize) -> WithLost<Services> {
         WithLost {
             found,
-            lost: lost.iter().map(shown).collect(),
+            lost: lost.iter().map(lost_json).collect(),
             lost_count,
         }
     }
 }
 
-fn shown(lost: &LostService) -> Value {
+fn lost_json(lost: &LostService) -> Value {
     json!({
         "namespaceId": lost.service.namespace_id().as_public_str(),
         "groupName": lost.service.group(),
@@ -57,7 +57,7 @@ fn losses(call: Call<'_>) -> Result<Answer> {
 }
 
 fn loss(loss: &Loss) -> Value {
-    let mut shown = shown(&loss.lost);
+    let mut shown = lost_json(&loss.lost);
     if let (Value::Object(fields), Some((end_ms, how))) = (&mut shown, loss.end) {
         fields.insert("endMs".to_owned(), json!(end_ms));
         fields.insert("isDismissed".to_owned(), json!(how == End::Dismissed));

@@ -49,7 +49,7 @@ fn enable(call: Call<'_>) -> Result<Answer> {
     let enabled = call.params.flag("enabled")?.ok_or(Error::missing("enabled"))?;
     let named = given("instances").ok_or(Error::missing("instances"))?;
     let named: Vec<Named> = serde_json::from_str(named)
-        .map_err(|error| Error::Invalid(format!("instances is no JSON list of instances: {error}")))?;
+        .map_err(|error| Error::Invalid(format!("instances is not a JSON list of instances: {error}")))?;
     if named.len() > INSTANCES_MAX {
         return Err(Error::Invalid(format!(
             "{} instances are more than {INSTANCES_MAX}: change them in parts",

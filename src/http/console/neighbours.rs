@@ -32,11 +32,13 @@ fn neighbours(call: Call<'_>) -> Result<Answer> {
         .unwrap_or_else(|_| Visible::nothing());
     call.reply_blocking(move |services| {
         let found = services.neighbours(&service, &naming, &config);
-        Ok(shown(&tokio::runtime::Handle::current().block_on(found)))
+        Ok(neighbours_json(
+            &tokio::runtime::Handle::current().block_on(found),
+        ))
     })
 }
 
-fn shown(found: &Neighbours) -> Value {
+fn neighbours_json(found: &Neighbours) -> Value {
     json!({
         "callerCount": found.caller_count,
         "callers": found.callers.iter().map(callers).collect::<Vec<_>>(),

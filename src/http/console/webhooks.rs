@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::http::answer::Answer;
 use crate::http::form::{self, Params};
 use crate::http::routes::{Call, Route, rows};
-use crate::service::webhooks::{Filter, Form, HookChange};
+use crate::service::webhooks::{Filter, Format, HookChange};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -33,7 +33,7 @@ fn number(params: &Params<'_>) -> Result<u32> {
 fn wanted(params: &Params<'_>) -> Result<HookChange> {
     let text = |name| params.get(name).map(str::to_owned);
     let form = params.get("form").map(|name| {
-        Form::from_name(name).ok_or_else(|| {
+        Format::from_name(name).ok_or_else(|| {
             Error::Invalid(format!(
                 "form '{name}' is none of plain, dingtalk, feishu, wecom and slack"
             ))
@@ -41,7 +41,7 @@ fn wanted(params: &Params<'_>) -> Result<HookChange> {
     });
     let filter = params.get("filter").map(|filter| {
         serde_json::from_str::<Filter>(filter)
-            .map_err(|error| Error::Invalid(format!("filter is no JSON object: {error}")))
+            .map_err(|error| Error::Invalid(format!("filter is not a JSON object: {error}")))
     });
     Ok(HookChange {
         name: text("name"),

@@ -47,7 +47,7 @@ static LONG_LINES: AtomicUsize = AtomicUsize::new(0);
 /// Result of reading a long request line.
 #[derive(Debug, PartialEq, Eq)]
 pub(in crate::http) enum LongQuery {
-    /// Its query.
+    /// Query of the request.
     Query(Bytes),
     /// Longer than [`LONG_LINE_BYTES_MAX`].
     TooLong,

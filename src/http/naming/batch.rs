@@ -105,8 +105,9 @@ fn chosen(params: &Params<'_>) -> Result<Chosen> {
         Vec::new()
     } else {
         let parsed = serde_json::from_str(text);
-        parsed
-            .map_err(|error| Error::Invalid(format!("instances are no JSON array of instances: {error}")))?
+        parsed.map_err(|error| {
+            Error::Invalid(format!("instances are not a JSON array of instances: {error}"))
+        })?
     };
     let places = named.into_iter().map(|place| {
         let place = NewInstance {

@@ -42,11 +42,11 @@ pub(super) fn of_one<Shown: serde::Serialize>(
 /// GET: a client.
 fn detail(call: Call<'_>) -> Result<Answer> {
     of_one(&call, |services, id| {
-        Ok(shown(&services.naming.subscribers.client_view(id)?))
+        Ok(client_json(&services.naming.subscribers.client_view(id)?))
     })
 }
 
-fn shown(client: &NamingClientView) -> Value {
+fn client_json(client: &NamingClientView) -> Value {
     let mut shown = json!({
         "clientId": client.id,
         "ephemeral": client.ephemeral,
@@ -170,7 +170,7 @@ mod tests {
             updated_ms: 7,
             connection,
         };
-        let over_http = shown(&client("10.0.0.1:80#true", None));
+        let over_http = client_json(&client("10.0.0.1:80#true", None));
         assert_eq!(
             over_http,
             json!({
@@ -178,7 +178,7 @@ mod tests {
                 "clientType": "ipPort", "clientIp": "10.0.0.1", "clientPort": "80",
             })
         );
-        let elsewhere = shown(&client("1700_10.0.0.2_4711", Some(None)));
+        let elsewhere = client_json(&client("1700_10.0.0.2_4711", Some(None)));
         assert_eq!(
             (
                 &elsewhere["clientIp"],
@@ -194,7 +194,7 @@ mod tests {
             agent: "Nacos-Java-Client:v3".into(),
             app: "shop".into(),
         };
-        let here = shown(&client("1_a_2", Some(Some(who))));
+        let here = client_json(&client("1_a_2", Some(Some(who))));
         assert_eq!(
             (&here["appName"], &here["clientPort"]),
             (&json!("shop"), &json!("2"))

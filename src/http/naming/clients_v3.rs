@@ -21,11 +21,11 @@ pub(super) static ROWS: &[Route] = rows! {
 /// GET: a client.
 fn detail(call: Call<'_>) -> Result<Answer> {
     of_one(&call, |services, id| {
-        Ok(shown(&services.naming.subscribers.client_view(id)?))
+        Ok(client_json(&services.naming.subscribers.client_view(id)?))
     })
 }
 
-fn shown(client: &NamingClientView) -> Value {
+fn client_json(client: &NamingClientView) -> Value {
     let who = client.connection.as_ref().and_then(Option::as_ref);
     // If the client's node does not answer, only the id is known. It consists of time, address and port.
     let mut place = client.id.split('_').skip(1);

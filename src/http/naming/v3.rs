@@ -88,11 +88,11 @@ fn found(call: Call<'_>) -> Result<Answer> {
     let cluster = params.get("clusterName").filter(|name| !name.trim().is_empty());
     let filter = naming::filter(cluster.unwrap_or_default(), healthy_only)?;
     let view = call.services.naming.registry.view(&service, &filter)?;
-    call.reply(shown(&service, &view.hosts, None))
+    call.reply(instance_json(&service, &view.hosts, None))
 }
 
 /// `site`: see [`InstanceJson::with_site`].
-fn shown<'a>(
+fn instance_json<'a>(
     service: &'a ServiceKey,
     found: &'a [ListedInstance],
     site: Option<&'a str>,
@@ -145,7 +145,7 @@ fn instances(call: Call<'_>) -> Result<Answer> {
     match looked_up(&call)? {
         (service, Ok(found)) => {
             let site = call.services.migration.follow.address();
-            call.reply(shown(&service, &found, site.as_deref()))
+            call.reply(instance_json(&service, &found, site.as_deref()))
         }
         (_, Err(error)) => not_found(error),
     }
@@ -169,7 +169,9 @@ fn page_of_instances(call: Call<'_>) -> Result<Answer> {
                 let site = services.migration.follow.address();
                 let places: Vec<_> = items.iter().map(|(endpoint, _)| endpoint).collect();
                 let until = services.naming.registry.put_back_times(&service, &places);
-                let shown = shown(&service, &items, site.as_deref()).into_iter().zip(&health);
+                let shown = instance_json(&service, &items, site.as_deref())
+                    .into_iter()
+                    .zip(&health);
                 let shown = shown.zip(until).map(|((instance, report), until_ms)| {
                     let mut shown = json!(WithHealth {
                         instance,

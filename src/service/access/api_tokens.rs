@@ -21,7 +21,7 @@ const DAY_MS: i64 = 24 * 3_600 * 1_000;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ListedApiToken {
-    /// Its name.
+    /// Name of the API token.
     pub name: String,
     /// The role whose permissions it has.
     pub role: String,

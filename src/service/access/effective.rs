@@ -9,13 +9,13 @@ use domain::access::{Action, Resource};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Effective {
-    /// Its name.
+    /// Name of the user.
     pub username: String,
     /// True if the user exists.
     pub exists: bool,
     /// True if the user may do everything.
     pub is_administrator: bool,
-    /// Its roles.
+    /// Roles of the user.
     pub roles: Vec<String>,
     /// The permissions of these roles.
     pub permissions: Vec<Rule>,

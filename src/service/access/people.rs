@@ -19,7 +19,7 @@ pub(in crate::service) type LastLogins = BTreeMap<String, i64>;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ListedUser {
-    /// Its name here.
+    /// The user's name here.
     pub username: String,
     /// Where the user logs in: `ldap`, or the address of a provider. `None` for a password here.
     pub source: Option<String>,

@@ -21,7 +21,7 @@ use engine::error::{AiRefusal, Error, Result};
 /// A card as a client releases it.
 #[derive(Clone, Debug)]
 pub struct AgentRelease {
-    /// Its namespace.
+    /// Namespace of the agent.
     pub namespace: NamespaceId,
     /// The card.
     pub card: Object,
@@ -188,7 +188,7 @@ impl Agents {
         let entry = entry.ok_or_else(|| no_version(name, version))?;
         serde_json::from_slice(&entry.content).map_err(|_| {
             Error::Internal(format!(
-                "the card of the agent {name} is no JSON: somebody has edited the config {}",
+                "the card of the agent {name} is not valid JSON: somebody has edited the config {}",
                 key.data_id()
             ))
         })

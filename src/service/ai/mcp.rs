@@ -31,7 +31,7 @@ const NAME_MAX: usize = 255;
 /// A version of a server, as a client releases it.
 #[derive(Clone, Debug)]
 pub struct McpRelease {
-    /// Its namespace.
+    /// Namespace of the server.
     pub namespace: NamespaceId,
     /// `serverSpecification`
     pub server: Object,
@@ -77,9 +77,9 @@ impl ReleaseAs {
 /// How a client names a server.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct McpName<'a> {
-    /// Its name.
+    /// Name of the server.
     pub name: Option<&'a str>,
-    /// Its id; counts if there is no name.
+    /// Id of the server; counts if there is no name.
     pub id: Option<&'a str>,
 }
 
@@ -246,7 +246,7 @@ impl McpServers {
             });
         };
         if !mcp::is_uuid(given) {
-            return Err(Error::Invalid("serverSpecification.id is no UUID".to_owned()));
+            return Err(Error::Invalid("serverSpecification.id is not a UUID".to_owned()));
         }
         if is_used(given) {
             return Err(Error::Invalid(
@@ -411,7 +411,7 @@ impl McpServers {
         let items = names.into_iter().skip(page.offset()).take(page.size);
         let items = items.filter_map(|(_, data_id)| {
             let (_, summary) = self.index.with_id(namespace, mcp::id_of(&data_id)?)?;
-            Some(shown(summary))
+            Some(list_entry(summary))
         });
         Page::new(page, total, items.collect())
     }
@@ -640,7 +640,7 @@ fn check_draft(summary: &Summary, version: &str, is_there: bool) -> Result<()> {
 }
 
 /// A server in a list.
-fn shown(mut summary: Summary) -> Object {
+fn list_entry(mut summary: Summary) -> Object {
     let latest = summary.latest().map(str::to_owned);
     if let Some(latest) = latest {
         let detail = summary.version(&latest).unwrap_or_default();
@@ -663,7 +663,7 @@ pub(super) fn key_of(service: &ServiceRef) -> Result<ServiceKey> {
 
 pub(super) fn unreadable(key: &ConfigKey) -> Error {
     Error::Internal(format!(
-        "the config {} of the group {} belongs to the AI registry, and is no JSON: somebody has edited it",
+        "the config {} of the group {} belongs to the AI registry, and is not valid JSON: somebody has edited it",
         key.data_id(),
         key.group()
     ))

@@ -123,7 +123,8 @@ pub fn namespace(text: Option<&str>) -> Result<NamespaceId> {
 /// # Errors
 /// The text is no JSON object.
 pub fn object(name: &'static str, json: &str) -> Result<Object> {
-    serde_json::from_str(json).map_err(|error| Error::Invalid(format!("{name} is no JSON object: {error}")))
+    serde_json::from_str(json)
+        .map_err(|error| Error::Invalid(format!("{name} is not a JSON object: {error}")))
 }
 
 /// Reads a JSON object whose text is stored as it is. `null` stands for none.
@@ -132,11 +133,11 @@ pub fn object(name: &'static str, json: &str) -> Result<Object> {
 /// The text is no JSON object.
 pub fn raw_object(name: &'static str, json: &str) -> Result<Option<Box<RawValue>>> {
     let value: Box<RawValue> = serde_json::from_str(json)
-        .map_err(|error| Error::Invalid(format!("{name} is no JSON object: {error}")))?;
+        .map_err(|error| Error::Invalid(format!("{name} is not a JSON object: {error}")))?;
     match value.get().as_bytes().first() {
         Some(b'{') => Ok(Some(value)),
         _ if value.get() == "null" => Ok(None),
-        _ => Err(Error::Invalid(format!("{name} is no JSON object"))),
+        _ => Err(Error::Invalid(format!("{name} is not a JSON object"))),
     }
 }
 

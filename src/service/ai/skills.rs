@@ -27,7 +27,7 @@ const DIGESTS_MAX: usize = 10_000;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Variable {
-    /// Its name, which stands in the template as `{{name}}`.
+    /// Name of the variable, which stands in the template as `{{name}}`.
     pub name: String,
     /// The text for programs that give none.
     pub default_value: Option<String>,
@@ -40,7 +40,7 @@ pub struct Variable {
 pub struct Prompt {
     /// The text.
     pub template: String,
-    /// Its variables.
+    /// Variables of the prompt.
     pub variables: Vec<Variable>,
 }
 
@@ -60,7 +60,7 @@ impl Prompt {
         let variables: Option<Vec<Variable>> = variables
             .map(serde_json::from_str)
             .transpose()
-            .map_err(|error| Error::Invalid(format!("variables is no JSON list of variables: {error}")))?;
+            .map_err(|error| Error::Invalid(format!("variables is not a JSON list of variables: {error}")))?;
         Ok(Prompt {
             template: template.to_owned(),
             variables: variables.unwrap_or_default(),
@@ -80,7 +80,7 @@ impl Prompt {
 /// What a client says of a new version.
 #[derive(Clone, Debug, Default)]
 pub struct NewVersion {
-    /// Its number; `None` for the next one.
+    /// Number of the version; `None` for the next one.
     pub version: Option<String>,
     /// What the author says about it.
     pub message: String,

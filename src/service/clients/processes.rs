@@ -31,7 +31,7 @@ pub struct Process {
     pub count: usize,
     /// Time of the first connection, ms since 1970.
     pub begun_ms: i64,
-    /// Its connections, oldest first, each with the id of its node.
+    /// The process' connections, oldest first, each with the id of its node.
     pub connections: Vec<(u64, ConnectedClient)>,
 }
 

@@ -76,7 +76,7 @@ pub(in crate::service) struct Points {
 /// Answer of a member.
 struct MemberAnswer {
     digests: MemberDigests,
-    /// Its clock compared with that of this node.
+    /// The member's clock compared with that of this node.
     clock: Option<Offset>,
     company: Option<u64>,
 }

@@ -21,7 +21,7 @@ const CHANGE_WITHIN: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct MemberState {
-    /// Its id.
+    /// Id of the member.
     pub id: u64,
     /// Address for other nodes.
     pub address: String,
@@ -33,7 +33,7 @@ pub struct MemberState {
     pub version: String,
     /// `leader`, `follower`, `candidate` or `learner`.
     pub role: String,
-    /// Its term.
+    /// Term of the member.
     pub term: u64,
     /// Last index that it knows to be committed.
     pub committed: u64,

@@ -26,12 +26,12 @@ pub struct Load {
 /// A member, as seen by the node that received the request.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Node {
-    /// Its id.
+    /// Id of the node.
     pub id: u64,
     /// `host:port` of its HTTP port. If the member does not answer, it is derived from its peer port by the default
     /// distance.
     pub address: String,
-    /// Its load; `None` if it does not answer.
+    /// Load of the node; `None` if it does not answer.
     pub load: Option<Load>,
 }
 

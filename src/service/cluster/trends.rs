@@ -120,7 +120,7 @@ fn mean(points: &[Point]) -> Point {
 /// Points of a node.
 #[derive(Clone, Debug, Serialize)]
 pub struct OfNode {
-    /// Its id.
+    /// Id of the node.
     pub node: u64,
     /// Points, oldest first; `None` if the node did not answer.
     pub points: Option<Vec<Point>>,

@@ -62,7 +62,7 @@ impl<'a> Name<'a> {
 pub struct NewConfig<'a> {
     /// The config.
     pub name: Name<'a>,
-    /// Its content.
+    /// Content of the config.
     pub content: Option<Cow<'a, str>>,
     /// Publishes a variant for clients with this tag.
     pub tag: Option<&'a str>,

@@ -65,9 +65,9 @@ pub struct Target {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ImportItem {
-    /// Its data id.
+    /// Data id of the config.
     pub data_id: String,
-    /// Its group.
+    /// Group of the config.
     pub group: String,
     /// The reason why it was not written or, in a dry run, what would happen to it.
     #[serde(skip_serializing_if = "Option::is_none")]

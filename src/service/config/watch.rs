@@ -136,7 +136,7 @@ struct WatchedConfig {
 }
 
 /// Sends notifications to a client.
-pub trait Courier: Sized {
+pub trait Pusher: Sized {
     /// True if the client may be told of a config to which it has not listened.
     fn may_notify(&self, key: &ConfigKey) -> bool;
 
@@ -197,15 +197,8 @@ impl Configs {
     ///
     /// # Cancel safety
     /// The future must be dropped together with the connection. Notifications that were not sent are lost.
-    pub async fn notify(&self, watch: &ConfigWatch, courier: &impl Courier) -> Unresponsive {
-        deliver(
-            self,
-            watch,
-            courier,
-            &self.push.metrics,
-            &self.metrics.grpc.pushes,
-        )
-        .await
+    pub async fn notify(&self, watch: &ConfigWatch, pusher: &impl Pusher) -> Unresponsive {
+        deliver(self, watch, pusher, &self.push.metrics, &self.metrics.grpc.pushes).await
     }
 }
 
@@ -318,17 +311,17 @@ impl ConfigWatch {
     }
 
     /// A notification for a config; `None` if the client no longer listens to it.
-    fn carry<C: Courier>(
+    fn carry<C: Pusher>(
         &self,
         key: &ConfigKey,
-        courier: &C,
+        pusher: &C,
     ) -> Option<impl Future<Output = bool> + Send + 'static + use<C>> {
         let mut inner = self.inner();
         let namespace = match inner.watched_mut(key) {
             Some(watched) => watched.spelling.as_sent(&watched.key),
             None => self.silence.as_ref()?.spelling_of(key)?,
         };
-        Some(courier.carry(Notice { key, namespace }))
+        Some(pusher.carry(Notice { key, namespace }))
     }
 
     fn inner(&self) -> MutexGuard<'_, Inner> {
@@ -514,7 +507,7 @@ fn differing<'a>(
 async fn deliver(
     truth: &impl Truth,
     watch: &ConfigWatch,
-    courier: &impl Courier,
+    pusher: &impl Pusher,
     metrics: &metrics::Push,
     pushes: &metrics::Pushes,
 ) -> Unresponsive {
@@ -523,7 +516,7 @@ async fn deliver(
     let mut guesses = watch.silence.as_ref().and_then(Silence::begin);
     loop {
         while let Some((key, since)) = outbox.take() {
-            match watch.carry(&key, courier) {
+            match watch.carry(&key, pusher) {
                 Some(push) => {
                     under_way.add(key, push);
                     metrics
@@ -543,7 +536,7 @@ async fn deliver(
                 note(truth, watch, due, &mut outbox, &mut reminders).await;
             }
             mut changed = Guesses::next(&mut guesses) => {
-                changed.retain(|key| courier.may_notify(key));
+                changed.retain(|key| pusher.may_notify(key));
                 watch.answered().await;
                 prove(truth, watch).await;
                 guess(watch, changed, &mut outbox);

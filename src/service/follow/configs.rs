@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 use super::copying::name;
 use super::leader::{AGAIN_AFTER, Follower};
 use super::memory::{About, Pair};
-use super::notices::{Heard, LOOK_EVERY, Notices, REST};
+use super::notices::{CHECK_EVERY, Heard, Notices, REST};
 use super::relisting::{LISTED_AGAIN, Pauses, Relisting};
 use super::report::Removing;
 use super::site::ONLY_HERE;
@@ -26,7 +26,10 @@ use domain::state::ReadError;
 use engine::clock;
 
 /// Pauses between complete lists without notifications.
-const PAUSES: Pauses = (9, Duration::from_secs(60));
+const PAUSES: Pauses = Pauses {
+    factor: 9,
+    max: Duration::from_secs(60),
+};
 /// Number of configs that are copied at the same time.
 const WORKERS: usize = 16;
 /// Maximum number of new configs that are looked for one by one.
@@ -60,7 +63,7 @@ struct Round {
 
 type Result<T> = std::result::Result<T, String>;
 
-fn shown(error: &dyn std::fmt::Display) -> String {
+fn error_text(error: &dyn std::fmt::Display) -> String {
     error.to_string()
 }
 
@@ -92,12 +95,12 @@ impl Follower {
         }
         // With many configs, asking takes seconds. After the copy, the first changes would have to wait for that.
         let relisting = Relisting::default();
-        heed_all(round, &relisting).await?;
+        listen_to_all(round, &relisting).await?;
         self.compare_configs(round, Scope::Listed(confirmed)).await?;
         self.report().configs_ms = began_ms;
         let (lists, newer) = mpsc::channel(1);
         tokio::select! {
-            ended = Box::pin(self.heed_configs(round, newer, &relisting)) => ended,
+            ended = Box::pin(self.watch_configs(round, newer, &relisting)) => ended,
             () = Box::pin(self.list_configs_again(client, lists, took, &relisting)) => Ok(()),
         }
     }
@@ -129,16 +132,16 @@ impl Follower {
     }
 
     /// Compares whatever changes on either side. Returns only with an error.
-    async fn heed_configs(
+    async fn watch_configs(
         &self,
         round: &mut Round,
         mut lists: Receiver<Theirs>,
         relisting: &Relisting,
     ) -> Result<()> {
-        let mut next_look = clock::now() + LOOK_EVERY;
+        let mut next_look = clock::now() + CHECK_EVERY;
         loop {
             if !round.notices.is_connected() {
-                heed_all(round, relisting).await?;
+                listen_to_all(round, relisting).await?;
             }
             let here = &self.parts.follow.changes.configs;
             let mut scope = tokio::select! {
@@ -147,7 +150,7 @@ impl Follower {
                     drop(newer);
                     self.read_configs(round, changed).await?;
                     round.listed = Some(clock::now());
-                    next_look = clock::now() + LOOK_EVERY;
+                    next_look = clock::now() + CHECK_EVERY;
                     Scope::Listed(0)
                 }
                 Heard { here, there } = round.notices.next(here, next_look) => {
@@ -158,8 +161,8 @@ impl Follower {
             };
             let is_up_to_date = matches!(scope, Scope::Listed(_)) || relisting.is_notified();
             if clock::now() >= next_look {
-                scope = self.look_at_configs(round, scope, relisting).await?;
-                next_look = clock::now() + LOOK_EVERY;
+                scope = self.poll_configs(round, scope, relisting).await?;
+                next_look = clock::now() + CHECK_EVERY;
             }
             if !matches!(&scope, Scope::Changed(none) if none.is_empty()) {
                 self.compare_configs(round, scope).await?;
@@ -172,7 +175,7 @@ impl Follower {
     }
 
     /// Looks for other followers, for new namespaces, and for new configs, of which no notification can tell.
-    async fn look_at_configs(
+    async fn poll_configs(
         &self,
         round: &mut Round,
         mut scope: Scope,
@@ -180,14 +183,17 @@ impl Follower {
     ) -> Result<Scope> {
         let client = first(&mut round.clients)?;
         self.keep_claim(client).await?;
-        let namespaces = self.namespaces(client).await.map_err(|error| shown(&error))?;
+        let namespaces = self
+            .namespaces(client)
+            .await
+            .map_err(|error| error_text(&error))?;
         if round.theirs.follow(&namespaces) && matches!(scope, Scope::Changed(_)) {
             scope = Scope::All;
         }
         let mut new = Vec::new();
         for namespace in &namespaces {
             let total = client.config_count(namespace.as_public_str()).await;
-            let total = total.map_err(|error| shown(&error))?;
+            let total = total.map_err(|error| error_text(&error))?;
             match round.theirs.count(namespace, total) {
                 Counted::New(count) if count <= NEW_MAX => {
                     new.extend(new_configs(client, namespace, &round.theirs, total).await?);
@@ -217,7 +223,10 @@ impl Follower {
         let read = join_all(parts.map(|(part, client)| async move {
             let mut read = Vec::with_capacity(part.len());
             for key in part {
-                let config = client.config(name(key)).await.map_err(|error| shown(&error))?;
+                let config = client
+                    .config(name(key))
+                    .await
+                    .map_err(|error| error_text(&error))?;
                 read.push((key.clone(), config.map(|config| Md5::from_hex(&config.md5))));
             }
             Ok::<_, String>(read)
@@ -234,11 +243,11 @@ impl Follower {
                 }
             }
         }
-        self.heed_also(round, &known).await
+        self.listen_to(round, &known).await
     }
 
     /// Asks for notifications of changes of these configs, too, and tells which versions were read.
-    async fn heed_also(&self, round: &mut Round, configs: &[(ConfigKey, Md5)]) -> Result<()> {
+    async fn listen_to(&self, round: &mut Round, configs: &[(ConfigKey, Md5)]) -> Result<()> {
         if round.notices.is_connected() {
             let client = first(&mut round.clients)?;
             let named = configs.iter().map(|(key, md5)| (key, *md5));
@@ -252,7 +261,7 @@ impl Follower {
     pub(super) fn connect(&self, clients: &mut Vec<Client>, count: usize) -> Result<()> {
         let first = match clients.first() {
             Some(first) => first.clone(),
-            None => source::client(&self.task).map_err(|error| shown(&error))?,
+            None => source::client(&self.task).map_err(|error| error_text(&error))?,
         };
         clients.resize(count.max(clients.len()), first);
         Ok(())
@@ -261,14 +270,20 @@ impl Follower {
     /// Lists the configs of the other registry.
     async fn list_configs(&self, client: &mut Client) -> Result<Theirs> {
         self.keep_claim(client).await?;
-        let namespaces = self.namespaces(client).await.map_err(|error| shown(&error))?;
+        let namespaces = self
+            .namespaces(client)
+            .await
+            .map_err(|error| error_text(&error))?;
         let mut theirs = Theirs::of(namespaces.clone());
         for namespace in &namespaces {
             let id = namespace.as_public_str();
             // Counted first: a config that is added meanwhile makes a difference later.
-            let count = client.config_count(id).await.map_err(|error| shown(&error))?;
+            let count = client
+                .config_count(id)
+                .await
+                .map_err(|error| error_text(&error))?;
             let listed = client.configs(id, "", "").await;
-            for config in listed.map_err(|error| shown(&error))? {
+            for config in listed.map_err(|error| error_text(&error))? {
                 let key = ConfigKey::new(namespace, &config.group, &config.data_id);
                 theirs.put(key, Md5::from_hex(config.md5()));
             }
@@ -298,7 +313,7 @@ impl Follower {
             }
         }
         self.count_equal();
-        self.heed_also(round, &now_there).await
+        self.listen_to(round, &now_there).await
     }
 
     /// Reports how many configs are equal.
@@ -451,10 +466,10 @@ impl Follower {
             }
             Ok::<_, ReadError>(stored)
         });
-        let stored = stored.await.map_err(|error| shown(&error))?;
-        let stored = stored.map_err(|error| shown(&error))?;
+        let stored = stored.await.map_err(|error| error_text(&error))?;
+        let stored = stored.map_err(|error| error_text(&error))?;
         let noted = self.parts.follow.note(stored).await;
-        noted.map_err(|error| shown(&error))?;
+        noted.map_err(|error| error_text(&error))?;
         let mut memory = self.memory();
         for (key, note) in notes {
             match note {
@@ -472,7 +487,7 @@ impl Follower {
 }
 
 /// Asks for notifications about all configs. The answers name those that have changed since they were listed.
-async fn heed_all(round: &mut Round, relisting: &Relisting) -> Result<()> {
+async fn listen_to_all(round: &mut Round, relisting: &Relisting) -> Result<()> {
     let client = first(&mut round.clients)?;
     let is_notified = round.notices.about_configs(client, round.theirs.configs()).await;
     relisting.set_notified(is_notified);
@@ -504,7 +519,7 @@ async fn new_configs(
     let mut search = NewNames::new(&known, usize::try_from(total).unwrap_or_default());
     while let Some(position) = search.position() {
         let row = client.config_at(namespace.as_public_str(), position).await;
-        let Some(row) = row.map_err(|error| shown(&error))? else {
+        let Some(row) = row.map_err(|error| error_text(&error))? else {
             return Ok(Vec::new());
         };
         if !search.read(ConfigKey::new(namespace, &row.group, &row.data_id)) {

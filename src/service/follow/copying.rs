@@ -31,7 +31,7 @@ enum Done {
 
 type Result<T> = std::result::Result<T, String>;
 
-fn shown(error: &dyn std::fmt::Display) -> String {
+fn error_text(error: &dyn std::fmt::Display) -> String {
     error.to_string()
 }
 
@@ -98,24 +98,30 @@ impl Follower {
                     return Ok(Done::Later);
                 }
                 // A list of several pages can lack a config while others are deleted.
-                let there = client.config(name(key)).await.map_err(|error| shown(&error))?;
+                let there = client
+                    .config(name(key))
+                    .await
+                    .map_err(|error| error_text(&error))?;
                 if there.is_some() {
                     return Ok(Done::Later);
                 }
                 let caller = self.caller();
                 let removed = self.parts.configs.remove(key.clone(), Variant::Formal, &caller);
-                removed.await.map_err(|error| shown(&error))?;
+                removed.await.map_err(|error| error_text(&error))?;
                 Ok(Done::Gone)
             }
             Step::RemoveFrom(Side::Theirs) => {
-                let there = client.config(name(key)).await.map_err(|error| shown(&error))?;
+                let there = client
+                    .config(name(key))
+                    .await
+                    .map_err(|error| error_text(&error))?;
                 if there.is_some_and(|there| Md5::from_hex(&there.md5) != pair.0) {
                     return Ok(Done::Later);
                 }
                 client
                     .delete_config(name(key))
                     .await
-                    .map_err(|error| shown(&error))?;
+                    .map_err(|error| error_text(&error))?;
                 Ok(Done::Gone)
             }
             Step::Nothing | Step::Agree(_) | Step::Forget | Step::OnlyHere => Ok(Done::Later),
@@ -129,7 +135,10 @@ impl Follower {
         (_, ours): Pair,
         lost: Option<Md5>,
     ) -> Result<Done> {
-        let there = client.config(name(key)).await.map_err(|error| shown(&error))?;
+        let there = client
+            .config(name(key))
+            .await
+            .map_err(|error| error_text(&error))?;
         let Some(there) = there else {
             return Ok(Done::Later);
         };
@@ -165,11 +174,11 @@ impl Follower {
         let configs = &self.parts.configs;
         let publication = configs
             .prepare(new, &self.caller())
-            .map_err(|error| shown(&error))?;
+            .map_err(|error| error_text(&error))?;
         match configs.publish(publication.into_copy()).await {
             Ok(_) => Ok(true),
             Err(Error::CasMismatch) => Ok(false),
-            Err(error) => Err(shown(&error)),
+            Err(error) => Err(error_text(&error)),
         }
     }
 
@@ -183,8 +192,8 @@ impl Follower {
         let (state, wanted) = (Arc::clone(&self.parts.configs.state), key.clone());
         let here = tokio::task::spawn_blocking(move || state.detail(&wanted)).await;
         let here = here
-            .map_err(|error| shown(&error))?
-            .map_err(|error| shown(&error))?;
+            .map_err(|error| error_text(&error))?
+            .map_err(|error| error_text(&error))?;
         let Some(here) = here else {
             return Ok(Done::Later);
         };
@@ -206,7 +215,10 @@ impl Follower {
 
     /// Merges the lists of applications of an interface.
     async fn merge(&self, client: &mut Client, key: &ConfigKey, pair: Pair) -> Result<Done> {
-        let there = client.config(name(key)).await.map_err(|error| shown(&error))?;
+        let there = client
+            .config(name(key))
+            .await
+            .map_err(|error| error_text(&error))?;
         let here = self.parts.configs.state.get(key);
         let (Some(there), Some(here)) = (there, here) else {
             return Ok(Done::Later);
@@ -237,7 +249,10 @@ impl Follower {
 
     /// Puts their content into the history here. It is published for no client, as a variant, and removed again.
     async fn keep_lost(&self, client: &mut Client, key: &ConfigKey) -> Result<()> {
-        let there = client.config(name(key)).await.map_err(|error| shown(&error))?;
+        let there = client
+            .config(name(key))
+            .await
+            .map_err(|error| error_text(&error))?;
         let Some(there) = there else { return Ok(()) };
         let attributes = there.attributes.stored(key.data_id());
         let message = format!("{LOST_FROM}{}", self.task.public_url());
@@ -255,17 +270,17 @@ impl Follower {
         let configs = &self.parts.configs;
         let publication = configs
             .prepare(new, &self.caller())
-            .map_err(|error| shown(&error))?;
+            .map_err(|error| error_text(&error))?;
         configs
             .publish(publication.into_copy())
             .await
-            .map_err(|error| shown(&error))?;
+            .map_err(|error| error_text(&error))?;
         let variant = Variant::Gray {
             name: LOST.into(),
             rule: domain::config::GrayRule::beta("nobody"),
         };
         let removed = configs.remove(key.clone(), variant, &self.caller()).await;
-        removed.map_err(|error| shown(&error))
+        removed.map_err(|error| error_text(&error))
     }
 }
 
@@ -296,6 +311,6 @@ async fn publish_there(
     match client.publish(name(key), new).await {
         Ok(()) => Ok(true),
         Err(ClientError::Conflict(_)) => Ok(false),
-        Err(error) => Err(shown(&error)),
+        Err(error) => Err(error_text(&error)),
     }
 }

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 use super::configs::{first, share_login};
 use super::leader::{AGAIN_AFTER, Follower};
 use super::memory::About;
-use super::notices::{Heard, LOOK_EVERY, Notices, REST};
+use super::notices::{CHECK_EVERY, Heard, Notices, REST};
 use super::relisting::{LISTED_AGAIN, Pauses, Relisting};
 use super::services::{Cache, There, full, withdraw};
 use super::tallies::Tallies;
@@ -27,7 +27,10 @@ use engine::clock;
 use engine::discovery::Readiness;
 
 /// Pauses between complete lists without notifications.
-const PAUSES: Pauses = (1, Duration::from_secs(10));
+const PAUSES: Pauses = Pauses {
+    factor: 1,
+    max: Duration::from_secs(10),
+};
 /// Maximum number of changed services that are read one by one.
 const CHANGED_MAX: usize = 1_000;
 /// Number of services that are changed there at the same time.
@@ -116,12 +119,12 @@ impl Follower {
         }
         // A connection from an earlier round knows nothing of the services that are new in this list.
         let relisting = Relisting::default();
-        self.heed_all(round, &relisting).await?;
+        self.subscribe_all(round, &relisting).await?;
         self.compare_instances(round, Scope::Listed(confirmed)).await?;
         self.report().instances_ms = began_ms;
         let (lists, newer) = mpsc::channel(1);
         tokio::select! {
-            ended = Box::pin(self.heed_services(round, newer, &relisting)) => ended,
+            ended = Box::pin(self.watch_services(round, newer, &relisting)) => ended,
             () = Box::pin(self.list_services_again(client, lists, took, &relisting)) => Ok(()),
         }
     }
@@ -154,16 +157,16 @@ impl Follower {
     }
 
     /// Compares whatever changes on either side.
-    async fn heed_services(
+    async fn watch_services(
         &self,
         round: &mut Round,
         mut lists: Receiver<OtherSide>,
         relisting: &Relisting,
     ) -> Result<()> {
-        let mut next_look = clock::now() + LOOK_EVERY;
+        let mut next_look = clock::now() + CHECK_EVERY;
         while round.changed.len() <= CHANGED_MAX {
             if !round.notices.is_connected() {
-                self.heed_all(round, relisting).await?;
+                self.subscribe_all(round, relisting).await?;
             }
             let here = &self.parts.follow.changes.services;
             let mut scope = tokio::select! {
@@ -171,7 +174,7 @@ impl Follower {
                     let changed = round.theirs.differences(newer);
                     round.changed.extend(changed);
                     round.listed = Some(clock::now());
-                    next_look = clock::now() + LOOK_EVERY;
+                    next_look = clock::now() + CHECK_EVERY;
                     Scope::Listed(0)
                 }
                 Heard { here, there } = round.notices.next(here, next_look) => {
@@ -183,8 +186,8 @@ impl Follower {
             };
             let is_up_to_date = matches!(scope, Scope::Listed(_)) || relisting.is_notified();
             if clock::now() >= next_look {
-                scope = self.look_at_services(round, scope, relisting).await?;
-                next_look = clock::now() + LOOK_EVERY;
+                scope = self.poll_services(round, scope, relisting).await?;
+                next_look = clock::now() + CHECK_EVERY;
             }
             if round.changed.len() > CHANGED_MAX {
                 break;
@@ -213,7 +216,7 @@ impl Follower {
     }
 
     /// Asks for notifications about all services. Nobody tells what has changed before, so they are listed again.
-    async fn heed_all(&self, round: &mut Round, relisting: &Relisting) -> Result<()> {
+    async fn subscribe_all(&self, round: &mut Round, relisting: &Relisting) -> Result<()> {
         let client = first(&mut round.clients)?;
         let new = round
             .notices
@@ -227,7 +230,7 @@ impl Follower {
     }
 
     /// Looks for other followers, for new namespaces, and for new services, of which no notification can tell.
-    async fn look_at_services(
+    async fn poll_services(
         &self,
         round: &mut Round,
         mut scope: Scope,

@@ -1,7 +1,7 @@
 //! When this node follows, and when it stops.
 //!
 //! Only the leader follows. A node that is cut off may believe for some time that it leads. So it stops when it has not
-//! heard a majority for [`TIME`], and its successor waits as long after its election. At no time do two nodes follow.
+//! heard a majority for [`HANDOVER_WAIT`], and its successor waits as long after its election. At no time do two nodes follow.
 
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -20,10 +20,10 @@ use crate::service::naming::ServiceRegistry;
 use client::Client;
 use engine::clock;
 
-/// See the top of this file.
-const TIME: Duration = Duration::from_secs(5);
+/// Time after which a node without a majority stops following, and for which a new leader waits before it begins.
+const HANDOVER_WAIT: Duration = Duration::from_secs(5);
 /// Interval of the checks whether this node leads, and whether the task has changed.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const CHECK_EVERY: Duration = Duration::from_millis(250);
 /// Interval in which other nodes read the task for their metrics.
 const READ_EVERY: Duration = Duration::from_secs(5);
 /// Interval of the reports.
@@ -69,7 +69,7 @@ pub async fn run(parts: Arc<FollowerParts>) {
     let mut confirmed = None;
     let mut read = clock::now();
     loop {
-        sleep(LOOK_EVERY).await;
+        sleep(CHECK_EVERY).await;
         let now = clock::now();
         if !leads(&parts) {
             leads_since = None;
@@ -80,7 +80,7 @@ pub async fn run(parts: Arc<FollowerParts>) {
             continue;
         }
         let since = *leads_since.get_or_insert(now);
-        if now < since + TIME {
+        if now < since + HANDOVER_WAIT {
             continue;
         }
         let Some(task) = task(&parts).await else {
@@ -122,17 +122,17 @@ async fn task(parts: &Arc<FollowerParts>) -> Option<Task> {
     Some(read.ok()?.ok()??.0)
 }
 
-/// Ends when this node no longer leads, or has not heard a majority for [`TIME`].
+/// Ends when this node no longer leads, or has not heard a majority for [`HANDOVER_WAIT`].
 async fn loses_majority(parts: &FollowerParts) {
     let mut heard = clock::now();
     while leads(parts) {
         let asked = clock::now();
-        match timeout_at(heard + TIME, parts.follow.log.catch_up()).await {
+        match timeout_at(heard + HANDOVER_WAIT, parts.follow.log.catch_up()).await {
             Ok(Ok(())) => heard = asked,
-            Ok(Err(_)) if clock::now() < heard + TIME => {}
+            Ok(Err(_)) if clock::now() < heard + HANDOVER_WAIT => {}
             _ => return,
         }
-        sleep(LOOK_EVERY).await;
+        sleep(CHECK_EVERY).await;
     }
 }
 
@@ -175,7 +175,7 @@ impl Follower {
     /// Ends when the task has changed.
     async fn is_outdated(&self) {
         while task(&self.parts).await.is_none_or(|task| task == self.task) {
-            sleep(LOOK_EVERY).await;
+            sleep(CHECK_EVERY).await;
         }
     }
 

@@ -38,7 +38,7 @@ const AGAIN_AFTER: Duration = Duration::from_secs(60);
 /// subscribers.
 pub(super) const FOLLOWERS: (&str, &str, &str) = (NamespaceId::PUBLIC, "DEFAULT_GROUP", "rnacos.follow");
 /// Interval in which the follower looks for new names and for other followers.
-pub(super) const LOOK_EVERY: Duration = Duration::from_secs(1);
+pub(super) const CHECK_EVERY: Duration = Duration::from_secs(1);
 
 /// The pause after a comparison that a change has caused. Changes that come together are copied together.
 pub(super) const REST: Duration = Duration::from_millis(30);

@@ -11,12 +11,19 @@ use domain::follow::pause;
 
 /// Shortest and longest pause between complete lists while notifications tell of all changes in between. Listing takes a
 /// hundredth of the time, or at most a tenth if the lists are very long.
-const NOTIFIED_PAUSES: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(60));
+const NOTIFIED_PAUSE_MIN: Duration = Duration::from_secs(5);
+const NOTIFIED_PAUSE_MAX: Duration = Duration::from_secs(60);
 /// Time after which removals need another list.
 pub(super) const LISTED_AGAIN: Duration = Duration::from_secs(30);
 
-/// The pauses without notifications: so many times as long as the last list took, but at most this time.
-pub(super) type Pauses = (u32, Duration);
+/// The pauses between complete lists without notifications.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Pauses {
+    /// A pause is this many times as long as the last list took.
+    pub(super) factor: u32,
+    /// Longest pause.
+    pub(super) max: Duration,
+}
 
 /// The plan for complete lists of one kind.
 #[derive(Debug, Default)]
@@ -42,12 +49,12 @@ impl Relisting {
     }
 
     /// Waits until the next list must be read. The last one took this time.
-    pub(super) async fn rest(&self, took: Duration, (times, most): Pauses) {
+    pub(super) async fn rest(&self, took: Duration, pauses: Pauses) {
         let pause = match self.is_notified() {
             true => (took * 99)
-                .clamp(NOTIFIED_PAUSES.0, NOTIFIED_PAUSES.1)
+                .clamp(NOTIFIED_PAUSE_MIN, NOTIFIED_PAUSE_MAX)
                 .max(took * 9),
-            false => pause(took, Duration::ZERO, times, most),
+            false => pause(took, Duration::ZERO, pauses.factor, pauses.max),
         };
         let wanted = async {
             // Lists never take more than half of the time.
@@ -73,7 +80,13 @@ mod tests {
         let rested = async |took: u64| {
             let began = Instant::now();
             relisting
-                .rest(Duration::from_millis(took), (9, Duration::from_secs(30)))
+                .rest(
+                    Duration::from_millis(took),
+                    Pauses {
+                        factor: 9,
+                        max: Duration::from_secs(30),
+                    },
+                )
                 .await;
             began.elapsed().as_millis()
         };

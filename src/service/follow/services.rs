@@ -20,9 +20,9 @@ const READ_TOGETHER: usize = 16;
 /// A service as the other registry lists it.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct There {
-    /// Its ephemeral instances.
+    /// The service's ephemeral instances.
     pub(super) ephemeral: Vec<Listed>,
-    /// Its persistent instances.
+    /// The service's persistent instances.
     pub(super) persistent: BTreeMap<Endpoint, Registered>,
 }
 

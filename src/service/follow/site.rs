@@ -23,7 +23,7 @@ pub(super) const ONLY_HERE: &str =
 pub struct Site {
     /// Id of the cluster.
     pub cluster_id: String,
-    /// Its namespaces that are read-only copies.
+    /// The cluster's namespaces that are read-only copies.
     pub copies: Vec<Copied>,
 }
 
@@ -31,7 +31,7 @@ pub struct Site {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Copied {
-    /// Its id.
+    /// Id of the namespace.
     pub namespace_id: String,
     /// Address of the site to which it belongs.
     pub from: String,

@@ -9,9 +9,9 @@ use engine::error::{Error, Result};
 
 /// Name of the config there that says which cluster follows.
 pub(super) const MARKER: &str = "rnacos.follow";
-/// Its group.
+/// Group of the marker config.
 pub(super) const MARKER_GROUP: &str = "DEFAULT_GROUP";
-/// Its namespace.
+/// Namespace of the marker config.
 const MARKER_NAMESPACE: &str = "public";
 
 /// Bounds for each request. A beat that takes longer comes too late.

@@ -15,7 +15,7 @@ pub(super) struct Theirs {
 /// The configs of a namespace.
 #[derive(Debug, Default)]
 struct List {
-    /// Their MD5s. Those that are not followed have none.
+    /// MD5s of the configs there. Those that are not followed have none.
     md5s: BTreeMap<ConfigKey, Option<Md5>>,
     /// Number of configs that the registry counts besides these.
     others: i64,

@@ -31,7 +31,7 @@ pub trait Watchable: Named {
 
     /// The names that match a pattern; if there are more than allowed, one more than allowed. It may take long and must
     /// be called where blocking is allowed.
-    fn look(services: &Services, pattern: &FuzzyPattern) -> Vec<Self>;
+    fn find_matches(services: &Services, pattern: &FuzzyPattern) -> Vec<Self>;
 
     /// Waits until this node knows at least what a client could know at that moment.
     fn caught_up(
@@ -54,7 +54,7 @@ impl Watchable for ConfigKey {
         services.configs.state.get(key).is_some()
     }
 
-    fn look(services: &Services, pattern: &FuzzyPattern) -> Vec<ConfigKey> {
+    fn find_matches(services: &Services, pattern: &FuzzyPattern) -> Vec<ConfigKey> {
         let mut found = Vec::new();
         services.configs.state.for_each_key(pattern.namespace(), |key| {
             if found.len() <= MATCHES_MAX && pattern.matches(key) {
@@ -86,7 +86,7 @@ impl Watchable for ServiceKey {
             .with_registry(|registry, _| registry.has_instances(key))
     }
 
-    fn look(services: &Services, pattern: &FuzzyPattern) -> Vec<ServiceKey> {
+    fn find_matches(services: &Services, pattern: &FuzzyPattern) -> Vec<ServiceKey> {
         // Sorts before every name of the namespace.
         let mut after = ServiceKey::new(pattern.namespace(), "", "");
         let mut found = Vec::new();

@@ -465,7 +465,7 @@ fn check_threshold(set: &ServiceMetadata) -> Result<()> {
     if set.protect_threshold.is_finite() {
         Ok(())
     } else {
-        Err(Error::Invalid("protectThreshold is no number".to_owned()))
+        Err(Error::Invalid("protectThreshold is not a number".to_owned()))
     }
 }
 

@@ -21,7 +21,7 @@ use engine::push::{NamingWatcher, Who};
 /// A client of the registry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NamingClientView {
-    /// Its id.
+    /// Id of the client.
     pub id: String,
     /// True if its instances are removed when it disappears.
     pub ephemeral: bool,

@@ -76,9 +76,9 @@ impl ServiceFilter {
 /// A service in a list.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Listed {
-    /// Its name.
+    /// Name of the service.
     pub service: ServiceKey,
-    /// Its numbers of instances and clusters.
+    /// The service's numbers of instances and clusters.
     pub tally: Tally,
     /// Protection threshold: if the share of healthy instances is at or below this, all are shown as healthy.
     pub protect_threshold: f64,
@@ -115,11 +115,11 @@ impl Listed {
 /// A service with its settings.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Described {
-    /// Its name.
+    /// Name of the service.
     pub service: ServiceKey,
-    /// Its settings; the defaults if it was only created by registrations.
+    /// The service's settings; the defaults if it was only created by registrations.
     pub set: ServiceMetadata,
-    /// Its clusters, including those with settings but without instances.
+    /// The service's clusters, including those with settings but without instances.
     pub clusters: BTreeMap<Arc<str>, ClusterMetadata>,
 }
 

@@ -118,7 +118,7 @@ impl LostList {
 
     /// Losses since a moment of the last day, also those that have ended, latest first.
     fn since(&self, from_ms: i64, now_ms: i64) -> Vec<Loss> {
-        let open = self.shown(now_ms).map(|lost| Loss {
+        let open = self.still_lost(now_ms).map(|lost| Loss {
             lost: lost.clone(),
             end: None,
         });
@@ -130,7 +130,7 @@ impl LostList {
     }
 
     /// Services that were lost a while ago and have not come back, latest first.
-    fn shown(&self, now_ms: i64) -> impl Iterator<Item = &LostService> {
+    fn still_lost(&self, now_ms: i64) -> impl Iterator<Item = &LostService> {
         let shown = now_ms - KEPT_MS + 1..=now_ms - RETURN_WITHIN.as_millis() as i64;
         let latest_first = self.services.values().rev();
         latest_first.filter(move |lost| shown.contains(&lost.at_ms))
@@ -180,7 +180,7 @@ impl LostServices {
         is_named: impl Fn(&ServiceKey) -> bool,
     ) -> (Vec<LostService>, usize) {
         let list = self.lock();
-        let mut shown = list.shown(clock::wall_ms()).filter(|lost| {
+        let mut shown = list.still_lost(clock::wall_ms()).filter(|lost| {
             namespaces.contains(&lost.service.namespace_id())
                 && is_named(&lost.service)
                 && visible.shows(&Resource::service(&lost.service))
@@ -203,7 +203,7 @@ impl LostServices {
     pub(in crate::service) fn names(&self, count_max: usize) -> Vec<ServiceKey> {
         let list = self.lock();
         let mut names: Vec<_> = list
-            .shown(clock::wall_ms())
+            .still_lost(clock::wall_ms())
             .map(|lost| lost.service.clone())
             .collect();
         names.reverse();
@@ -247,7 +247,7 @@ impl Subscribers {
 
     fn uncounted(&self) -> Option<ServiceKey> {
         let list = self.lost.lock();
-        let mut shown = list.shown(clock::wall_ms()).take(SHOWN_MAX);
+        let mut shown = list.still_lost(clock::wall_ms()).take(SHOWN_MAX);
         let first = shown.find(|lost| lost.subscribers.is_none());
         first.map(|lost| lost.service.clone())
     }
@@ -264,7 +264,7 @@ mod tests {
     }
 
     fn names(list: &LostList, now_ms: i64) -> Vec<String> {
-        list.shown(now_ms)
+        list.still_lost(now_ms)
             .map(|lost| lost.service.name().to_owned())
             .collect()
     }
@@ -326,7 +326,7 @@ mod tests {
         list.set_subscribers(&service("a"), 12);
         list.set_subscribers(&service("gone"), 1);
         let counts = |list: &LostList| -> Vec<_> {
-            let shown = list.shown(RETURN_MS);
+            let shown = list.still_lost(RETURN_MS);
             shown.map(|lost| lost.subscribers).collect()
         };
         assert_eq!(counts(&list), [Some(12)]);

@@ -20,7 +20,7 @@ use engine::shutdown::Shutdown;
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Subscriber {
-    /// Its address.
+    /// Address of the subscriber.
     pub ip: String,
     /// Port for notifications over UDP, or remote port of the gRPC connection.
     pub port: u16,
@@ -30,7 +30,7 @@ pub struct Subscriber {
     pub app: String,
     /// Clusters that it asks for, separated by commas; empty means all.
     pub clusters: String,
-    /// Its id in lists of clients.
+    /// The subscriber's id in lists of clients.
     pub id: String,
 }
 

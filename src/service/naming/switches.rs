@@ -111,7 +111,7 @@ pub enum ServerStatus {
 }
 
 impl ServerStatus {
-    /// Its name.
+    /// Name of the status.
     pub fn as_str(self) -> &'static str {
         match self {
             ServerStatus::Up => "UP",
@@ -260,7 +260,7 @@ pub(in crate::service) const SYNTAX_ENTRY: &str = "syntax";
 /// The present switches of this node and where their values come from.
 #[derive(Debug)]
 pub struct Board {
-    shown: ArcSwap<Switches>,
+    current: ArcSwap<Switches>,
     values: Mutex<SetValues>,
     /// Applies some of the switches.
     discovery: Arc<Discovery>,
@@ -281,7 +281,7 @@ struct SetValues {
 }
 
 impl SetValues {
-    fn shown(&self) -> Switches {
+    fn switches(&self) -> Switches {
         let mut switches = Switches::default();
         for (name, value) in self.everywhere.iter().chain(&self.here) {
             let entry = name.split(':').next().unwrap_or_default();
@@ -304,7 +304,7 @@ impl Board {
     /// The state cannot be read.
     pub fn open(state: Arc<Reader>, discovery: Arc<Discovery>) -> Result<Arc<Board>> {
         let board = Board {
-            shown: ArcSwap::default(),
+            current: ArcSwap::default(),
             values: Mutex::default(),
             discovery,
             state,
@@ -315,8 +315,8 @@ impl Board {
     }
 
     /// The present switches.
-    pub fn shown(&self) -> arc_swap::Guard<Arc<Switches>> {
-        self.shown.load()
+    pub fn current(&self) -> arc_swap::Guard<Arc<Switches>> {
+        self.current.load()
     }
 
     /// Applies changes from the log. Called on the applier's thread, in log order.
@@ -377,9 +377,9 @@ impl Board {
 
     /// IMPORTANT: must be called under the lock, so that the newest values are shown last.
     fn show(&self, values: &SetValues) {
-        let switches = values.shown();
+        let switches = values.switches();
         self.discovery.set_expiry(switches.health_check_enabled);
-        self.shown.store(Arc::new(switches));
+        self.current.store(Arc::new(switches));
     }
 
     /// A poisoned lock is ignored: no code can panic while it is held.
@@ -391,7 +391,7 @@ impl Board {
 impl ServiceRegistry {
     /// The present switches.
     pub fn switches(&self) -> arc_swap::Guard<Arc<Switches>> {
-        self.board.shown()
+        self.board.current()
     }
 
     /// Sets a switch on all nodes, or only on this one if `here` is true.
@@ -593,7 +593,7 @@ mod tests {
         }
         values.here.insert("clientBeatInterval".into(), "9000".into());
         values.everywhere.insert("ofANewerVersion".into(), "1".into());
-        let shown = values.shown();
+        let shown = values.switches();
         assert!(!shown.health_check_enabled);
         assert_eq!(shown.client_beat_interval, 9_000);
         let versions = [Sdk::Go, Sdk::Java, Sdk::C].map(|sdk| shown.push_version(sdk));

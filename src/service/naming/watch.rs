@@ -22,7 +22,7 @@ use engine::clock;
 use engine::push::{Due, Outbox, Retries, RunningPushes, WatcherTask, Which};
 
 /// Sends messages to a client.
-pub trait NamingCourier: Sized {
+pub trait NamingPusher: Sized {
     /// Sends the JSON of a service when the future is first polled. Completes with true if the client has acknowledged
     /// it, and with false if it has not within a few seconds or if sending failed.
     fn carry(&self, service: Bytes) -> impl Future<Output = bool> + Send + 'static + use<Self>;
@@ -70,9 +70,9 @@ impl Subscribers {
     ///
     /// # Cancel safety
     /// The future must be dropped together with the connection. Changes that were not sent are lost.
-    pub async fn serve(&self, client: &NamingClient, courier: &impl NamingCourier) {
+    pub async fn serve(&self, client: &NamingClient, pusher: &impl NamingPusher) {
         let may_push = || self.registry.switches().push_enabled;
-        serve(client, courier, &self.metrics.grpc.pushes.retried, may_push).await;
+        serve(client, pusher, &self.metrics.grpc.pushes.retried, may_push).await;
     }
 }
 
@@ -80,14 +80,14 @@ impl Subscribers {
 /// present lists.
 async fn serve(
     client: &NamingClient,
-    courier: &impl NamingCourier,
+    pusher: &impl NamingPusher,
     retried: &AtomicU64,
     may_push: impl Fn() -> bool,
 ) {
     let mut outbox = Outbox::new(Retries::STEADY);
     let mut under_way = Unacknowledged::default();
     loop {
-        send_all(client, courier, &mut outbox, &mut under_way, &may_push);
+        send_all(client, pusher, &mut outbox, &mut under_way, &may_push);
         retried.fetch_add(outbox.take_retries(), Relaxed);
         let rest_ends = outbox.wakes_at();
         tokio::select! {
@@ -112,7 +112,7 @@ async fn serve(
 /// Sends everything that may be sent now.
 fn send_all(
     client: &NamingClient,
-    courier: &impl NamingCourier,
+    pusher: &impl NamingPusher,
     outbox: &mut Outbox<WatcherTask>,
     under_way: &mut Unacknowledged,
     may_push: &impl Fn() -> bool,
@@ -129,7 +129,7 @@ fn send_all(
                     at,
                     bytes: 0,
                 };
-                under_way.add(sent, courier.prove());
+                under_way.add(sent, pusher.prove());
             }
             WatcherTask::Service(service) if !may_push() || !client.registry_is_ready_for(service) => {
                 let _again = outbox.failed(&subject, at);
@@ -144,7 +144,7 @@ fn send_all(
                         at,
                         bytes: bytes.len(),
                     };
-                    under_way.add(sent, courier.carry(bytes));
+                    under_way.add(sent, pusher.carry(bytes));
                 }
                 None => outbox.drop_sent(&subject),
             },

@@ -16,7 +16,7 @@ use engine::clock;
 use engine::error::{Error, Result};
 
 /// Longest wait without a look at the clock: somebody may have corrected it.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
+const CHECK_EVERY: Duration = Duration::from_secs(10);
 /// Pause after an attempt that may succeed later, for example once there is a majority again.
 const AGAIN_AFTER: Duration = Duration::from_millis(500);
 /// A time that was missed by more than this is not made up for.
@@ -72,7 +72,7 @@ impl Proposals {
                 },
                 // Either there is something new, or the time may have come.
                 Some(left) => {
-                    let _changed = timeout(left.min(LOOK_EVERY), changed).await;
+                    let _changed = timeout(left.min(CHECK_EVERY), changed).await;
                 }
             }
         }

@@ -7,7 +7,7 @@ use http::Uri;
 use serde::{Deserialize, Serialize};
 
 use super::troubles::Trouble;
-use super::{ENTRY, Form, HookChange};
+use super::{ENTRY, Format, HookChange};
 use crate::service::proposals::proposal_in;
 use domain::config::Pattern;
 use domain::proposal::Proposed;
@@ -145,14 +145,14 @@ impl<'a> From<&'a Proposed> for ConfigTarget<'a> {
 pub struct Hook {
     /// Random; tells it from an earlier hook with the same number.
     pub id: String,
-    /// Its name.
+    /// Name of the webhook.
     pub name: String,
     /// Address of the receiver.
     pub url: String,
     /// Secret for signatures; empty for none.
     pub secret: String,
     /// Format of the messages.
-    pub form: Form,
+    pub form: Format,
     /// What it is told.
     pub filter: Filter,
     /// Whether it is told anything.
@@ -264,7 +264,7 @@ pub(super) struct Progress {
     pub(super) error: String,
     /// Whether the server has given up.
     pub(super) is_stopped: bool,
-    /// Counts how often somebody has sent again. The courier then begins anew.
+    /// Counts how often somebody has sent again. The delivery then begins anew.
     pub(super) resumed: u64,
     /// What is wrong, as far as the hook was told.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]

@@ -16,7 +16,7 @@ const LINES_MAX: usize = 10;
 /// Maximum length of that text in bytes. WeCom accepts 2,048.
 const TEXT_BYTES_MAX: usize = 2_000;
 
-/// A message in the plain form. Other forms contain only its text.
+/// A message in the plain format. Other formats contain only its text.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Message {
@@ -24,7 +24,7 @@ pub(super) struct Message {
     r#type: &'static str,
     /// Id of the cluster.
     cluster_id: String,
-    /// Its name, if it has one, or the beginning of its id.
+    /// Name of the cluster, if it has one, or the beginning of its id.
     cluster: String,
     /// Time of the message, ms since 1970.
     sent_ms: i64,

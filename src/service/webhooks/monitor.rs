@@ -18,7 +18,7 @@ use engine::clock;
 use engine::discovery::Discovery;
 
 /// Interval in which the leader looks. A node must be silent twice in a row, so that a restart is not told.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
+const CHECK_EVERY: Duration = Duration::from_secs(10);
 /// Time for which an address whose logins are refused counts as trouble, ms.
 const REFUSED_MS: i64 = 300_000;
 /// Maximum number of services of each look.
@@ -52,7 +52,7 @@ impl Monitor {
                 webhooks.troubles.store(None);
                 webhooks.until(Webhooks::has_hooks).await;
             }
-            sleep(LOOK_EVERY).await;
+            sleep(CHECK_EVERY).await;
             if !webhooks.log.consensus().status().leads() || !webhooks.has_hooks() {
                 silent.clear();
                 webhooks.troubles.store(None);

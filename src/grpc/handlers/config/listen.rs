@@ -23,7 +23,7 @@ use crate::service::access::Needs;
 use crate::service::access::review::Reviewed;
 use crate::service::config::Reading;
 use crate::service::config::listen::Listened;
-use crate::service::config::watch::{ConfigWatch, Courier, Notice, Who};
+use crate::service::config::watch::{ConfigWatch, Notice, Pusher, Who};
 use domain::access::{Action, Resource};
 use domain::config::HeldVersion;
 use domain::model::ConfigKey;
@@ -203,7 +203,7 @@ impl Listening {
             let services = Arc::clone(gateway.services());
             let watch = Arc::new(services.configs.open_watch(&who(client, tag)));
             let (alive, gone) = oneshot::channel::<Infallible>();
-            let courier = ToClient {
+            let pusher = ToClient {
                 client: Arc::clone(client),
                 services: Arc::clone(&services),
             };
@@ -211,8 +211,8 @@ impl Listening {
             gateway.stopping.spawn_while_running(async move {
                 tokio::select! {
                     _ = gone => {}
-                    unresponsive = services.configs.notify(&watched, &courier) => {
-                        let client = &courier.client;
+                    unresponsive = services.configs.notify(&watched, &pusher) => {
+                        let client = &pusher.client;
                         tracing::info!(remote = %client.remote, "{unresponsive}: the client is disconnected");
                         client.close();
                     }
@@ -229,7 +229,7 @@ struct ToClient {
     services: Arc<Services>,
 }
 
-impl Courier for ToClient {
+impl Pusher for ToClient {
     /// NOTE: the client may not have shown its login yet. This SDK sends its first request with a login up to a minute
     /// after a reconnect, and is told of changes until then. A notification contains nothing but the name of a config.
     fn may_notify(&self, key: &ConfigKey) -> bool {

@@ -17,7 +17,7 @@ use crate::grpc::connection::Client;
 use crate::grpc::dispatch::{Call, Failure};
 use crate::grpc::push::PushError;
 use crate::service::naming::client::{NamingClient, Who};
-use crate::service::naming::watch::NamingCourier;
+use crate::service::naming::watch::NamingPusher;
 
 /// Time limit for the acknowledgement of a push and for the answer to a liveness check (nacos-protocol.md, "Pushes").
 const ACK_WITHIN: Duration = Duration::from_secs(5);
@@ -44,12 +44,12 @@ impl Connected {
         let connected = client.extension(|| {
             let naming = Arc::new(call.services().naming.subscribers.open(who(client)));
             let (alive, gone) = oneshot::channel::<Infallible>();
-            let (services, courier) = (Arc::clone(call.services()), ToClient(Arc::clone(client)));
+            let (services, pusher) = (Arc::clone(call.services()), ToClient(Arc::clone(client)));
             let served = Arc::clone(&naming);
             call.tasks().spawn_while_running(async move {
                 tokio::select! {
                     _ = gone => {}
-                    () = services.naming.subscribers.serve(&served, &courier) => {}
+                    () = services.naming.subscribers.serve(&served, &pusher) => {}
                 }
             });
             Connected {
@@ -74,7 +74,7 @@ fn who(client: &Client) -> Who {
 /// Sends pushes over the client's stream.
 struct ToClient(Arc<Client>);
 
-impl NamingCourier for ToClient {
+impl NamingPusher for ToClient {
     fn carry(&self, service: Bytes) -> impl Future<Output = bool> + Send + use<> {
         let client = Arc::clone(&self.0);
         async move {

@@ -14,7 +14,7 @@ pub(super) fn explained(written: &[u8]) -> Option<Vec<u8>> {
         b"14" => "the address is longer than 64 KiB: send the parameters as a form body",
         b"31" => "the headers are larger than 16 KiB, or more than 100",
         _ => {
-            "this is no HTTP request that can be read. In its address, write whatever is no letter or digit as %XX: \
+            "this is not an HTTP request that can be read. In its address, write all but letters and digits as %XX: \
              a quote is %22, a blank %20"
         }
     };

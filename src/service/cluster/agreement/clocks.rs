@@ -17,7 +17,7 @@ const ROUNDS: u32 = 5;
 /// Time of another node compared with that of this one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Offset {
-    /// Its time minus the time here, ms.
+    /// The member's time minus the time here, ms.
     ms: i64,
     /// Maximum error, ms.
     error_ms: i64,

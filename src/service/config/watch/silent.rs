@@ -35,9 +35,9 @@ const NOTIFIED_MAX: usize = 1_000;
 pub struct Who<'a> {
     /// Id of its connection.
     pub id: &'a str,
-    /// Its address. It decides which beta variant the client sees.
+    /// Address of the client. It decides which beta variant the client sees.
     pub ip: &'a str,
-    /// Its tag. It decides which tag variant the client sees.
+    /// Tag of the client. It decides which tag variant the client sees.
     pub tag: Option<&'a str>,
     /// Labels of its connection. They decide which label variants the client sees.
     pub labels: Option<&'a Arc<ClientLabels>>,
@@ -45,7 +45,7 @@ pub struct Who<'a> {
     pub agent: &'a str,
     /// The module of the SDK that uses this connection (`config` or `naming`), if the client reports it.
     pub module: Option<&'a str>,
-    /// Its namespace, in its own spelling.
+    /// Namespace of the client, in its own spelling.
     pub namespace: &'a str,
 }
 

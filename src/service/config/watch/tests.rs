@@ -83,7 +83,7 @@ impl Client {
     }
 }
 
-impl Courier for Client {
+impl Pusher for Client {
     fn may_notify(&self, key: &ConfigKey) -> bool {
         !key.data_id().starts_with("secret")
     }

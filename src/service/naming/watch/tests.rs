@@ -87,13 +87,13 @@ impl World {
     }
 
     /// Connects a client and starts to serve it.
-    fn served(&self, id: &str) -> (Arc<NamingClient>, Courier) {
-        let (client, courier) = (self.client(id), Courier::default());
-        let (own, carried) = (Arc::clone(&client), courier.clone());
+    fn served(&self, id: &str) -> (Arc<NamingClient>, Pusher) {
+        let (client, pusher) = (self.client(id), Pusher::default());
+        let (own, carried) = (Arc::clone(&client), pusher.clone());
         drop(tokio::spawn(async move {
             serve(&own, &carried, &AtomicU64::new(0), || true).await;
         }));
-        (client, courier)
+        (client, pusher)
     }
 
     fn ports(&self) -> Vec<u16> {
@@ -116,7 +116,7 @@ fn ports(bytes: &[u8]) -> Vec<u16> {
 
 /// Delivers pushes as the test wants.
 #[derive(Clone, Default)]
-struct Courier(Arc<Mutex<Carried>>);
+struct Pusher(Arc<Mutex<Carried>>);
 
 #[derive(Default)]
 struct Carried {
@@ -129,7 +129,7 @@ struct Carried {
     lives: bool,
 }
 
-impl Courier {
+impl Pusher {
     fn with<T>(&self, look: impl FnOnce(&mut Carried) -> T) -> T {
         look(&mut self.0.lock().expect("no panics"))
     }
@@ -147,7 +147,7 @@ impl Courier {
     }
 }
 
-impl NamingCourier for Courier {
+impl NamingPusher for Pusher {
     fn carry(&self, bytes: Bytes) -> impl Future<Output = bool> + Send + 'static + use<> {
         let carried = Arc::clone(&self.0);
         async move {
@@ -186,30 +186,30 @@ async fn a_subscriber_is_told_of_changes_and_of_nothing_that_it_knows() {
     let world = World::new().await;
     let publisher = world.client("p");
     publisher.register(&service(), vec![at(1)]).expect("room");
-    let (subscriber, courier) = world.served("s");
-    courier.acks_after(Some(MS));
+    let (subscriber, pusher) = world.served("s");
+    pusher.acks_after(Some(MS));
     let answer = subscriber.subscribe(&service(), Filter::default()).expect("room");
     assert_eq!(ports(&answer), [1]);
     tokio::time::sleep(S).await;
-    assert_eq!(courier.take(), [[0; 0]; 0], "it knows that");
+    assert_eq!(pusher.take(), [[0; 0]; 0], "it knows that");
     publisher.register(&service(), vec![at(2)]).expect("room");
     tokio::time::sleep(5 * MS).await;
-    assert_eq!(courier.take(), [[2]], "at once");
+    assert_eq!(pusher.take(), [[2]], "at once");
     publisher.register(&service(), vec![at(2)]).expect("room");
     tokio::time::sleep(S).await;
-    assert_eq!(courier.take(), [[0; 0]; 0], "a redo changes nothing");
+    assert_eq!(pusher.take(), [[0; 0]; 0], "a redo changes nothing");
     subscriber.unsubscribe(&service());
     publisher.leave();
     tokio::time::sleep(S).await;
-    assert_eq!(courier.take(), [[0; 0]; 0]);
+    assert_eq!(pusher.take(), [[0; 0]; 0]);
     assert_eq!(world.ports(), [0; 0]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_subscription_is_withheld_without_the_right_and_goes_on_with_it() {
     let world = World::new().await;
-    let (publisher, (subscriber, courier)) = (world.client("p"), world.served("s"));
-    courier.acks_after(Some(MS));
+    let (publisher, (subscriber, pusher)) = (world.client("p"), world.served("s"));
+    pusher.acks_after(Some(MS));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
     let counts = |reviewed: Reviewed| (reviewed.ended, reviewed.revived, reviewed.withheld);
     assert_eq!(counts(subscriber.review(&mut |_| true)), (0, 0, 0));
@@ -217,13 +217,13 @@ async fn a_subscription_is_withheld_without_the_right_and_goes_on_with_it() {
     assert_eq!(subscriber.subscribed(), 0);
     publisher.register(&service(), vec![at(1)]).expect("room");
     tokio::time::sleep(S).await;
-    assert_eq!(courier.take(), [[0; 0]; 0]);
+    assert_eq!(pusher.take(), [[0; 0]; 0]);
     assert_eq!(counts(subscriber.review(&mut |_| true)), (0, 1, 0));
     tokio::time::sleep(S).await;
-    assert_eq!(courier.take(), [[1]], "the present list");
+    assert_eq!(pusher.take(), [[1]], "the present list");
     publisher.register(&service(), vec![at(2)]).expect("room");
     tokio::time::sleep(S).await;
-    assert_eq!(courier.take(), [[2]]);
+    assert_eq!(pusher.take(), [[2]]);
 
     // A refused subscription is remembered, unless there are too many without a login.
     for number in 0..200 {
@@ -238,14 +238,14 @@ async fn a_subscription_is_withheld_without_the_right_and_goes_on_with_it() {
 #[tokio::test(start_paused = true)]
 async fn a_push_waits_until_the_answer_is_there() {
     let world = World::new().await;
-    let (publisher, (subscriber, courier)) = (world.client("p"), world.served("s"));
-    courier.acks_after(Some(MS));
+    let (publisher, (subscriber, pusher)) = (world.client("p"), world.served("s"));
+    pusher.acks_after(Some(MS));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
     publisher.register(&service(), vec![at(1)]).expect("room");
     tokio::time::sleep(AFTER_ANSWER - 2 * MS).await;
-    assert_eq!(courier.take(), [[0; 0]; 0]);
+    assert_eq!(pusher.take(), [[0; 0]; 0]);
     tokio::time::sleep(5 * MS).await;
-    assert_eq!(courier.take(), [[1]]);
+    assert_eq!(pusher.take(), [[1]]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -253,8 +253,8 @@ async fn of_a_storm_the_last_state_arrives_in_a_few_pushes() {
     let world = World::new().await;
     let publisher = world.client("p");
     let subscribers: Vec<_> = (0..50).map(|number| world.served(&number.to_string())).collect();
-    for (subscriber, courier) in &subscribers {
-        courier.acks_after(Some(MS));
+    for (subscriber, pusher) in &subscribers {
+        pusher.acks_after(Some(MS));
         subscriber.subscribe(&service(), Filter::default()).expect("room");
     }
     tokio::time::sleep(S).await;
@@ -266,8 +266,8 @@ async fn of_a_storm_the_last_state_arrives_in_a_few_pushes() {
     }
     tokio::time::sleep(S).await;
     let all: Vec<u16> = (1..=500).collect();
-    for (_, courier) in &subscribers {
-        let pushed = courier.take();
+    for (_, pusher) in &subscribers {
+        let pushed = pusher.take();
         assert_eq!(pushed.last(), Some(&all));
         assert_eq!(pushed.first().map(Vec::len), Some(1), "the first change at once");
         assert!(pushed.len() < 30, "{}", pushed.len());
@@ -278,9 +278,9 @@ async fn of_a_storm_the_last_state_arrives_in_a_few_pushes() {
 async fn who_does_not_acknowledge_lags_alone_and_is_told_the_present() {
     let world = World::new().await;
     let publisher = world.client("p");
-    let (slow, slow_courier) = world.served("slow");
-    let (fast, fast_courier) = world.served("fast");
-    fast_courier.acks_after(Some(MS));
+    let (slow, slow_pusher) = world.served("slow");
+    let (fast, fast_pusher) = world.served("fast");
+    fast_pusher.acks_after(Some(MS));
     for client in [&slow, &fast] {
         client.subscribe(&service(), Filter::default()).expect("room");
     }
@@ -289,19 +289,19 @@ async fn who_does_not_acknowledge_lags_alone_and_is_told_the_present() {
         publisher.register(&service(), vec![at(port)]).expect("room");
         tokio::time::sleep(500 * MS).await;
     }
-    assert_eq!(fast_courier.take().len(), 40);
+    assert_eq!(fast_pusher.take().len(), 40);
     // Twenty seconds: each attempt waits five for the acknowledgement and then pauses for one.
-    assert_eq!(slow_courier.take(), [[1], [13], [25], [37]]);
-    slow_courier.acks_after(Some(MS));
+    assert_eq!(slow_pusher.take(), [[1], [13], [25], [37]]);
+    slow_pusher.acks_after(Some(MS));
     tokio::time::sleep(10 * S).await;
-    assert_eq!(slow_courier.take(), [[40]], "the present alone");
+    assert_eq!(slow_pusher.take(), [[40]], "the present alone");
 }
 
 #[tokio::test(start_paused = true)]
 async fn large_lists_go_one_after_another_and_small_ones_together() {
     let world = World::new().await;
-    let (publisher, (subscriber, courier)) = (world.client("p"), world.served("s"));
-    courier.acks_after(Some(20 * S));
+    let (publisher, (subscriber, pusher)) = (world.client("p"), world.served("s"));
+    pusher.acks_after(Some(20 * S));
     for (kind, bytes, at_a_time) in [("large", 70_000, 1), ("small", 10, 5)] {
         let services = (0..5).map(|number| {
             let name = format!("{kind}{number}");
@@ -322,11 +322,11 @@ async fn large_lists_go_one_after_another_and_small_ones_together() {
         }
         for round in 1..=5 / at_a_time {
             tokio::time::sleep(S).await;
-            let pushed = courier.with(|carried| (carried.pushed.len(), carried.under_way.len()));
+            let pushed = pusher.with(|carried| (carried.pushed.len(), carried.under_way.len()));
             assert_eq!(pushed, (round * at_a_time, at_a_time), "{kind}");
             tokio::time::sleep(19 * S + MS).await;
         }
-        courier.with(|carried| carried.pushed.clear());
+        pusher.with(|carried| carried.pushed.clear());
     }
 }
 
@@ -345,18 +345,18 @@ async fn nothing_is_pushed_before_the_registry_knows_what_there_is() {
     }
     world.running.abort();
     let world = World::begin(world.folder);
-    let (publisher, (subscriber, courier)) = (world.client("p"), world.served("s"));
-    courier.acks_after(Some(MS));
+    let (publisher, (subscriber, pusher)) = (world.client("p"), world.served("s"));
+    pusher.acks_after(Some(MS));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
     publisher.register(&service(), vec![at(1)]).expect("room");
     tokio::time::sleep(S).await;
     assert!(!subscriber.registry_is_ready_for(&service()));
     while !subscriber.registry_is_ready_for(&service()) {
-        assert_eq!(courier.take(), [[0; 0]; 0]);
+        assert_eq!(pusher.take(), [[0; 0]; 0]);
         tokio::time::sleep(MS).await;
     }
     tokio::time::sleep(2 * S).await;
-    assert_eq!(courier.take(), [[1]]);
+    assert_eq!(pusher.take(), [[1]]);
 }
 
 /// Another node, which has received all changes of this one, deregisters the instance.
@@ -376,26 +376,23 @@ fn deregistered_elsewhere(world: &World, node: u64) {
 #[tokio::test(start_paused = true)]
 async fn who_lives_is_written_again_and_who_does_not_is_not() {
     let world = World::new().await;
-    let (publisher, courier) = world.served("p");
+    let (publisher, pusher) = world.served("p");
     publisher.register(&service(), vec![at(1)]).expect("room");
     deregistered_elsewhere(&world, 2);
     assert_eq!(world.ports(), [0; 0]);
     tokio::time::sleep(500 * MS).await;
-    assert_eq!(
-        (courier.with(|carried| carried.asked), world.ports()),
-        (1, vec![])
-    );
-    courier.with(|carried| carried.lives = true);
+    assert_eq!((pusher.with(|carried| carried.asked), world.ports()), (1, vec![]));
+    pusher.with(|carried| carried.lives = true);
     tokio::time::sleep(S).await;
     assert_eq!(
-        (courier.with(|carried| carried.asked), world.ports()),
+        (pusher.with(|carried| carried.asked), world.ports()),
         (2, vec![1])
     );
     deregistered_elsewhere(&world, 3);
     assert_eq!(world.ports(), [0; 0]);
     tokio::time::sleep(10 * MS).await;
     assert_eq!(
-        (courier.with(|carried| carried.asked), world.ports()),
+        (pusher.with(|carried| carried.asked), world.ports()),
         (3, vec![1])
     );
 }
@@ -403,14 +400,14 @@ async fn who_lives_is_written_again_and_who_does_not_is_not() {
 #[tokio::test(start_paused = true)]
 async fn of_two_who_keep_one_instance_each_has_its_own_say() {
     let world = World::new().await;
-    let ((old, courier), new) = (world.served("old"), world.client("new"));
-    courier.with(|carried| carried.lives = true);
+    let ((old, pusher), new) = (world.served("old"), world.client("new"));
+    pusher.with(|carried| carried.lives = true);
     old.register(&service(), vec![at(1)]).expect("room");
     new.register(&service(), vec![at(1)]).expect("room");
     new.deregister(&service(), at(1).0);
     assert_eq!(world.ports(), [1], "not even for a moment");
     tokio::time::sleep(10 * MS).await;
-    assert_eq!(courier.with(|carried| carried.asked), 1, "it may be dead");
+    assert_eq!(pusher.with(|carried| carried.asked), 1, "it may be dead");
     old.leave();
     assert_eq!(world.ports(), [0; 0]);
 }
@@ -455,32 +452,32 @@ async fn in_the_end_everybody_knows_what_there_is() {
         let mut known: BTreeMap<usize, Vec<u16>> = BTreeMap::new();
         for _ in 0..200 {
             let who = next(3) as usize;
-            let (client, courier) = &subscribers[who];
+            let (client, pusher) = &subscribers[who];
             match next(6) {
                 0 => {
                     let answer = client.subscribe(&service(), Filter::default()).expect("room");
                     known.insert(who, ports(&answer));
                 }
-                1 => courier.acks_after([None, Some(MS), Some(800 * MS)][next(3) as usize]),
+                1 => pusher.acks_after([None, Some(MS), Some(800 * MS)][next(3) as usize]),
                 2 | 3 => {
                     let set = (0..next(4)).map(|_| at(next(9) as u16)).collect();
                     publishers[who].register(&service(), set).expect("room");
                 }
                 _ => tokio::time::sleep(Duration::from_millis(next(700))).await,
             }
-            for (who, (_, courier)) in subscribers.iter().enumerate() {
-                if let Some(last) = courier.take().pop() {
+            for (who, (_, pusher)) in subscribers.iter().enumerate() {
+                if let Some(last) = pusher.take().pop() {
                     known.insert(who, last);
                 }
             }
         }
-        for (client, courier) in &subscribers {
-            courier.acks_after(Some(MS));
+        for (client, pusher) in &subscribers {
+            pusher.acks_after(Some(MS));
             assert!(client.subscribed() <= 1);
         }
         tokio::time::sleep(15 * S).await;
-        for (who, (client, courier)) in subscribers.iter().enumerate() {
-            let last = courier.take().pop().or_else(|| known.get(&who).cloned());
+        for (who, (client, pusher)) in subscribers.iter().enumerate() {
+            let last = pusher.take().pop().or_else(|| known.get(&who).cloned());
             if client.subscribed() == 1 {
                 assert_eq!(last, Some(world.ports()), "seed {seed}, subscriber {who}");
             }

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 use super::Webhooks;
 use super::hook::{Hook, Progress};
 use super::message::{self, CHANGES_MAX};
-use super::post::Post;
+use super::sender::Sender;
 use super::troubles::{self, TroubleNotice};
 use crate::service::node::ThisNode;
 use crate::service::outcome::unreadable;
@@ -24,8 +24,8 @@ use engine::discovery::Discovery;
 use engine::error::{Error, Result};
 
 /// Interval in which new rows are read.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// Changes are gathered until there was none for [`LOOK_EVERY`], but no longer than this.
+const CHECK_EVERY: Duration = Duration::from_millis(500);
+/// Changes are gathered until there was none for [`CHECK_EVERY`], but no longer than this.
 const GATHER_MAX: Duration = Duration::from_secs(30);
 /// Pauses after failed attempts; the last one is repeated.
 const AGAIN_AFTER: [Duration; 3] = [
@@ -48,26 +48,26 @@ const ROWS_MAX: usize = 2_000;
 
 /// Delivers the messages of the hook with this number whenever this node leads. Ends with its own task.
 pub async fn deliver(webhooks: Arc<Webhooks>, registry: Arc<Discovery>, number: u32) {
-    let mut courier: Option<Courier> = None;
+    let mut delivery: Option<Delivery> = None;
     loop {
         webhooks.until(|webhooks| webhooks.is_on(number)).await;
-        sleep(LOOK_EVERY).await;
+        sleep(CHECK_EVERY).await;
         let hook = webhooks.hook(number).filter(|hook| hook.is_on);
         let leads = webhooks.log.consensus().status().leads();
         let Some(hook) = hook.filter(|_| leads) else {
-            courier = None;
+            delivery = None;
             continue;
         };
         let resumed = webhooks.progress(number).resumed;
-        let is_same = |courier: &Courier| courier.hook == hook && courier.progress.resumed == resumed;
-        let mut present = match courier.take().filter(is_same) {
+        let is_same = |delivery: &Delivery| delivery.hook == hook && delivery.progress.resumed == resumed;
+        let mut present = match delivery.take().filter(is_same) {
             Some(present) => present,
-            None => Courier::new(&webhooks, number, hook),
+            None => Delivery::new(&webhooks, number, hook),
         };
         if let Err(error) = present.step(&webhooks, &registry).await {
             tracing::warn!(webhook = number, %error, "the changes for a webhook cannot be read or stored");
         }
-        courier = Some(present);
+        delivery = Some(present);
     }
 }
 
@@ -77,10 +77,10 @@ fn proposed(state: &Reader, id: u64) -> Vec<Proposed> {
     known.map(|proposal| proposal.configs).unwrap_or_default()
 }
 
-struct Courier {
+struct Delivery {
     number: u32,
     hook: Hook,
-    post: Post,
+    sender: Sender,
     progress: Progress,
     /// What the log has.
     stored: Progress,
@@ -107,12 +107,12 @@ struct Gathered {
     since: Instant,
 }
 
-impl Courier {
-    fn new(webhooks: &Webhooks, number: u32, hook: Hook) -> Courier {
+impl Delivery {
+    fn new(webhooks: &Webhooks, number: u32, hook: Hook) -> Delivery {
         let (now, progress) = (clock::now(), webhooks.progress(number));
-        Courier {
+        Delivery {
             number,
-            post: Post::new(&hook, &webhooks.way),
+            sender: Sender::new(&hook, &webhooks.egress),
             hook,
             read: progress.next,
             stored: progress.clone(),
@@ -137,7 +137,7 @@ impl Courier {
         }
         let is_quiet = self.gather(webhooks).await?;
         let is_late = now >= self.gathered.since + GATHER_MAX || self.gathered.changes.len() >= CHANGES_MAX;
-        self.look(webhooks, registry).await?;
+        self.note_troubles(webhooks, registry).await?;
         let has_news = !self.gathered.changes.is_empty()
             || self.progress.missed > 0
             || !self.gathered.troubles.is_empty();
@@ -150,7 +150,7 @@ impl Courier {
     }
 
     /// Notes what is wrong since the last look, or not any more. It is stored at once: a new leader repeats nothing.
-    async fn look(&mut self, webhooks: &Webhooks, registry: &Discovery) -> Result<()> {
+    async fn note_troubles(&mut self, webhooks: &Webhooks, registry: &Discovery) -> Result<()> {
         let Some(present) = webhooks.troubles.load_full() else {
             return Ok(());
         };
@@ -212,7 +212,7 @@ impl Courier {
             self.progress.missed,
             now_ms,
         );
-        let answered = self.post.send(&message).await;
+        let answered = self.sender.send(&message).await;
         let now = clock::now();
         self.sent.push_back(now);
         if answered.is_accepted {

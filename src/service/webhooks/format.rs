@@ -11,13 +11,13 @@ use sha2::Sha256;
 use super::message::Message;
 use engine::error::{Error, Result};
 
-/// Prefix of secrets in the plain form.
+/// Prefix of secrets in the plain format.
 pub(super) const SECRET_PREFIX: &str = "whsec_";
 
 /// Format of the messages of a hook.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Form {
+pub enum Format {
     /// JSON with all details, signed as Standard Webhooks say.
     #[default]
     Plain,
@@ -32,28 +32,28 @@ pub enum Form {
 }
 
 /// A request to a receiver.
-pub(super) struct Filled {
+pub(super) struct Payload {
     /// Added to the query of the address.
     pub(super) query: String,
     pub(super) body: Bytes,
 }
 
-impl Form {
-    /// The form with this name.
-    pub fn from_name(name: &str) -> Option<Form> {
+impl Format {
+    /// The format with this name.
+    pub fn from_name(name: &str) -> Option<Format> {
         serde_json::from_value(Value::from(name)).ok()
     }
 
     /// Messages a minute. The rest is gathered. Chat programs refuse more than 20.
     pub(super) fn per_minute(self) -> usize {
         match self {
-            Form::Plain => 60,
+            Format::Plain => 60,
             _ => 15,
         }
     }
 
     pub(super) fn check_secret(self, secret: &str) -> Result<()> {
-        if self == Form::Plain && !secret.is_empty() && key(secret).is_none() {
+        if self == Format::Plain && !secret.is_empty() && key(secret).is_none() {
             return Err(Error::Invalid(format!(
                 "the secret of a webhook is {SECRET_PREFIX} and 24 to 64 bytes in base64"
             )));
@@ -61,15 +61,15 @@ impl Form {
         Ok(())
     }
 
-    /// The request for a message, signed with the secret as the receiver wants it. The plain form is signed in headers.
-    pub(super) fn fill(self, message: &Message, secret: &str, now_ms: i64) -> Filled {
+    /// The request for a message, signed with the secret as the receiver wants it. The plain format is signed in headers.
+    pub(super) fn payload(self, message: &Message, secret: &str, now_ms: i64) -> Payload {
         let text = message.text();
         let (mut query, seconds) = (String::new(), now_ms.div_euclid(1_000));
         let body = match self {
-            Form::Plain => json!(message),
-            Form::Slack => json!({"text": plain_for_slack(&text)}),
-            Form::WeCom => json!({"msgtype": "text", "text": {"content": text}}),
-            Form::DingTalk => {
+            Format::Plain => json!(message),
+            Format::Slack => json!({"text": plain_for_slack(&text)}),
+            Format::WeCom => json!({"msgtype": "text", "text": {"content": text}}),
+            Format::DingTalk => {
                 if !secret.is_empty() {
                     let signature = hmac(secret.as_bytes(), format!("{now_ms}\n{secret}").as_bytes());
                     let signature = signature
@@ -80,7 +80,7 @@ impl Form {
                 }
                 json!({"msgtype": "text", "text": {"content": text}})
             }
-            Form::Feishu => {
+            Format::Feishu => {
                 let text = text.replace("<at", "< at");
                 let mut body = json!({"msg_type": "text", "content": {"text": text}});
                 if !secret.is_empty() {
@@ -93,12 +93,12 @@ impl Form {
             }
         };
         let body = body.to_string().into();
-        Filled { query, body }
+        Payload { query, body }
     }
 
     /// Whether an answer with a good status means that the message was accepted. Chat programs answer with a code.
     pub(super) fn accepts(self, body: &[u8]) -> std::result::Result<(), String> {
-        if matches!(self, Form::Plain | Form::Slack) {
+        if matches!(self, Format::Plain | Format::Slack) {
             return Ok(());
         }
         let answer: Value = serde_json::from_slice(body).unwrap_or_default();
@@ -124,7 +124,7 @@ fn plain_for_slack(text: &str) -> String {
         .replace('>', "&gt;")
 }
 
-/// The key in a secret of the plain form.
+/// The key in a secret of the plain format.
 pub(super) fn key(secret: &str) -> Option<Vec<u8>> {
     let key = BASE64_STANDARD.decode(secret.strip_prefix(SECRET_PREFIX)?).ok()?;
     (24..=64).contains(&key.len()).then_some(key)
@@ -147,26 +147,26 @@ mod tests {
     #[test]
     fn chat_programs_accept_a_message_by_the_code_in_their_answer() {
         for (form, answer, why) in [
-            (Form::DingTalk, r#"{"errcode":0,"errmsg":"ok"}"#, None),
+            (Format::DingTalk, r#"{"errcode":0,"errmsg":"ok"}"#, None),
             (
-                Form::DingTalk,
+                Format::DingTalk,
                 r#"{"errcode":310000,"errmsg":"sign not match"}"#,
                 Some("it answered with the code 310000: sign not match"),
             ),
-            (Form::WeCom, r#"{"errcode":0,"errmsg":"ok"}"#, None),
+            (Format::WeCom, r#"{"errcode":0,"errmsg":"ok"}"#, None),
             (
-                Form::Feishu,
+                Format::Feishu,
                 r#"{"StatusCode":0,"StatusMessage":"success"}"#,
                 None,
             ),
             (
-                Form::Feishu,
+                Format::Feishu,
                 r#"{"code":19021,"msg":"sign match fail"}"#,
                 Some("it answered with the code 19021: sign match fail"),
             ),
-            (Form::WeCom, "<html>", Some("it answered without a code")),
-            (Form::Slack, "ok", None),
-            (Form::Plain, "", None),
+            (Format::WeCom, "<html>", Some("it answered without a code")),
+            (Format::Slack, "ok", None),
+            (Format::Plain, "", None),
         ] {
             let refused = form.accepts(answer.as_bytes()).err();
             assert_eq!(refused.as_deref(), why, "{answer}");

@@ -10,7 +10,7 @@ use engine::clock;
 use engine::consensus::Handle;
 
 /// Interval of the checks, which is also the maximum delay after a lease has expired.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const CHECK_EVERY: Duration = Duration::from_millis(100);
 
 /// Time limit for a command to be applied. After it, the next check tries again.
 const WITHIN: Duration = Duration::from_secs(5);
@@ -19,7 +19,7 @@ const WITHIN: Duration = Duration::from_secs(5);
 pub(super) async fn end(handle: Handle, locks: Arc<AppliedLocks>) {
     loop {
         locks.exist().await;
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(CHECK_EVERY).await;
         if !handle.status().leads() {
             continue;
         }

@@ -14,7 +14,7 @@ use engine::metrics::{Page, names};
 use engine::tls::{InUse, Tls};
 
 /// Interval at which the server checks what has to be logged.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
+const CHECK_EVERY: Duration = Duration::from_secs(10);
 
 /// Interval at which the same thing is logged again, ms.
 const AGAIN_AFTER_MS: i64 = 24 * 3_600 * 1_000;
@@ -105,7 +105,7 @@ impl Notices {
                     logged.insert(notice, now_ms);
                 }
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(CHECK_EVERY).await;
         }
     }
 

@@ -8,7 +8,7 @@ use http::header::{CONTENT_TYPE, USER_AGENT};
 use http::{Request, Uri};
 use serde::Serialize;
 
-use super::forms::{Filled, Form, SECRET_PREFIX, hmac, key};
+use super::format::{Format, Payload, SECRET_PREFIX, hmac, key};
 use super::hook::Hook;
 use super::message::Message;
 use client::http::{AddressRule, HttpClient, HttpError, Limits, Route, Url};
@@ -30,7 +30,7 @@ pub(super) fn new_secret(key: [u8; 32]) -> String {
 /// The answer of a receiver.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Answered {
+pub struct ReceiverAnswer {
     /// Whether it has accepted the message.
     pub is_accepted: bool,
     /// Status of its answer; `None`: there was none.
@@ -43,16 +43,16 @@ pub struct Answered {
 
 /// How this server reaches receivers.
 #[derive(Clone, Debug)]
-pub struct Way {
+pub struct Egress {
     /// Addresses that receivers may have.
     pub guard: Guard,
     /// URL of a proxy.
     pub proxy: Option<String>,
 }
 
-/// The way to the receiver of a hook. Its connection stays open for the next message.
-pub(super) struct Post {
-    form: Form,
+/// Sends the messages of one hook. Its connection stays open for the next message.
+pub(super) struct Sender {
+    form: Format,
     secret: String,
     /// Path and query of the address.
     target: String,
@@ -61,31 +61,32 @@ pub(super) struct Post {
     client: Result<HttpClient, String>,
 }
 
-impl Post {
-    pub(super) fn new(hook: &Hook, way: &Way) -> Post {
+impl Sender {
+    pub(super) fn new(hook: &Hook, egress: &Egress) -> Sender {
         let uri: Uri = hook.url.parse().unwrap_or_default();
         let target = uri.path_and_query().map_or("/", |target| target.as_str());
-        Post {
+        Sender {
             form: hook.form,
             secret: hook.secret.clone(),
             target: target.to_owned(),
             id: hook.id.clone(),
-            client: client(&hook.url, way).map_err(|error| shown(&error)),
+            client: client(&hook.url, &uri, egress).map_err(|error| without_path(&error)),
         }
     }
 
-    pub(super) async fn send(&mut self, message: &Message) -> Answered {
+    pub(super) async fn send(&mut self, message: &Message) -> ReceiverAnswer {
         let sent = tokio::time::timeout(WITHIN, self.exchange(message)).await;
         let late = || Err(format!("no complete answer within {} s", WITHIN.as_secs()));
-        sent.unwrap_or_else(|_| late()).unwrap_or_else(|error| Answered {
-            error,
-            ..Answered::default()
-        })
+        sent.unwrap_or_else(|_| late())
+            .unwrap_or_else(|error| ReceiverAnswer {
+                error,
+                ..ReceiverAnswer::default()
+            })
     }
 
-    async fn exchange(&mut self, message: &Message) -> Result<Answered, String> {
+    async fn exchange(&mut self, message: &Message) -> Result<ReceiverAnswer, String> {
         let now_ms = clock::wall_ms();
-        let Filled { query, body } = self.form.fill(message, &self.secret, now_ms);
+        let Payload { query, body } = self.form.payload(message, &self.secret, now_ms);
         let separator = if self.target.contains('?') { "&" } else { "?" };
         let target = match &*query {
             "" => self.target.clone(),
@@ -94,7 +95,7 @@ impl Post {
         let mut request = Request::post(target)
             .header(CONTENT_TYPE, "application/json")
             .header(USER_AGENT, "rnacos");
-        if self.form == Form::Plain {
+        if self.form == Format::Plain {
             let id = format!("{}-{}", self.id, message.mark());
             let seconds = now_ms.div_euclid(1_000);
             request = request
@@ -104,25 +105,25 @@ impl Post {
         }
         let request = request
             .body(body)
-            .map_err(|_| "the address is no URL".to_owned())?;
+            .map_err(|_| "the address is not a URL".to_owned())?;
         let client = self.client.as_mut().map_err(|error| error.clone())?;
         let (head, body) = client
             .stream(request)
             .await
-            .map_err(|error| shown(&error))?
+            .map_err(|error| without_path(&error))?
             .into_parts();
         let read = body.whole().await;
-        // The status alone decides for the plain form, so its receivers may answer whatever they like.
+        // The status alone decides for the plain format, so its receivers may answer whatever they like.
         let body = match (read, self.form) {
             (Ok(body), _) => body,
-            (Err(_), Form::Plain) => Default::default(),
-            (Err(error), _) => return Err(shown(&error)),
+            (Err(_), Format::Plain) => Default::default(),
+            (Err(error), _) => return Err(without_path(&error)),
         };
         let accepted = match head.status {
             status if !status.is_success() => Err(format!("it answered {status}")),
             _ => self.form.accepts(&body),
         };
-        Ok(Answered {
+        Ok(ReceiverAnswer {
             is_accepted: accepted.is_ok(),
             status: Some(head.status.as_u16()),
             answer: String::from_utf8_lossy(&body).chars().take(SHOWN_MAX).collect(),
@@ -137,13 +138,13 @@ fn signature(secret: &str, id: &str, seconds: i64, body: &[u8]) -> String {
     format!("v1,{}", hmac(&key(secret).unwrap_or_default(), &signed))
 }
 
-fn client(url: &str, way: &Way) -> Result<HttpClient, HttpError> {
-    let guard = way.guard.clone();
+fn client(url: &str, uri: &Uri, egress: &Egress) -> Result<HttpClient, HttpError> {
+    let guard = egress.guard.clone();
     let mut url = Url::parse(url)?;
     // Each request names its whole path.
     url.prefix.clear();
     HttpClient::new(Route {
-        proxy: way.proxy.as_deref().map(Url::parse).transpose()?,
+        proxy: egress.proxy.as_deref().map(Url::parse).transpose()?,
         rule: AddressRule::new(move |address, port| guard.allows(address, port)),
         limits: Limits {
             connect: WITHIN,
@@ -155,9 +156,9 @@ fn client(url: &str, way: &Way) -> Result<HttpClient, HttpError> {
 }
 
 /// An error without the path and the query, which may contain a token.
-fn shown(error: &HttpError) -> String {
+fn without_path(error: &HttpError) -> String {
     match error {
-        HttpError::NotUrl(_) => "the address is no URL".to_owned(),
+        HttpError::NotUrl(_) => "the address is not a URL".to_owned(),
         error => error.to_string(),
     }
 }
@@ -169,12 +170,12 @@ mod tests {
     /// `client::http` asks this rule for each address of a name, as its tests show. Nothing is contacted here.
     #[test]
     fn messages_are_sent_under_the_rule_for_addresses() {
-        let way = Way {
+        let egress = Egress {
             guard: Guard::default(),
             proxy: None,
         };
         let url = "http://receiver.example/hook";
-        let client = client(url, &way).expect("a client");
+        let client = client(url, &url.parse().expect("a URL"), &egress).expect("a client");
         let allows = |address: &str| {
             let rule = &client.route().rule;
             rule.allows(address.parse().expect("an address"), 80)

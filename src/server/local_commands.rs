@@ -13,7 +13,7 @@ use engine::local_command::{Arrivals, LocalAnswer, LocalCommand};
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
 
 /// Carries out requests until the server stops.
-pub(super) async fn follow(access: Arc<Access>, folder: PathBuf) {
+pub(super) async fn serve(access: Arc<Access>, folder: PathBuf) {
     let arrivals = match Arrivals::of(&folder) {
         Ok(arrivals) => arrivals,
         Err(error) => {
@@ -22,7 +22,7 @@ pub(super) async fn follow(access: Arc<Access>, folder: PathBuf) {
     };
     let mut logged = String::new();
     loop {
-        match look(&access, &folder).await {
+        match run_next(&access, &folder).await {
             Ok(()) => {
                 logged.clear();
                 arrivals.next().await;
@@ -39,7 +39,7 @@ pub(super) async fn follow(access: Arc<Access>, folder: PathBuf) {
     }
 }
 
-async fn look(access: &Access, folder: &Path) -> Result<(), String> {
+async fn run_next(access: &Access, folder: &Path) -> Result<(), String> {
     let from = folder.to_path_buf();
     let found = blocking(move || LocalCommand::find(&from)).await;
     let found = found.map_err(|error| error.to_string())?;

@@ -11,7 +11,7 @@ use crate::http::answer::Answer;
 use crate::http::form::Params;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::routes::{Call, Route, rows};
-use crate::service::config::foresight::Difference;
+use crate::service::config::preview::Difference;
 use domain::access::{Action, Kind, Resource};
 use domain::config::{Entry, History};
 use domain::model::{ConfigKey, NamespaceId};
@@ -134,7 +134,9 @@ fn refused_writes(call: Call<'_>) -> Result<Answer> {
     let namespace = NamespaceId::from(namespace);
     let named: Vec<(String, String)> =
         serde_json::from_str(required(&call.params, "configs")?).map_err(|error| {
-            Error::Invalid(format!("configs is no JSON list of groups and data ids: {error}"))
+            Error::Invalid(format!(
+                "configs is not a JSON list of groups and data ids: {error}"
+            ))
         })?;
     let mut refused = named;
     refused.retain(|(group, data_id)| {
