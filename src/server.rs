@@ -117,7 +117,7 @@ impl Server {
         let observers = Observers::open(identity.id, &settings, &reader).await?;
         let door = connections.connect(&observers.discovery);
 
-        let core = core_parts(opened, state, (&connections, &observers), &tuning, &node);
+        let core = core_parts(opened, state, &connections, &observers, &tuning, &node);
         let (core, handle, inbox) = Node::start(core)?;
         let writer = core.log_metrics();
         connections.peers.attach(
@@ -280,7 +280,8 @@ impl Server {
 fn core_parts(
     opened: Opened,
     state: State,
-    (connections, observers): (&PeerConnections, &Observers),
+    connections: &PeerConnections,
+    observers: &Observers,
     tuning: &Tuning,
     node: &Shutdown,
 ) -> NodeParts {

@@ -187,7 +187,9 @@ fn credentials(payload: &Payload) -> Credentials<'_> {
 /// Checks access to a config, with its name parsed as the handler does. An invalid name needs the permission for all
 /// configs; the handler refuses it afterwards.
 fn config(
-    (tenant, group, data_id): (&str, &str, &str),
+    tenant: &str,
+    group: &str,
+    data_id: &str,
     action: Action,
     check: &mut Check<'_>,
 ) -> Result<(), Denied> {
@@ -208,7 +210,9 @@ fn config(
 
 /// Like [`config`], for a service.
 fn service(
-    (namespace, group, name): (&str, &str, &str),
+    namespace: &str,
+    group: &str,
+    name: &str,
     action: Action,
     check: &mut Check<'_>,
 ) -> Result<(), Denied> {
@@ -239,7 +243,7 @@ fn name_in(json: &Json<'_>) -> String {
 }
 
 /// Checks access to something of the AI registry.
-fn registered((namespace, name): (&str, &str), action: Action, check: &mut Check<'_>) -> Result<(), Denied> {
+fn registered(namespace: &str, name: &str, action: Action, check: &mut Check<'_>) -> Result<(), Denied> {
     let namespace = NamespaceId::new(namespace.trim());
     let name = Some(name).filter(|name| !name.trim().is_empty());
     check(Needs::Resource(ai::resource(&namespace, name), action))
@@ -269,32 +273,32 @@ macro_rules! guarded {
 }
 
 guarded! {
-    ConfigQueryRequest(this, check) config((&this.tenant, &this.group, &this.data_id), Action::Read, check);
-    ConfigPublishRequest(this, check) config((&this.tenant, &this.group, &this.data_id), Action::Write, check);
-    ConfigRemoveRequest(this, check) config((&this.tenant, &this.group, &this.data_id), Action::Write, check);
+    ConfigQueryRequest(this, check) config(&this.tenant, &this.group, &this.data_id, Action::Read, check);
+    ConfigPublishRequest(this, check) config(&this.tenant, &this.group, &this.data_id, Action::Write, check);
+    ConfigRemoveRequest(this, check) config(&this.tenant, &this.group, &this.data_id, Action::Write, check);
     ConfigFuzzyWatchRequest(this, check) match &*this.watch_type {
         "CANCEL_WATCH" => check(Needs::Login),
         _ => pattern(&this.group_key_pattern, Kind::Config, check),
     };
-    InstanceRequest(this, check) service((&this.namespace, &this.group_name, &this.service_name), Action::Write, check);
-    PersistentInstanceRequest(this, check) service((&this.namespace, &this.group_name, &this.service_name), Action::Write, check);
-    BatchInstanceRequest(this, check) service((&this.namespace, &this.group_name, &this.service_name), Action::Write, check);
-    ServiceQueryRequest(this, check) service((&this.namespace, &this.group_name, &this.service_name), Action::Read, check);
-    SubscribeServiceRequest(this, check) service((&this.namespace, &this.group_name, &this.service_name), Action::Read, check);
+    InstanceRequest(this, check) service(&this.namespace, &this.group_name, &this.service_name, Action::Write, check);
+    PersistentInstanceRequest(this, check) service(&this.namespace, &this.group_name, &this.service_name, Action::Write, check);
+    BatchInstanceRequest(this, check) service(&this.namespace, &this.group_name, &this.service_name, Action::Write, check);
+    ServiceQueryRequest(this, check) service(&this.namespace, &this.group_name, &this.service_name, Action::Read, check);
+    SubscribeServiceRequest(this, check) service(&this.namespace, &this.group_name, &this.service_name, Action::Read, check);
     // The handler filters the list by the caller's permissions.
     ServiceListRequest(_this, check) check(Needs::Login);
     NamingFuzzyWatchRequest(this, check) match &*this.watch_type {
         "CANCEL_WATCH" => check(Needs::Login),
         _ => pattern(&this.group_key_pattern, Kind::Naming, check),
     };
-    QueryMcpServerRequest(this, check) registered((&this.namespace, &this.name), Action::Read, check);
-    ReleaseMcpServerRequest(this, check) registered((&this.namespace, &name_in(&this.server)), Action::Write, check);
-    McpServerEndpointRequest(this, check) registered((&this.namespace, &this.name), Action::Write, check);
-    QueryAgentCardRequest(this, check) registered((&this.namespace, &this.name), Action::Read, check);
-    ReleaseAgentCardRequest(this, check) registered((&this.namespace, &name_in(&this.card)), Action::Write, check);
-    AgentEndpointRequest(this, check) registered((&this.namespace, &this.name), Action::Write, check);
-    BatchAgentEndpointRequest(this, check) registered((&this.namespace, &this.name), Action::Write, check);
-    QueryPromptRequest(this, check) registered((&this.namespace, &this.name), Action::Read, check);
+    QueryMcpServerRequest(this, check) registered(&this.namespace, &this.name, Action::Read, check);
+    ReleaseMcpServerRequest(this, check) registered(&this.namespace, &name_in(&this.server), Action::Write, check);
+    McpServerEndpointRequest(this, check) registered(&this.namespace, &this.name, Action::Write, check);
+    QueryAgentCardRequest(this, check) registered(&this.namespace, &this.name, Action::Read, check);
+    ReleaseAgentCardRequest(this, check) registered(&this.namespace, &name_in(&this.card), Action::Write, check);
+    AgentEndpointRequest(this, check) registered(&this.namespace, &this.name, Action::Write, check);
+    BatchAgentEndpointRequest(this, check) registered(&this.namespace, &this.name, Action::Write, check);
+    QueryPromptRequest(this, check) registered(&this.namespace, &this.name, Action::Read, check);
     LockOperationRequest(this, check) {
         let name = Some(&*this.instance.key).filter(|name| !name.is_empty());
         check(Needs::Resource(Resource { name, ..Resource::all(Kind::Lock, "") }, Action::Write))
@@ -312,7 +316,7 @@ impl Guarded for HealthCheckRequest<'_> {
 impl Guarded for ConfigBatchListenRequest<'_> {
     fn needs(&self, check: &mut Check<'_>) -> Result<(), Denied> {
         let mut keys = self.config_listen_contexts.iter();
-        keys.try_for_each(|key| config((&key.tenant, &key.group, &key.data_id), Action::Read, check))
+        keys.try_for_each(|key| config(&key.tenant, &key.group, &key.data_id, Action::Read, check))
     }
 
     fn needs_some(&self, check: &mut Check<'_>) -> Result<(), Denied> {
@@ -323,7 +327,7 @@ impl Guarded for ConfigBatchListenRequest<'_> {
         }
         let mut permitted = Ok(());
         for key in &self.config_listen_contexts {
-            permitted = config((&key.tenant, &key.group, &key.data_id), Action::Read, check);
+            permitted = config(&key.tenant, &key.group, &key.data_id, Action::Read, check);
             if permitted.is_ok() {
                 break;
             }

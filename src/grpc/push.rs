@@ -120,7 +120,8 @@ impl Client {
         &self,
         ack_within: Duration,
         message: impl FnOnce(Text<'static>) -> M,
-        (name, json): (&str, Bytes),
+        name: &str,
+        json: Bytes,
     ) -> Result<(), PushError> {
         let begun = self.pushes.begin(|id| match json.len() {
             ..COPIED_BELOW => nacos::frame_with(&message(id), name, &json).into(),

@@ -20,6 +20,7 @@ use super::routes::{Call, Route, rows};
 use super::{cookie, guard};
 use crate::service::Services;
 use crate::service::access::accounts::AccessFilter;
+use crate::service::access::accounts::RolePermission;
 use crate::service::access::users::Welcome;
 use crate::service::access::{Access, Area, Denied, Identity, Needs};
 use domain::model::{Page, PageRequest};
@@ -200,7 +201,7 @@ fn set_password(call: Call<'_>) -> Result<Answer> {
         }
         access
             .accounts
-            .set_password((&user, &password), keep_tokens, &who, from)
+            .set_password(&user, &password, keep_tokens, &who, from)
             .await
     })
 }
@@ -255,7 +256,11 @@ fn permission(call: Call<'_>, done: &'static str, there: bool) -> Result<Answer>
     );
     let actions = call.params.required("action")?.to_owned();
     changed(call, done, move |services, who, from| async move {
-        let permission = (role.as_str(), resource.as_str(), actions.as_str());
+        let permission = RolePermission {
+            role: &role,
+            resource: &resource,
+            actions: &actions,
+        };
         services
             .access
             .accounts

@@ -62,8 +62,9 @@ impl Ports {
     /// Answers HTTP requests until `stopping` begins.
     pub(super) fn serve_http(self, services: &Arc<Services>, stopping: &Shutdown) {
         let console = self.console.map(|console| (console, Port::Console));
-        for port in console.into_iter().chain([(self.http, Port::Main)]) {
+        for (listener, port) in console.into_iter().chain([(self.http, Port::Main)]) {
             let serving = crate::http::serve(
+                listener,
                 port,
                 self.certificates.http.clone(),
                 Arc::clone(&self.files),

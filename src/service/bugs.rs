@@ -64,7 +64,8 @@ pub(super) fn registration(
 /// [`registration`], and [`Bug::BatchAdds`]).
 #[inline]
 pub(super) fn batch(
-    (registry, now_ms): (&mut Registry, u64),
+    registry: &mut Registry,
+    now_ms: u64,
     connection: &Arc<str>,
     service: &ServiceKey,
     set: &mut Vec<(Endpoint, Instance, bool)>,

@@ -144,7 +144,8 @@ impl Services {
         watch: &FuzzyWatch<K>,
         text: &str,
         known: impl Iterator<Item = &str>,
-        (initializing, visible): (bool, Visible),
+        initializing: bool,
+        visible: Visible,
     ) -> Result<PatternWatchResult> {
         let asked = self.configs.moment();
         let pattern = FuzzyPattern::parse(text)

@@ -98,8 +98,7 @@ async fn watch<'a, K: Wording, R: Response<'a>>(
     if !visible.is_everything() {
         call.connections().withholds_from(&call.client);
     }
-    let how = (asked.initializing, visible);
-    let watched = services.watch_fuzzy(&watching.watch, asked.pattern, known, how);
+    let watched = services.watch_fuzzy(&watching.watch, asked.pattern, known, asked.initializing, visible);
     let (code, message) = match watched.await? {
         PatternWatchResult::Whole => return Ok(R::ok()),
         PatternWatchResult::Partly => (TOO_MANY_MATCHES, K::TOO_MANY_MATCHES),

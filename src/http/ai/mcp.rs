@@ -186,7 +186,7 @@ pub(super) fn set(call: &Call<'_>, field: &'static str, value: Value) -> Result<
         services
             .ai
             .mcp
-            .set(&namespace, named(&name), (field, value), &caller)
+            .set(&namespace, named(&name), field, value, &caller)
             .await
     };
     call.done_after(changed, OK)

@@ -149,11 +149,10 @@ fn turn(call: &Call<'_>, version: Option<&str>, turn: McpTurn) -> Result<Answer>
     let version = version.map(|version| version.trim().to_owned());
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_later(async move {
-        let server = (&namespace, &*name);
         let version = services
             .ai
             .mcp
-            .turn(server, version.as_deref(), turn, &caller)
+            .turn(&namespace, &name, version.as_deref(), turn, &caller)
             .await?;
         let summary = services.ai.mcp.summary(&namespace, named(&name))?;
         let state = summary.state(&version).unwrap_or(State::Offline);

@@ -35,7 +35,7 @@ fn scope(call: &Call<'_>) -> Option<Scope> {
 }
 
 /// A quota, with the field names for group and namespace of the API version.
-fn quota_json(scope: &Scope, (quota, usage): (Quota, usize), names: [&str; 2]) -> Value {
+fn quota_json(scope: &Scope, quota: Quota, usage: usize, names: [&str; 2]) -> Value {
     let mut shown = serde_json::to_value(quota).unwrap_or_default();
     let [group, namespace] = names;
     let of = match scope {
@@ -64,11 +64,11 @@ fn get_v1(call: Call<'_>) -> Result<Answer> {
         return Ok(Answer::Ready(coded_v1(400, Some(message), Value::Null)));
     };
     Ok(Answer::blocking(call.services, move |services| {
-        let found = services.configs.quota(&scope);
+        let (quota, usage) = services.configs.quota(&scope);
         Ok(coded_v1(
             200,
             None,
-            quota_json(&scope, found, ["group", "tenant"]),
+            quota_json(&scope, quota, usage, ["group", "tenant"]),
         ))
     }))
 }
@@ -78,8 +78,8 @@ fn get_v3(call: Call<'_>) -> Result<Answer> {
         return Ok(Answer::Ready(missing_v3(NO_SCOPE)));
     };
     call.reply_blocking(move |services| {
-        let found = services.configs.quota(&scope);
-        Ok(quota_json(&scope, found, ["groupName", "namespaceId"]))
+        let (quota, usage) = services.configs.quota(&scope);
+        Ok(quota_json(&scope, quota, usage, ["groupName", "namespaceId"]))
     })
 }
 

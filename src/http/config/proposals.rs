@@ -166,7 +166,7 @@ fn save(call: Call<'_>) -> Result<Answer> {
     for ProposedJson { namespace, change } in &body.changes {
         let place = Some(namespace.as_str());
         rights.permit(&Resource::config(&change.key(place)?), needed)?;
-        change.add_to(&mut changes, &call.services.configs, (place, None), &caller)?;
+        change.add_to(&mut changes, &call.services.configs, place, None, &caller)?;
     }
     let time = body.at_ms.map(|at_ms| time(&call, at_ms)).transpose()?;
     let services = Arc::clone(call.services);

@@ -97,13 +97,14 @@ impl ChangeJson {
         &self,
         together: &mut Together,
         configs: &Configs,
-        (namespace, message): (Option<&str>, Option<&str>),
+        namespace: Option<&str>,
+        message: Option<&str>,
         caller: &Caller,
     ) -> Result<()> {
         let (expected, gray) = (self.expected()?, self.gray()?);
         let Some(content) = &self.content else {
             let variant = gray.map(|gray| gray.name);
-            together.remove_version(configs, (self.key(namespace)?, variant), expected, caller);
+            together.remove_version(configs, self.key(namespace)?, variant, expected, caller);
             return Ok(());
         };
         let new = NewConfig {
@@ -138,7 +139,7 @@ fn change_together(mut call: Call<'_>) -> Result<Answer> {
     let mut together = Together::default();
     for change in &changes {
         call.permit(&Resource::config(&change.key(namespace)?), Action::Write)?;
-        change.add_to(&mut together, configs, (namespace, message), &caller)?;
+        change.add_to(&mut together, configs, namespace, message, &caller)?;
     }
     let services = Arc::clone(call.services);
     call.done_after(

@@ -43,7 +43,7 @@ fn compared(call: Call<'_>) -> Result<Answer> {
         call.visible(Kind::Config, Some(&to))?,
     );
     call.reply_listing(move |services, list| {
-        let (all, equal) = services.configs.compare((&from, &seen_from), (&to, &seen_to));
+        let (all, equal) = services.configs.compare(&from, &seen_from, &to, &seen_to);
         let differing = page.part_of(all);
         list.reply(ComparedJson {
             equal,

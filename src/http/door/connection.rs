@@ -45,7 +45,8 @@ use engine::shutdown::Shutdown;
 /// Serves a connection until it ends. After `shutdown`, it ends with the present request.
 pub(in crate::http) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
     socket: S,
-    (peer, port): (SocketAddr, Port),
+    peer: SocketAddr,
+    port: Port,
     services: Arc<Services>,
     shutdown: Shutdown,
 ) {
@@ -53,7 +54,7 @@ pub(in crate::http) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
     let io = TokioIo::new(Wire::new(socket, Arc::clone(&exchange)));
     let service = service_fn(move |request| {
         let (services, exchange) = (Arc::clone(&services), Arc::clone(&exchange));
-        async move { Ok::<_, Infallible>(exchange_one(&services, &exchange, (peer, port), request).await) }
+        async move { Ok::<_, Infallible>(exchange_one(&services, &exchange, peer, port, request).await) }
     });
     let mut hyper = http1::Builder::new();
     // NOTE: `pipeline_flush` must stay off. With it, hyper (1.12, io.rs) delays writing while there are unread bytes in
@@ -82,7 +83,8 @@ pub(in crate::http) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
 async fn exchange_one(
     services: &Arc<Services>,
     exchange: &Exchange,
-    (peer, port): (SocketAddr, Port),
+    peer: SocketAddr,
+    port: Port,
     request: http::Request<Incoming>,
 ) -> Reply {
     let started = clock::now();

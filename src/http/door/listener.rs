@@ -42,7 +42,8 @@ const UNREAD_WITHIN: Duration = Duration::from_secs(2);
 /// # Cancel safety
 /// If the future is dropped, no more connections are accepted; open ones continue.
 pub async fn serve(
-    (listener, port): (TcpListener, Port),
+    listener: TcpListener,
+    port: Port,
     tls: Option<Arc<Tls>>,
     files: Arc<OpenFiles>,
     services: Arc<Services>,
@@ -88,7 +89,7 @@ pub async fn serve(
         }
         let (services, ending) = (Arc::clone(&services), shutdown.clone());
         let Some(tls) = tls.clone() else {
-            let connection = connection::serve(socket, (peer, port), services, ending);
+            let connection = connection::serve(socket, peer, port, services, ending);
             drop(shutdown.spawn(async move {
                 connection.await;
                 drop(open);
@@ -96,7 +97,7 @@ pub async fn serve(
             continue;
         };
         drop(shutdown.spawn(async move {
-            serve_either(socket, &tls, (peer, port), services, ending).await;
+            serve_either(socket, &tls, peer, port, services, ending).await;
             drop(open);
         }));
     }
@@ -106,16 +107,17 @@ pub async fn serve(
 async fn serve_either(
     socket: TcpStream,
     tls: &Tls,
-    (peer, port): (SocketAddr, Port),
+    peer: SocketAddr,
+    port: Port,
     services: Arc<Services>,
     ending: Shutdown,
 ) {
     match tokio::time::timeout(HEAD_WAIT, encrypted(socket, tls)).await {
-        Ok(Ok(Encrypted::Yes(stream))) => connection::serve(*stream, (peer, port), services, ending).await,
+        Ok(Ok(Encrypted::Yes(stream))) => connection::serve(*stream, peer, port, services, ending).await,
         Ok(Ok(Encrypted::No(stream))) if tls.is_required() && !peer.ip().to_canonical().is_loopback() => {
             demand_tls(stream).await;
         }
-        Ok(Ok(Encrypted::No(stream))) => connection::serve(stream, (peer, port), services, ending).await,
+        Ok(Ok(Encrypted::No(stream))) => connection::serve(stream, peer, port, services, ending).await,
         Ok(Err(error)) => tracing::debug!(%peer, %error, "a TLS handshake failed"),
         Err(_) => tracing::debug!(%peer, "nothing was said in time"),
     }

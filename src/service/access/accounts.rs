@@ -55,6 +55,17 @@ impl AccessFilter<'_> {
     }
 }
 
+/// A permission of a role, as a client names it.
+#[derive(Clone, Copy, Debug)]
+pub struct RolePermission<'a> {
+    /// Name of the role.
+    pub role: &'a str,
+    /// Pattern of resources: `namespace:group:type/name`.
+    pub resource: &'a str,
+    /// `r`, `w` or `rw`.
+    pub actions: &'a str,
+}
+
 impl Accounts {
     pub(super) fn new(shared: &Shared, settings: &settings::Access) -> Accounts {
         Accounts {
@@ -126,7 +137,8 @@ impl Accounts {
     /// The user does not exist, or the password is invalid; otherwise as for any write.
     pub async fn set_password(
         &self,
-        (user, password): (&str, &str),
+        user: &str,
+        password: &str,
         keep_tokens: bool,
         who: &Identity,
         from: IpAddr,
@@ -217,12 +229,16 @@ impl Accounts {
     /// The role does not exist, or a text is invalid; otherwise as for any write.
     pub async fn set_permission(
         &self,
-        permission: (&str, &str, &str),
+        permission: RolePermission<'_>,
         there: bool,
         who: &Identity,
         from: IpAddr,
     ) -> Result<()> {
-        let (role, resource, actions) = permission;
+        let RolePermission {
+            role,
+            resource,
+            actions,
+        } = permission;
         check_name("resource", resource)?;
         let actions = Actions::parse(actions)
             .ok_or_else(|| Error::Invalid(format!("action '{actions}' is neither r, w nor rw")))?;

@@ -129,7 +129,7 @@ impl Access {
             }
         }
         Some(
-            self.ask_directory(ldap, (user, password), from)
+            self.ask_directory(ldap, user, password, from)
                 .await
                 .unwrap_or_else(|| Err(self.note_refused_login(user, mark, from))),
         )
@@ -139,7 +139,8 @@ impl Access {
     async fn ask_directory(
         &self,
         ldap: &LdapLogins,
-        (user, password): (&str, &str),
+        user: &str,
+        password: &str,
         from: IpAddr,
     ) -> Option<std::result::Result<Arc<str>, Denied>> {
         let is_new = !ldap.knows(user, password);

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use super::accounts::AccessFilter;
+use super::accounts::{AccessFilter, RolePermission};
 use super::{Access, Identity};
 use domain::access::{ADMINISTRATOR, Edit, PasswordHash};
 use domain::model::PageRequest;
@@ -61,7 +61,16 @@ impl Access {
                 actions,
             } => {
                 self.accounts
-                    .set_permission((&role, &resource, &actions), true, &who, HERE)
+                    .set_permission(
+                        RolePermission {
+                            role: &role,
+                            resource: &resource,
+                            actions: &actions,
+                        },
+                        true,
+                        &who,
+                        HERE,
+                    )
                     .await?;
                 format!("{role} may {actions} {resource}")
             }
@@ -71,7 +80,16 @@ impl Access {
                 actions,
             } => {
                 self.accounts
-                    .set_permission((&role, &resource, &actions), false, &who, HERE)
+                    .set_permission(
+                        RolePermission {
+                            role: &role,
+                            resource: &resource,
+                            actions: &actions,
+                        },
+                        false,
+                        &who,
+                        HERE,
+                    )
                     .await?;
                 format!("{role} may not {actions} {resource} any more")
             }

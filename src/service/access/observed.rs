@@ -132,7 +132,7 @@ impl Observed {
     /// Records that a client still holds something that would be rejected now, such as a subscription. The request for
     /// it may be long ago, so it is not counted.
     pub fn note_held(&self, request: &Refusable<'_>, denied: Denied) {
-        self.seen(request, Answered::Served, denied, (clock::wall_ms(), 0));
+        self.seen(request, Answered::Served, denied, clock::wall_ms(), 0);
     }
 
     /// Number of requests so far that were served and would be refused if logins were required.
@@ -156,11 +156,11 @@ impl Observed {
             Answered::Refused => &self.refused,
         };
         count.fetch_add(1, Ordering::Relaxed);
-        self.seen(request, answered, denied, (now_ms, 1));
+        self.seen(request, answered, denied, now_ms, 1);
     }
 
     /// Adds `more` requests to a row, which is created if necessary.
-    fn seen(&self, request: &Refusable<'_>, answered: Answered, denied: Denied, (now_ms, more): (i64, u64)) {
+    fn seen(&self, request: &Refusable<'_>, answered: Answered, denied: Denied, now_ms: i64, more: u64) {
         let Refusable {
             from,
             client,

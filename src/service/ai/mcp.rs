@@ -194,7 +194,7 @@ impl McpServers {
             // The server gets another name.
             known = self.index.known(namespace, McpName::with_id(id));
         }
-        check_known(known.as_ref(), how, (namespace, name, version))?;
+        check_known(known.as_ref(), how, namespace, name, version)?;
         let id = match &known {
             Some(known) => known.id().to_owned(),
             None => self.new_mcp_id(namespace, name, given_id)?,
@@ -226,7 +226,8 @@ impl McpServers {
             namespace,
             &id,
             &summary,
-            (&mut changes, expected),
+            &mut changes,
+            expected,
             caller,
         )?;
         self.configs.change_together(changes).await?;
@@ -535,7 +536,8 @@ impl McpServers {
                     namespace,
                     &id,
                     &summary,
-                    (&mut changes, expected),
+                    &mut changes,
+                    expected,
                     caller,
                 )?;
             }
@@ -555,7 +557,8 @@ impl McpServers {
         &self,
         namespace: &NamespaceId,
         named: McpName<'_>,
-        (field, value): (&str, Value),
+        field: &str,
+        value: Value,
         caller: &Caller,
     ) -> Result<()> {
         let value = &value;
@@ -565,8 +568,15 @@ impl McpServers {
             let mut summary = known.summary.clone();
             summary.0.insert(field.to_owned(), value.clone());
             let mut changes = Together::default();
-            let into = (&mut changes, known.expected());
-            publish_summary(&self.configs, namespace, known.id(), &summary, into, caller)?;
+            publish_summary(
+                &self.configs,
+                namespace,
+                known.id(),
+                &summary,
+                &mut changes,
+                known.expected(),
+                caller,
+            )?;
             self.configs.change_together(changes).await
         })
         .await
@@ -594,7 +604,9 @@ impl McpServers {
 fn check_known(
     known: Option<&Known>,
     how: ReleaseAs,
-    (namespace, name, version): (&NamespaceId, &str, &str),
+    namespace: &NamespaceId,
+    name: &str,
+    version: &str,
 ) -> Result<()> {
     let state = known.and_then(|known| known.summary.state(version));
     let has_version = state.is_some();

@@ -117,7 +117,8 @@ pub(super) fn publish_summary(
     namespace: &NamespaceId,
     id: &str,
     summary: &Summary,
-    (changes, expected): (&mut Together, Expected),
+    changes: &mut Together,
+    expected: Expected,
     caller: &Caller,
 ) -> Result<()> {
     let data_id = mcp::summary_id(id);

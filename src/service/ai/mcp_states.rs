@@ -45,7 +45,8 @@ impl McpServers {
     /// [`Configs::publish`](crate::service::config::Configs::publish).
     pub async fn turn(
         &self,
-        (namespace, server): (&NamespaceId, &str),
+        namespace: &NamespaceId,
+        server: &str,
         version: Option<&str>,
         turn: McpTurn,
         caller: &Caller,
@@ -68,8 +69,7 @@ impl McpServers {
                 ))
             })?;
             if from != to {
-                self.set_mcp_state(namespace, &known, (version, to), caller)
-                    .await?;
+                self.set_mcp_state(namespace, &known, version, to, caller).await?;
             }
             Ok(version.to_owned())
         })
@@ -80,7 +80,8 @@ impl McpServers {
         &self,
         namespace: &NamespaceId,
         known: &Known,
-        (version, state): (&str, State),
+        version: &str,
+        state: State,
         caller: &Caller,
     ) -> Result<()> {
         let (mut summary, now_ms) = (known.summary.clone(), clock::wall_ms());
@@ -101,8 +102,15 @@ impl McpServers {
             .0
             .extend(is_enabled.map(|is_enabled| ("enabled".to_owned(), is_enabled)));
         let mut changes = Together::default();
-        let into = (&mut changes, known.expected());
-        publish_summary(&self.configs, namespace, known.id(), &summary, into, caller)?;
+        publish_summary(
+            &self.configs,
+            namespace,
+            known.id(),
+            &summary,
+            &mut changes,
+            known.expected(),
+            caller,
+        )?;
         self.configs.change_together(changes).await
     }
 

@@ -142,7 +142,7 @@ impl Configs {
             None => compare_once(self, listen, clock::now() + self.log.write_timeout(), may_read).await,
             Some(hold) => {
                 let deadline = clock::now() + hold;
-                wait(self, &self.push, &self.stopping, listen, (deadline, may_read)).await
+                wait(self, &self.push, &self.stopping, listen, deadline, may_read).await
             }
         }
     }
@@ -204,7 +204,8 @@ async fn wait(
     push: &Arc<ConfigPush>,
     stopping: &Shutdown,
     mut listen: Listen,
-    (deadline, may_read): (Instant, MayRead<'_>),
+    deadline: Instant,
+    may_read: MayRead<'_>,
 ) -> Result<Vec<Listened>> {
     let asked = truth.moment();
     let keys = listen

@@ -41,8 +41,10 @@ impl Configs {
     /// Configs that differ between two namespaces, sorted by group and data id, and the number of equal ones.
     pub fn compare(
         &self,
-        (from, seen_from): (&NamespaceId, &Visible),
-        (to, seen_to): (&NamespaceId, &Visible),
+        from: &NamespaceId,
+        seen_from: &Visible,
+        to: &NamespaceId,
+        seen_to: &Visible,
     ) -> (Vec<Difference>, usize) {
         let all = |namespace: &NamespaceId, visible: &Visible| {
             let mut found = BTreeMap::new();

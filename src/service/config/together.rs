@@ -28,14 +28,15 @@ impl Together {
 
     /// Adds the removal of a formal version. It is not an error if there is none, unless one is expected.
     pub fn remove(&mut self, configs: &Configs, key: ConfigKey, expected: Expected, caller: &Caller) {
-        self.remove_version(configs, (key, None), expected, caller);
+        self.remove_version(configs, key, None, expected, caller);
     }
 
     /// As [`Together::remove`], of the variant with this name.
     pub fn remove_version(
         &mut self,
         configs: &Configs,
-        (key, variant): (ConfigKey, Option<&str>),
+        key: ConfigKey,
+        variant: Option<&str>,
         expected: Expected,
         caller: &Caller,
     ) {

@@ -14,6 +14,7 @@ use super::configs::{first, share_login};
 use super::leader::{AGAIN_AFTER, Follower};
 use super::memory::About;
 use super::notices::{CHECK_EVERY, Heard, Notices, REST};
+use super::persistent::Compared;
 use super::relisting::{LISTED_AGAIN, Pauses, Relisting};
 use super::services::{Cache, There, full, withdraw};
 use super::tallies::Tallies;
@@ -318,7 +319,15 @@ impl Follower {
         let client = first(&mut round.clients)?;
         let theirs = &round.theirs.services;
         let mut removing = self
-            .compare_persistent(client, (theirs, &ours, &names), confirmed)
+            .compare_persistent(
+                client,
+                Compared {
+                    theirs,
+                    ours: &ours,
+                    names: &names,
+                },
+                confirmed,
+            )
             .await?;
         let found = self.compare_services(theirs, &ours, &names);
         round.changed.extend(found.changed_there());

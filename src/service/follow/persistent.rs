@@ -15,12 +15,15 @@ use domain::model::{Endpoint, Md5, ServiceKey};
 use domain::naming::Sides;
 
 type Place = (ServiceKey, Endpoint);
-/// The services of both sides, and the names of those to compare.
-type Services<'a> = (
-    &'a BTreeMap<ServiceKey, There>,
-    &'a BTreeMap<ServiceKey, Sides>,
-    &'a BTreeSet<ServiceKey>,
-);
+/// The services of both sides.
+#[derive(Clone, Copy)]
+pub(super) struct Compared<'a> {
+    pub(super) theirs: &'a BTreeMap<ServiceKey, There>,
+    pub(super) ours: &'a BTreeMap<ServiceKey, Sides>,
+    /// Names of the services to compare.
+    pub(super) names: &'a BTreeSet<ServiceKey>,
+}
+
 type Result<T> = std::result::Result<T, String>;
 
 impl Follower {
@@ -28,7 +31,7 @@ impl Follower {
     pub(super) async fn compare_persistent(
         &self,
         client: &mut Client,
-        (theirs, ours, names): Services<'_>,
+        Compared { theirs, ours, names }: Compared<'_>,
         confirmed: Option<u64>,
     ) -> Result<Removing> {
         let there = |(service, endpoint): &Place| theirs.get(service)?.persistent.get(endpoint);
@@ -37,7 +40,7 @@ impl Follower {
         let work = {
             let mut memory = self.memory();
             let memory = &mut *memory;
-            let places = places(&memory.persistent, (theirs, ours, names));
+            let places = places(&memory.persistent, Compared { theirs, ours, names });
             let mut work = Vec::new();
             let (mut gone_here, mut gone_there) = (Vec::new(), Vec::new());
             for place in places {
@@ -172,7 +175,7 @@ fn about((service, endpoint): &Place) -> About {
 /// The persistent instances of the named services that are known on either side. Services with ephemeral ones have none.
 fn places(
     known: &BTreeMap<ServiceKey, BTreeMap<Endpoint, Agreed>>,
-    (theirs, ours, names): Services<'_>,
+    Compared { theirs, ours, names }: Compared<'_>,
 ) -> BTreeSet<Place> {
     let mut places = BTreeSet::new();
     for name in names {

@@ -124,7 +124,7 @@ impl NamingClient {
                     "this node, or this connection, keeps as many instances as it may".to_owned(),
                 ));
             }
-            if bugs::batch((registry, now_ms), &self.id, service, &mut set) {
+            if bugs::batch(registry, now_ms, &self.id, service, &mut set) {
                 return Ok(());
             }
             let done = registry.register_set(now_ms, &self.id, service, set);

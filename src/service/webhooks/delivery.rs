@@ -208,7 +208,8 @@ impl Delivery {
         let count = self.gathered.changes.len().min(self.changes_max);
         let message = message::changes(
             node,
-            (&self.gathered.changes[..count], &self.gathered.troubles),
+            &self.gathered.changes[..count],
+            &self.gathered.troubles,
             self.progress.missed,
             now_ms,
         );

@@ -63,14 +63,15 @@ struct ReportedChange {
 pub(super) fn test(node: &ThisNode, now_ms: i64) -> Message {
     Message {
         r#type: "test",
-        ..changes(node, (&[], &[]), 0, now_ms)
+        ..changes(node, &[], &[], 0, now_ms)
     }
 }
 
 /// A message about changes and troubles. `missed` changes were left out before these.
 pub(super) fn changes(
     node: &ThisNode,
-    (records, troubles): (&[(u64, Record)], &[TroubleNotice]),
+    records: &[(u64, Record)],
+    troubles: &[TroubleNotice],
     missed: u64,
     now_ms: i64,
 ) -> Message {

@@ -78,7 +78,7 @@ impl NamingPusher for ToClient {
     fn carry(&self, service: Bytes) -> impl Future<Output = bool> + Send + use<> {
         let client = Arc::clone(&self.0);
         async move {
-            let pushed = client.push_with(ACK_WITHIN, Notification::new, (SERVICE_INFO, service));
+            let pushed = client.push_with(ACK_WITHIN, Notification::new, SERVICE_INFO, service);
             pushed.await.is_ok()
         }
     }

@@ -84,7 +84,7 @@ impl Scripted {
         may_read: MayRead<'_>,
     ) -> Result<Vec<String>> {
         let deadline = clock::now() + Duration::from_secs(30);
-        let poll = wait(&**self, &self.push, stop, listen(listened), (deadline, may_read));
+        let poll = wait(&**self, &self.push, stop, listen(listened), deadline, may_read);
         let changed = tokio::select! {
             changed = poll => changed?,
             () = Arc::clone(&self.push).run() => unreachable!("the pusher does not end"),
@@ -369,8 +369,7 @@ async fn a_client_that_polls_on_ends_with_the_last_content() {
                 let mut listen = listen(&[("a", "x")]);
                 listen.entries[0].seen = HeldVersion::Md5(has);
                 let deadline = clock::now() + Duration::from_secs(30);
-                let by: (Instant, MayRead<'_>) = (deadline, &|_| true);
-                let changed = wait(&*node, &node.push, &Shutdown::new(), listen, by).await;
+                let changed = wait(&*node, &node.push, &Shutdown::new(), listen, deadline, &|_| true).await;
                 assert_eq!(
                     changed.map(|changed| changed.len()),
                     Ok(1),
