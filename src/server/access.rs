@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::service::access::Access;
+use crate::service::failure_log::FailureLog;
 use crate::service::node::ThisNode;
 use domain::access::{Edit, PasswordHash, SECRET_TEXT_MAX, SET_MAX, SecretsChange, TokenKeys};
 use domain::state::{ACCESS_LEVEL, Author, Command, LEVEL_3, Outcome, Reader};
@@ -54,6 +55,7 @@ async fn begin(
     if let Some((user, password)) = &settings.first_administrator {
         say_if_quoted(reader, user, password).await;
     }
+    let failures = FailureLog::new("preparing access control");
     loop {
         let directory = reader.access();
         let has_administrator = directory.has_begun() || settings.first_administrator.is_none();
@@ -67,7 +69,7 @@ async fn begin(
         if directory.secret().is_none() {
             // From level 3 on, `keep_secrets` does this.
             if reader.feature_level() < LEVEL_3 {
-                propose(handle, Edit::KeepSecret(new_secret().into())).await;
+                propose(handle, &failures, Edit::KeepSecret(new_secret().into())).await;
             }
         } else if let Some((user, password)) = &settings.first_administrator {
             let text = password.expose().to_owned();
@@ -77,7 +79,7 @@ async fn begin(
                         user: user.as_str().into(),
                         password,
                     };
-                    propose(handle, edit).await;
+                    propose(handle, &failures, edit).await;
                 }
                 Ok(Err(error)) => {
                     return tracing::error!("RNACOS_INIT_ADMIN_PASSWORD cannot be used: {error}");
@@ -126,6 +128,7 @@ async fn keep_secrets(handle: &Handle, reader: &Reader, cluster: &str, settings:
         .cloned()
         .collect();
     let mut is_stored = false;
+    let failures = FailureLog::new("storing the secrets for tokens");
     loop {
         let directory = reader.access();
         let is_urgent = !is_stored && (directory.secret().is_none() || reader.feature_level() >= LEVEL_3);
@@ -151,27 +154,27 @@ async fn keep_secrets(handle: &Handle, reader: &Reader, cluster: &str, settings:
                 set: set.clone(),
                 until_s: now_s + lifetime_s * if nodes_change { 2 } else { 1 },
             };
-            is_stored = propose(handle, Edit::ChangeSecrets(change)).await;
+            is_stored = propose(handle, &failures, Edit::ChangeSecrets(change)).await;
         } else if secrets.has_ended(now_s) && handle.status().leads() {
-            propose(handle, Edit::ForgetSecrets(now_s)).await;
+            propose(handle, &failures, Edit::ForgetSecrets(now_s)).await;
         }
     }
 }
 
 /// Returns whether the change was applied.
-async fn propose(handle: &Handle, edit: Edit) -> bool {
+async fn propose(handle: &Handle, failures: &FailureLog, edit: Edit) -> bool {
     let author = Author {
         now_ms: clock::wall_ms(),
         ..Author::default()
     };
     let command = Command::Access(Box::new(edit));
-    match handle
+    let proposed = handle
         .propose_by(Some(author), command, clock::now() + WITHIN)
-        .await
-    {
-        Ok(Outcome::AccessDone | Outcome::AccessRefused(_)) => return true,
-        Ok(other) => tracing::warn!(outcome = ?other, "access control could not be prepared"),
-        Err(error) => tracing::debug!(%error, "access control is not prepared yet"),
+        .await;
+    match failures.check(proposed) {
+        Some(Outcome::AccessDone | Outcome::AccessRefused(_)) => return true,
+        Some(other) => tracing::warn!(outcome = ?other, "access control could not be prepared"),
+        None => {}
     }
     false
 }

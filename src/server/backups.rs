@@ -59,7 +59,13 @@ fn newest(backups: &Backups, plan: &Plan) -> i64 {
     let Some(path) = own(&plan.dir, backups.node_id()).pop() else {
         return 0;
     };
-    let Ok(backup) = Backup::open(&path) else { return 0 };
+    let backup = match Backup::open(&path) {
+        Ok(backup) => backup,
+        Err(error) => {
+            tracing::warn!(%error, "the newest backup cannot be read, so another one is made");
+            return 0;
+        }
+    };
     backups.note(Ok((backup.manifest.made_ms, backup.size_bytes())));
     backup.manifest.made_ms
 }

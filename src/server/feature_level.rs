@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::peers::Peers;
+use crate::service::failure_log::FailureLog;
 use domain::state::{Command, Outcome, Reader};
 use engine::clock;
 use engine::consensus::{Handle, NodeStatus};
@@ -51,6 +52,7 @@ pub(super) fn held(known: u32, settings: &Cluster) -> u32 {
 /// Raises the level when possible. Ends with its task. `supported` is the highest level that this node allows.
 pub(super) async fn raise(handle: Handle, reader: Arc<Reader>, peers: Arc<Peers>, supported: u32) {
     let started = clock::now();
+    let failures = FailureLog::new("raising the feature level");
     loop {
         let is_new = clock::now().saturating_duration_since(started) < FIRST;
         tokio::time::sleep(if is_new { CHECK_AT_FIRST_EVERY } else { CHECK_EVERY }).await;
@@ -60,16 +62,16 @@ pub(super) async fn raise(handle: Handle, reader: Arc<Reader>, peers: Arc<Peers>
             continue;
         };
         let command = Command::RaiseFeatureLevel(next);
-        match handle.propose(command, clock::now() + RAISE_WITHIN).await {
-            Ok(Outcome::FeatureLevel(reached)) => {
+        match failures.check(handle.propose(command, clock::now() + RAISE_WITHIN).await) {
+            Some(Outcome::FeatureLevel(reached)) => {
                 tracing::info!(
                     from = level,
                     to = reached,
                     "all members support the next feature level: raised; older versions can no longer be members"
                 );
             }
-            Ok(other) => tracing::warn!(outcome = ?other, "the feature level was not raised"),
-            Err(error) => tracing::debug!(%error, "the feature level was not raised yet"),
+            Some(other) => tracing::warn!(outcome = ?other, "the feature level was not raised"),
+            None => {}
         }
     }
 }

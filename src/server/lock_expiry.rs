@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::service::failure_log::FailureLog;
 use crate::service::locks::AppliedLocks;
 use domain::lock::Edit;
 use domain::state::{Command, LOCK_ENDS_MAX};
@@ -17,6 +18,7 @@ const WITHIN: Duration = Duration::from_secs(5);
 
 /// Ends expired leases. Ends with its task.
 pub(super) async fn end(handle: Handle, locks: Arc<AppliedLocks>) {
+    let failures = FailureLog::new("ending the expired leases of locks");
     loop {
         locks.exist().await;
         tokio::time::sleep(CHECK_EVERY).await;
@@ -28,8 +30,6 @@ pub(super) async fn end(handle: Handle, locks: Arc<AppliedLocks>) {
             continue;
         }
         let command = Command::Lock(Box::new(Edit::End(over)));
-        if let Err(error) = handle.propose(command, clock::now() + WITHIN).await {
-            tracing::debug!(%error, "leases of locks are not ended yet");
-        }
+        failures.check(handle.propose(command, clock::now() + WITHIN).await);
     }
 }

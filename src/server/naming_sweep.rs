@@ -9,8 +9,9 @@ use std::time::Duration;
 
 use raft::Index;
 
+use crate::service::failure_log::FailureLog;
 use domain::model::{Endpoint, ServiceKey};
-use domain::state::{Command, NAMING_BATCH_MAX, NamingCommand, Outcome, Reader};
+use domain::state::{Command, NAMING_BATCH_MAX, NamingCommand, Outcome, ReadError, Reader};
 use engine::clock;
 use engine::consensus::Handle;
 use engine::discovery::{Discovery, Readiness};
@@ -62,6 +63,8 @@ pub(super) async fn sweep(
 ) {
     let mut services = Idle(HashMap::new());
     let mut instances = Idle(HashMap::new());
+    let reading = FailureLog::new("searching for empty services");
+    let writing = FailureLog::new("removing empty services");
     loop {
         tokio::time::sleep(CHECK_EVERY).await;
         // Before the registry knows all instances, services would wrongly appear to be empty.
@@ -71,30 +74,31 @@ pub(super) async fn sweep(
             continue;
         }
         let (state, registry) = (Arc::clone(&reader), Arc::clone(&discovery));
-        let found = tokio::task::spawn_blocking(move || find(&state, &registry, keep_services)).await;
-        let Ok(Some((empty, gone))) = found else { continue };
+        let found = reading
+            .check_blocking(move || find(&state, &registry, keep_services))
+            .await;
+        let Some((empty, gone)) = found else { continue };
         let now_ms = discovery.now_ms();
         let empty = services.update(now_ms, empty);
         let gone = instances.update(now_ms, gone);
-        propose(&handle, empty, gone).await;
+        propose(&handle, empty, gone, &writing).await;
     }
 }
 
 type EmptyServices = Vec<(ServiceKey, Index)>;
 type GoneInstances = Vec<((ServiceKey, Endpoint), Index)>;
 
-/// Services with settings but no instances, and overrides without an instance. `None` if the state cannot be read at
-/// the moment.
+/// Services with settings but no instances, and overrides without an instance.
 fn find(
     reader: &Reader,
     discovery: &Discovery,
     keep_services: bool,
-) -> Option<(EmptyServices, GoneInstances)> {
+) -> Result<(EmptyServices, GoneInstances), ReadError> {
     let mut empty = Vec::new();
     let services = if keep_services {
         Vec::new()
     } else {
-        reader.naming_services().ok()?
+        reader.naming_services()?
     };
     for part in services.chunks(LOOKED_UP) {
         discovery.with_registry(|registry, _| {
@@ -105,7 +109,7 @@ fn find(
         });
     }
     let mut gone = Vec::new();
-    let mut overridden = reader.naming_overrides().ok()?;
+    let mut overridden = reader.naming_overrides()?;
     // Overrides with an end time belong to machines under maintenance. These may be away for long, and must not get
     // traffic as soon as they return.
     overridden.retain(|set| set.until_ms.is_none());
@@ -118,10 +122,10 @@ fn find(
             }
         });
     }
-    Some((empty, gone))
+    Ok((empty, gone))
 }
 
-async fn propose(handle: &Handle, empty: EmptyServices, gone: GoneInstances) {
+async fn propose(handle: &Handle, empty: EmptyServices, gone: GoneInstances, failures: &FailureLog) {
     let (mut empty, mut gone) = (empty.into_iter().peekable(), gone.into_iter().peekable());
     while empty.peek().is_some() || gone.peek().is_some() {
         let overrides = gone.by_ref().take(NAMING_BATCH_MAX);
@@ -131,18 +135,15 @@ async fn propose(handle: &Handle, empty: EmptyServices, gone: GoneInstances) {
                 .map(|((service, endpoint), index)| (service, endpoint, index))
                 .collect(),
         });
-        match handle.propose(command, clock::now() + SWEEP_WITHIN).await {
-            Ok(Outcome::NamingChanged(count)) => {
+        match failures.check(handle.propose(command, clock::now() + SWEEP_WITHIN).await) {
+            Some(Outcome::NamingChanged(count)) => {
                 tracing::info!(
                     count,
                     "settings of empty services and of gone instances are removed"
                 );
             }
-            Ok(outcome) => tracing::warn!(?outcome, "empty services were not removed"),
-            Err(error) => {
-                tracing::debug!(%error, "empty services are removed later");
-                return;
-            }
+            Some(outcome) => tracing::warn!(?outcome, "empty services were not removed"),
+            None => return,
         }
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::service::failure_log::FailureLog;
 use domain::naming::OverridePatch;
 use domain::state::{Author, Command, NAMING_BATCH_MAX, NamingCommand, Reader};
 use engine::clock;
@@ -19,14 +20,16 @@ const AUTHOR: &str = "rnacos";
 
 /// Makes the changes when they are due. Ends with its task.
 pub(super) async fn put_back(handle: Handle, reader: Arc<Reader>) {
+    let reading = FailureLog::new("reading the instances that are taken out");
+    let writing = FailureLog::new("putting instances back");
     loop {
         tokio::time::sleep(CHECK_EVERY).await;
         if !handle.status().leads() {
             continue;
         }
         let (state, now_ms) = (Arc::clone(&reader), clock::wall_ms());
-        let found = tokio::task::spawn_blocking(move || state.naming_overrides()).await;
-        let Ok(Ok(found)) = found else { continue };
+        let found = reading.check_blocking(move || state.naming_overrides()).await;
+        let Some(found) = found else { continue };
         let mut over = BTreeMap::<_, Vec<_>>::new();
         for set in found {
             if set.until_ms.is_some_and(|until_ms| until_ms <= now_ms) {
@@ -51,13 +54,13 @@ pub(super) async fn put_back(handle: Handle, reader: Arc<Reader>) {
                     ..Author::default()
                 };
                 let deadline = clock::now() + WITHIN;
-                match handle.propose_by(Some(author), command, deadline).await {
-                    Ok(_) => tracing::info!(
+                let proposed = handle.propose_by(Some(author), command, deadline).await;
+                if writing.check(proposed).is_some() {
+                    tracing::info!(
                         service = service.grouped(),
                         count = part.len(),
                         "instances get traffic again: the time for which they were taken out is over"
-                    ),
-                    Err(error) => tracing::debug!(%error, "instances are put back later"),
+                    );
                 }
             }
         }

@@ -34,6 +34,7 @@ use self::notices::Changes;
 pub use self::report::{Removing, Report};
 pub use self::site::Site;
 pub(in crate::service) use self::site::is_cluster;
+use super::failure_log::FailureLog;
 use super::log::ReplicatedLog;
 use super::node::ThisNode;
 use super::outcome::{unexpected, unreadable};
@@ -58,6 +59,9 @@ pub struct Follow {
     changes: Arc<Changes>,
     /// The newest task and report that this node has read, for metrics.
     seen: Mutex<Option<(Task, Report)>>,
+    /// Errors of the follower when it reads the task, and what it remembers.
+    task_failures: FailureLog,
+    memory_failures: FailureLog,
 }
 
 /// The task as operators see it.
@@ -110,6 +114,8 @@ impl Follow {
             node: Arc::clone(&shared.node),
             changes,
             seen: Mutex::default(),
+            task_failures: FailureLog::new("reading which registry is followed"),
+            memory_failures: FailureLog::new("reading what was copied from the followed registry"),
         }
     }
 

@@ -16,6 +16,7 @@ mod caller;
 pub mod clients;
 pub mod cluster;
 pub mod config;
+pub mod failure_log;
 pub mod follow;
 pub(crate) mod freshness;
 pub mod fuzzy;

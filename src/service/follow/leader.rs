@@ -14,6 +14,7 @@ use super::memory::Memory;
 use super::{Edit, Follow, Phase, Report, Task, site, source};
 use crate::service::caller::Caller;
 use crate::service::config::Configs;
+use crate::service::failure_log::FailureLog;
 use crate::service::log::as_follower;
 use crate::service::namespace::Namespaces;
 use crate::service::naming::ServiceRegistry;
@@ -54,6 +55,7 @@ pub(super) struct Follower {
     pub(super) confirmed: Confirmed,
     memory: Mutex<Memory>,
     report: Mutex<Report>,
+    report_failures: FailureLog,
 }
 
 /// Largest numbers of removals that an operator has confirmed: those that the status showed.
@@ -117,9 +119,9 @@ fn leads(parts: &FollowerParts) -> bool {
 
 /// The task; `None` if there is none or it cannot be read at the moment.
 async fn task(parts: &Arc<FollowerParts>) -> Option<Task> {
-    let parts = Arc::clone(parts);
-    let read = tokio::task::spawn_blocking(move || parts.follow.task()).await;
-    Some(read.ok()?.ok()??.0)
+    let follow = Arc::clone(&parts.follow);
+    let read = parts.follow.task_failures.check_blocking(move || follow.task());
+    read.await.flatten().map(|(task, _)| task)
 }
 
 /// Ends when this node no longer leads, or has not heard a majority for [`HANDOVER_WAIT`].
@@ -140,12 +142,12 @@ impl Follower {
     /// Reads what is remembered of the task. `None` if it cannot be read at the moment.
     async fn open(parts: &Arc<FollowerParts>, task: Task, is_confirmed: bool) -> Option<Arc<Follower>> {
         let state = Arc::clone(&parts.follow.state);
-        let memory = tokio::task::spawn_blocking(move || {
+        let memory = parts.follow.memory_failures.check_blocking(move || {
             let mut memory = Memory::default();
             let read = state.for_each_followed(|about, note| memory.restore(about, note));
             read.map(|()| memory)
         });
-        let memory = memory.await.ok()?.ok()?;
+        let memory = memory.await?;
         let before = parts.follow.seen().clone().map(|(_, report)| report);
         let confirmed = match &before {
             Some(report) if is_confirmed => Confirmed {
@@ -169,6 +171,7 @@ impl Follower {
             confirmed,
             memory: Mutex::new(memory),
             report: Mutex::new(report),
+            report_failures: FailureLog::new("storing how far the follower is"),
         }))
     }
 
@@ -231,9 +234,8 @@ impl Follower {
             report.clone()
         };
         let text = serde_json::to_string(&report).unwrap_or_default();
-        if let Err(error) = self.parts.follow.edit(Edit::Report(text.into())).await {
-            tracing::debug!(%error, "the report of the follower is written later");
-        }
+        let stored = self.parts.follow.edit(Edit::Report(text.into())).await;
+        self.report_failures.check(stored);
     }
 
     /// A poisoned lock is ignored: no code can panic while it is held.

@@ -166,6 +166,8 @@ pub(super) struct Notices<K> {
     connections: Vec<Connection>,
     /// Time before which no connection is tried.
     rests_until: Option<Instant>,
+    /// Whether the last attempt has failed, which was logged.
+    is_refused: bool,
 }
 
 impl<K> Default for Notices<K> {
@@ -175,6 +177,7 @@ impl<K> Default for Notices<K> {
             known: HashMap::new(),
             connections: Vec::new(),
             rests_until: None,
+            is_refused: false,
         }
     }
 }
@@ -242,6 +245,7 @@ impl<K: Noticed> Notices<K> {
         // The ended connections keep the old value, and can no longer change the new one.
         *self = Notices {
             rests_until: self.rests_until,
+            is_refused: self.is_refused,
             ..Notices::default()
         };
     }
@@ -281,9 +285,14 @@ impl<K: Noticed> Notices<K> {
     /// The end of an attempt to ask for notifications. Returns whether there are any.
     fn done(&mut self, asked: Result<(), ClientError>) -> bool {
         match asked {
-            Ok(()) => true,
+            Ok(()) => {
+                self.is_refused = false;
+                true
+            }
             Err(error) => {
-                tracing::debug!(%error, "the followed registry sends no notifications; complete lists are read more often");
+                if !std::mem::replace(&mut self.is_refused, true) {
+                    tracing::info!(%error, "the followed registry sends no notifications; complete lists are read more often");
+                }
                 self.rests_until = Some(clock::now() + AGAIN_AFTER);
                 self.disconnect();
                 false

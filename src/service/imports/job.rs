@@ -183,7 +183,7 @@ impl Jobs {
             job.end(done);
             let status = job.status(node.id());
             let written = tokio::task::spawn_blocking(move || store(node.folder(), &status));
-            if let Ok(Err(error)) = written.await {
+            if let Err(error) = written.await.unwrap_or_else(|panic| Err(panic.into())) {
                 tracing::warn!(%error, "the report of the import will be gone after a restart");
             }
         }));

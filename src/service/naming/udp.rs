@@ -24,6 +24,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::subscribers::Subscribers;
 use super::switches::{Sdk, Switches, version_parts};
+use crate::service::failure_log::FailureLog;
 use crate::service::naming;
 use domain::model::ServiceKey;
 use domain::naming::Filter;
@@ -108,15 +109,16 @@ impl Subscribers {
         };
         let mut sweeps_at = clock::now() + SWEEP;
         let mut buffer = [0; ACK_BYTES_MAX];
+        let failures = FailureLog::new("receiving acknowledgements over UDP");
         loop {
             let push = Arc::clone(&sender.subscribers.udp_push);
             let wakes_at = push.wakes_at().map_or(sweeps_at, |at| at.min(sweeps_at));
             tokio::select! {
-                received = sender.socket.recv_from(&mut buffer) => match received {
-                    Ok((length, from)) => sender.on_ack(buffer.get(..length).unwrap_or_default(), from),
+                received = sender.socket.recv_from(&mut buffer) => match failures.check(received) {
+                    Some((length, from)) => sender.on_ack(buffer.get(..length).unwrap_or_default(), from),
                     // The error does not belong to a particular datagram. The pause prevents a broken socket from
                     // keeping a processor busy.
-                    Err(_) => tokio::time::sleep(Duration::from_millis(10)).await,
+                    None => tokio::time::sleep(Duration::from_millis(10)).await,
                 },
                 () = push.changed() => {}
                 () = sleep_until(wakes_at) => {}

@@ -10,6 +10,7 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use super::Proposals;
+use crate::service::failure_log::FailureLog;
 use domain::proposal::{Edit, Proposal};
 use domain::state::Event;
 use engine::clock;
@@ -41,8 +42,13 @@ impl Schedules {
 
 /// Publishes proposals when their time has come and this node leads. Ends with the node.
 pub async fn publish_due(proposals: Arc<Proposals>) {
+    let reading = FailureLog::new("reading the proposals whose time has come");
+    let publishing = FailureLog::new("publishing a proposal at its time");
     while proposals.leads_at_due_time().await {
-        proposals.publish_all_due().await;
+        let state = Arc::clone(&proposals.state);
+        if let Some(all) = reading.check_blocking(move || state.proposals()).await {
+            publishing.check(proposals.publish_all_due(all).await);
+        }
         if remaining(proposals.state.next_due_ms(), clock::wall_ms()) == Some(Duration::ZERO) {
             sleep(AGAIN_AFTER).await;
         }
@@ -78,36 +84,37 @@ impl Proposals {
         }
     }
 
-    async fn publish_all_due(&self) {
-        let state = Arc::clone(&self.state);
-        let Ok(Ok(found)) = tokio::task::spawn_blocking(move || state.proposals()).await else {
-            return;
-        };
-        let now_ms = clock::wall_ms();
-        for proposal in found {
+    /// The error is that of the last proposal that must be tried again.
+    async fn publish_all_due(&self, all: Vec<Proposal>) -> Result<()> {
+        let (now_ms, mut result) = (clock::wall_ms(), Ok(()));
+        for proposal in all {
             let due_ms = proposal.schedule.as_ref().map(|schedule| schedule.time.at_ms);
             if let Some(due_ms) = due_ms.filter(|due_ms| *due_ms <= now_ms) {
-                self.publish_now(&proposal, now_ms - due_ms).await;
+                result = self.publish_now(&proposal, now_ms - due_ms).await.and(result);
             }
         }
+        result
     }
 
-    async fn publish_now(&self, Proposal { id, revision, .. }: &Proposal, late_ms: i64) {
-        let (id, revision) = (*id, *revision);
+    /// Publishes a proposal, or stores in it why that is refused. After an error its time is still set.
+    async fn publish_now(&self, proposal: &Proposal, late_ms: i64) -> Result<()> {
+        let (id, revision) = (proposal.id, proposal.revision);
         let Err(error) = self.try_to_publish(id, revision, late_ms).await else {
             tracing::info!(proposal = id, "published at its time");
-            return;
+            return Ok(());
         };
-        // It may succeed in a moment, or has succeeded: the next look shows it.
+        // It may succeed in a moment, or has succeeded: the next check shows it.
         if error.retryable() || matches!(error, Error::Indeterminate(_)) {
-            return;
+            return Err(error);
         }
         let why = error.to_string();
-        let noted = self.edit(Edit::Fail { id, revision, why }, Vec::new()).await;
-        // Refused if somebody has changed or ended the proposal meanwhile: then this error is not about its present state.
-        if noted.is_ok() {
-            tracing::warn!(proposal = id, %error, "a proposal was not published at its time");
+        match self.edit(Edit::Fail { id, revision, why }, Vec::new()).await {
+            Ok(_) => tracing::warn!(proposal = id, %error, "a proposal was not published at its time"),
+            // Somebody has changed or ended the proposal meanwhile, so the error is not about its present state.
+            Err(Error::Conflict(_) | Error::NotFound(_)) => {}
+            Err(error) => return Err(error),
         }
+        Ok(())
     }
 
     async fn try_to_publish(&self, id: u64, revision: u64, late_ms: i64) -> Result<u64> {

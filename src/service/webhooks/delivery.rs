@@ -10,14 +10,14 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::Webhooks;
-use super::hook::{Hook, Progress};
+use super::hook::{Filter, Hook, Progress};
 use super::message::{self, CHANGES_MAX};
 use super::sender::Sender;
 use super::troubles::{self, TroubleNotice};
+use crate::service::failure_log::FailureLog;
 use crate::service::node::ThisNode;
 use crate::service::outcome::unreadable;
 use domain::model::ServiceKey;
-use domain::proposal::Proposed;
 use domain::state::{AuditRows, ReadError, Reader, Record};
 use engine::clock;
 use engine::discovery::Discovery;
@@ -49,6 +49,7 @@ const ROWS_MAX: usize = 2_000;
 /// Delivers the messages of the hook with this number whenever this node leads. Ends with its own task.
 pub async fn deliver(webhooks: Arc<Webhooks>, registry: Arc<Discovery>, number: u32) {
     let mut delivery: Option<Delivery> = None;
+    let failures = FailureLog::new("reading or storing the changes for a webhook");
     loop {
         webhooks.until(|webhooks| webhooks.is_on(number)).await;
         sleep(CHECK_EVERY).await;
@@ -64,17 +65,31 @@ pub async fn deliver(webhooks: Arc<Webhooks>, registry: Arc<Discovery>, number: 
             Some(present) => present,
             None => Delivery::new(&webhooks, number, hook),
         };
-        if let Err(error) = present.step(&webhooks, &registry).await {
-            tracing::warn!(webhook = number, %error, "the changes for a webhook cannot be read or stored");
-        }
+        let stepped = present.step(&webhooks, &registry).await;
+        failures.check(stepped.map_err(|error| format!("webhook {number}: {error}")));
         delivery = Some(present);
     }
 }
 
-/// The configs of a proposal; none if it has ended long ago.
-fn proposed(state: &Reader, id: u64) -> Vec<Proposed> {
-    let known = state.proposal(id).ok().flatten();
-    known.map(|proposal| proposal.configs).unwrap_or_default()
+/// The rows that a filter wants.
+fn wanted_rows(
+    state: &Reader,
+    filter: &Filter,
+    rows: Vec<(u64, Record)>,
+) -> std::result::Result<Vec<(u64, Record)>, ReadError> {
+    let mut failure = None;
+    let mut wanted = rows;
+    wanted.retain(|(_, record)| {
+        filter.wants(record, |id| {
+            let known = state.proposal(id).unwrap_or_else(|error| {
+                failure = Some(error);
+                None
+            });
+            // A proposal that has ended long ago has no configs.
+            known.map(|proposal| proposal.configs).unwrap_or_default()
+        })
+    });
+    failure.map_or(Ok(wanted), Err)
 }
 
 struct Delivery {
@@ -174,8 +189,7 @@ impl Delivery {
             let read = move || -> std::result::Result<(AuditRows, u64), ReadError> {
                 let mut rows = state.audit_since(from, ROWS_MAX)?;
                 let count = rows.rows.len() as u64;
-                rows.rows
-                    .retain(|(_, record)| filter.wants(record, |id| proposed(&state, id)));
+                rows.rows = wanted_rows(&state, &filter, rows.rows)?;
                 Ok((rows, count))
             };
             let rows = tokio::task::spawn_blocking(read).await;

@@ -1,0 +1,73 @@
+//! Logs the errors of background loops, which have no client to return them to.
+
+use std::fmt::Display;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+/// Logs when a repeated step begins to fail and when it works again. The attempts in between are not logged.
+#[derive(Debug)]
+pub struct FailureLog {
+    /// What the step does, such as `reading the proposals`.
+    step: &'static str,
+    is_failing: AtomicBool,
+}
+
+impl FailureLog {
+    /// A log for a step that has not failed yet.
+    pub const fn new(step: &'static str) -> FailureLog {
+        FailureLog {
+            step,
+            is_failing: AtomicBool::new(false),
+        }
+    }
+
+    /// The value of an attempt; `None` if it has failed.
+    pub fn check<T>(&self, attempt: Result<T, impl Display>) -> Option<T> {
+        match (&attempt, self.is_failing.swap(attempt.is_err(), Relaxed)) {
+            (Err(error), false) => tracing::warn!(%error, "{} fails, and is tried again", self.step),
+            (Ok(_), true) => tracing::info!("{} works again", self.step),
+            _ => {}
+        }
+        attempt.ok()
+    }
+
+    /// Makes an attempt on a thread that may block, and checks it.
+    pub async fn check_blocking<T, E>(
+        &self,
+        attempt: impl FnOnce() -> Result<T, E> + Send + 'static,
+    ) -> Option<T>
+    where
+        T: Send + 'static,
+        E: Display + Send + 'static,
+    {
+        match tokio::task::spawn_blocking(attempt).await {
+            Ok(attempt) => self.check(attempt),
+            Err(panic) => self.check(Err(panic)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs::File;
+    use std::sync::Arc;
+
+    use super::*;
+
+    #[test]
+    fn each_period_of_failures_is_logged_once() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        let writer: Arc<File> = Arc::new(file.reopen().expect("a file"));
+        let subscriber = tracing_subscriber::fmt().with_writer(writer).finish();
+        let log = FailureLog::new("reading");
+        let attempts = [Ok(1), Err("broken"), Err("broken"), Ok(2), Ok(3), Err("full")];
+        let values =
+            tracing::subscriber::with_default(subscriber, || attempts.map(|attempt| log.check(attempt)));
+        assert_eq!(values, [Some(1), None, None, Some(2), Some(3), None]);
+        let logged = std::fs::read_to_string(file.path()).expect("text");
+        let lines: Vec<_> = logged.lines().collect();
+        assert_eq!(lines.len(), 3, "{logged}");
+        for (line, word) in lines.iter().zip(["broken", "reading works again", "full"]) {
+            assert!(line.contains(word), "{logged}");
+        }
+    }
+}
