@@ -176,7 +176,7 @@ impl Services {
     /// Searches for the matches of a pattern on a thread that may block, because it may visit every name of the
     /// namespace.
     async fn search<K: Watchable>(self: &Arc<Self>, text: &str, pattern: &FuzzyPattern) -> Result<()> {
-        let Some(began) = K::push(self).begin_look(text) else {
+        let Some(began) = K::push(self).begin_search(text) else {
             return Ok(());
         };
         let (services, pattern) = (Arc::clone(self), pattern.clone());

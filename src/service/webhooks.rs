@@ -1,9 +1,9 @@
-//! Webhooks: other systems are told of changes.
+//! Webhooks: notify other systems of changes.
 //!
 //! ```text
-//!  audit rows ──▶ Delivery (one for each hook, on the leader): what the hook wants, gathered ──▶ one signed message at a time
-//!                    │                                                                                │
-//!                    └── position, at most every 10 s ◀── answered ───────────────────────────────────┘
+//!  audit rows ──▶ Delivery (one for each hook, on the leader): filters and gathers them ──▶ one signed message at a time
+//!                    │                                                                              │
+//!                    └── position, at most every 10 s ◀── answered ─────────────────────────────────┘
 //! ```
 //!
 //! Each change of the state has a numbered row in the audit log, so a hook needs nothing but the number of the row that comes

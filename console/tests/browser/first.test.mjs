@@ -106,7 +106,7 @@ test('a variant is for addresses that exist, and what everybody gets can be take
   await page.getByRole('button', { name: 'Add a variant' }).click();
   await dialog.getByLabel('Which').fill('10.0.0.1, 10.0.0.256');
   await dialog.getByRole('button', { name: 'Add', exact: true }).click();
-  await dialog.getByText('“10.0.0.256” is no IP address.').waitFor();
+  await dialog.getByText('“10.0.0.256” is not an IP address.').waitFor();
   await shoot(page, 'first-address');
   await dialog.getByLabel('Which').fill('10.0.0.1');
   await confirm(page, 'Add');

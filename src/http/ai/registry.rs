@@ -272,7 +272,7 @@ fn remotes(server: &Object) -> Vec<Value> {
     let kind = match protocol {
         Some("mcp-sse") => "sse",
         Some("mcp-streamable") => "streamable-http",
-        // Anything else is no server that speaks MCP.
+        // Anything else is not a server that speaks MCP.
         _ => return Vec::new(),
     };
     let endpoints = if front.is_empty() {

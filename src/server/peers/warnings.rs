@@ -71,7 +71,7 @@ impl Warnings {
     }
 
     /// A node has connected with this boot. If it had run on an older copy of its folder, it has started anew, and its
-    /// former start is no problem any more.
+    /// former start is not a problem any more.
     pub(super) fn has_started(&self, node: NodeId, boot: Boot) {
         let mut warnings = self.of_nodes.lock().unwrap_or_else(PoisonError::into_inner);
         let refused = warnings.get(&node).and_then(|warning| warning.until_after);

@@ -1,7 +1,7 @@
 //! Limits the number of wrong passwords. This prevents guessing, and keeps a flood of logins from using up the
 //! processors.
 //!
-//! An application that still sends its old password after a change is no guesser. Repeating one wrong password therefore
+//! An application that still sends its old password after a change is not a guesser. Repeating one wrong password therefore
 //! ends the attempts with this password only, so that its neighbours at the same address can log in with the new one.
 
 use std::collections::HashMap;

@@ -29,7 +29,7 @@ pub struct AgentRelease {
     pub registration_type: String,
     /// Whether the version becomes the latest one.
     pub as_latest: bool,
-    /// Whether the agent may be new, and a known version is no error. This is what SDKs do; operators make and change
+    /// Whether the agent may be new, and a known version is not an error. This is what SDKs do; operators make and change
     /// agents with different requests.
     pub is_by_client: bool,
 }

@@ -111,7 +111,7 @@ pub fn resource<'a>(namespace: &'a NamespaceId, name: Option<&'a str>) -> Resour
 /// The namespace in a request.
 ///
 /// # Errors
-/// It is no id of a namespace.
+/// It is not the id of a namespace.
 pub fn namespace(text: Option<&str>) -> Result<NamespaceId> {
     let text = text.map(str::trim).unwrap_or_default();
     validate::namespace_id(text).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
@@ -121,7 +121,7 @@ pub fn namespace(text: Option<&str>) -> Result<NamespaceId> {
 /// Reads a JSON object from a request.
 ///
 /// # Errors
-/// The text is no JSON object.
+/// The text is not a JSON object.
 pub fn object(name: &'static str, json: &str) -> Result<Object> {
     serde_json::from_str(json)
         .map_err(|error| Error::Invalid(format!("{name} is not a JSON object: {error}")))
@@ -130,7 +130,7 @@ pub fn object(name: &'static str, json: &str) -> Result<Object> {
 /// Reads a JSON object whose text is stored as it is. `null` stands for none.
 ///
 /// # Errors
-/// The text is no JSON object.
+/// The text is not a JSON object.
 pub fn raw_object(name: &'static str, json: &str) -> Result<Option<Box<RawValue>>> {
     let value: Box<RawValue> = serde_json::from_str(json)
         .map_err(|error| Error::Invalid(format!("{name} is not a JSON object: {error}")))?;

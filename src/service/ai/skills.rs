@@ -48,7 +48,7 @@ impl Prompt {
     /// Reads what a client sends. `variables` is a JSON list.
     ///
     /// # Errors
-    /// The template is too long, or the variables are no such list.
+    /// The template is too long, or the variables are not such a list.
     pub fn read(template: &str, variables: Option<&str>) -> Result<Prompt> {
         if template.len() > TEMPLATE_BYTES_MAX {
             return Err(Error::TooLarge(format!(
@@ -227,7 +227,7 @@ impl Resources {
     /// Unpacks an upload. Only a few are unpacked at the same time.
     ///
     /// # Errors
-    /// It is no zip file, exceeds a limit, or has a file outside of its folder.
+    /// It is not a zip file, exceeds a limit, or has a file outside of its folder.
     pub async fn unpack_skill(&self, packed: Bytes) -> Result<skill::Files> {
         let Ok(_turn) = self.uploads.try_acquire() else {
             return Err(Error::Overloaded(

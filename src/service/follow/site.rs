@@ -72,7 +72,7 @@ async fn ask(client: &mut Client) -> Result<Site, ClientError> {
 /// Makes sure that the cluster `id` can copy the namespaces of a task.
 ///
 /// # Errors
-/// The other registry does not answer, is no cluster of this version, or does not own a namespace.
+/// The other registry does not answer, is not a cluster of this version, or does not own a namespace.
 pub(super) async fn check(client: &mut Client, task: &Task, id: &str) -> Result<(), String> {
     if task.namespaces.is_empty() {
         return Err("name the namespaces of which this cluster gets read-only copies".to_owned());

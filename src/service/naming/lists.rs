@@ -91,7 +91,7 @@ pub enum ServiceState {
     Down,
     /// Some of its instances fail.
     Failing,
-    /// Neither. Instances that somebody has taken out of service are no problem.
+    /// Neither. Instances that somebody has taken out of service are not a problem.
     Fine,
 }
 

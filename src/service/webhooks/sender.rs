@@ -70,7 +70,7 @@ impl Sender {
             secret: hook.secret.clone(),
             target: target.to_owned(),
             id: hook.id.clone(),
-            client: client(&hook.url, &uri, egress).map_err(|error| without_path(&error)),
+            client: client(&hook.url, egress).map_err(|error| without_path(&error)),
         }
     }
 
@@ -138,7 +138,7 @@ fn signature(secret: &str, id: &str, seconds: i64, body: &[u8]) -> String {
     format!("v1,{}", hmac(&key(secret).unwrap_or_default(), &signed))
 }
 
-fn client(url: &str, uri: &Uri, egress: &Egress) -> Result<HttpClient, HttpError> {
+fn client(url: &str, egress: &Egress) -> Result<HttpClient, HttpError> {
     let guard = egress.guard.clone();
     let mut url = Url::parse(url)?;
     // Each request names its whole path.
@@ -175,7 +175,7 @@ mod tests {
             proxy: None,
         };
         let url = "http://receiver.example/hook";
-        let client = client(url, &url.parse().expect("a URL"), &egress).expect("a client");
+        let client = client(url, &egress).expect("a client");
         let allows = |address: &str| {
             let rule = &client.route().rule;
             rule.allows(address.parse().expect("an address"), 80)

@@ -51,12 +51,12 @@ fn specifications(needs_endpoint: bool) -> Vec<Case> {
     let server = |json: &str| format!("serverSpecification={json}");
     let mut cases = vec![
         missing("", "serverSpecification"),
-        case(server("x"), 400, "serverSpecification is no JSON object"),
-        case(server("[]"), 400, "serverSpecification is no JSON object"),
+        case(server("x"), 400, "serverSpecification is not a JSON object"),
+        case(server("[]"), 400, "serverSpecification is not a JSON object"),
         case(
             format!("{}&toolSpecification=[]", server("{}")),
             400,
-            "toolSpecification is no JSON object",
+            "toolSpecification is not a JSON object",
         ),
         case(
             "serverSpecification={}&namespaceId=t@t",
@@ -187,7 +187,7 @@ fn of_mcp_versions() -> Routes {
         ("POST", "/v3/admin/ai/mcp/offline", unknown("version=1")),
         ("PUT", "/v3/admin/ai/mcp/labels", {
             let mut cases = unknown("labels={}");
-            cases.push(case("mcpName=a&labels=x", 400, "labels is no JSON object"));
+            cases.push(case("mcpName=a&labels=x", 400, "labels is not a JSON object"));
             cases
         }),
     ]
@@ -200,7 +200,7 @@ fn of_addresses() -> Routes {
             missing("", "mcpName"),
             missing("mcpName=a", "port"),
             missing("mcpName=a&port=1", "address"),
-            case("mcpName=a&address=a&port=x", 400, "port x is no number"),
+            case("mcpName=a&address=a&port=x", 400, "port x is not a number"),
             case("mcpName=a&address=a&port=1", 400, "X-Nacos-Client-Id"),
         ]
     };
@@ -219,7 +219,7 @@ fn of_agents() -> Routes {
     let card = || {
         vec![
             missing("", "agentCard"),
-            case("agentCard=x", 400, "agentCard is no JSON object"),
+            case("agentCard=x", 400, "agentCard is not a JSON object"),
             case("agentCard={}", 400, "agentCard.name"),
             case(r#"agentCard={"name":"a"}"#, 400, "agentCard.version"),
             case(
@@ -267,7 +267,7 @@ fn of_prompts() -> Routes {
         case(
             "promptKey=a&template=x&variables=x",
             400,
-            "variables is no JSON list",
+            "variables is not a JSON list",
         ),
         case(
             "promptKey=a&template=x&targetVersion=1",

@@ -67,7 +67,7 @@ pub(crate) fn rows() -> Vec<Row> {
     row("GET", "/v3/console/rnacos/services/neighbours", services(""));
     let notes = vec![
         missing("services"),
-        case("services=x", 400, "services is no JSON list"),
+        case("services=x", 400, "services is not a JSON list"),
     ];
     row("GET", "/v3/console/rnacos/services/notes", notes);
     row("PUT", "/v3/console/rnacos/configs/listeners", names(""));
@@ -75,7 +75,7 @@ pub(crate) fn rows() -> Vec<Row> {
         "POST",
         "/v3/console/rnacos/import",
         vec![
-            case("", 400, "the body is no JSON list of items"),
+            case("", 400, "the body is not a JSON list of items"),
             case("policy=ABORT", 400, "neither SKIP nor OVERWRITE"),
             unreadable("dryRun=perhaps", "boolean"),
         ],
@@ -142,7 +142,7 @@ pub(crate) fn rows() -> Vec<Row> {
     row("GET", "/v3/admin/cs/config/listener/clients", names(""));
     let rights = vec![
         missing("configs"),
-        case("configs=x", 400, "configs is no JSON list"),
+        case("configs=x", 400, "configs is not a JSON list"),
         case("configs=[]&namespaceId=t@t", 400, "illegal characters"),
     ];
     row("POST", "/v3/admin/cs/config/rights", rights);
@@ -153,7 +153,7 @@ pub(crate) fn rows() -> Vec<Row> {
         missing("enabled"),
         unreadable("enabled=perhaps", "boolean"),
         case("enabled=false", 400, "Required request parameter 'instances'"),
-        case("enabled=false&instances=x", 400, "instances is no JSON list"),
+        case("enabled=false&instances=x", 400, "instances is not a JSON list"),
         unreadable("enabled=false&instances=[]&seconds=soon", "long"),
         case(
             "enabled=false&instances=[]&seconds=0",
@@ -178,7 +178,7 @@ pub(crate) fn rows() -> Vec<Row> {
         illegal(),
         missing("mode"),
         case("mode=x", 400, "neither off, warn nor refuse"),
-        case("mode=off&patterns=x", 400, "patterns is no JSON list"),
+        case("mode=off&patterns=x", 400, "patterns is not a JSON list"),
         case("namespaceId=nosuch&mode=off", 404, "not exist"),
     ];
     row("PUT", syntax, modes);
@@ -187,7 +187,7 @@ pub(crate) fn rows() -> Vec<Row> {
     row(
         "POST",
         proposals,
-        vec![case("", 400, "the body is no JSON object with changes")],
+        vec![case("", 400, "the body is not a JSON object with changes")],
     );
     let decide = vec![
         missing("id"),
@@ -209,7 +209,7 @@ pub(crate) fn rows() -> Vec<Row> {
     let rules = vec![
         illegal(),
         missing("rules"),
-        case("rules=x", 400, "rules is no JSON list"),
+        case("rules=x", 400, "rules is not a JSON list"),
     ];
     row("PUT", "/v3/console/rnacos/approvals", rules);
     let hooks = "/v3/console/rnacos/webhooks";
@@ -226,7 +226,7 @@ pub(crate) fn rows() -> Vec<Row> {
         case("url=ftp%3A%2F%2Fa", 400, "begins with http:// or https://"),
         case("url=http%3A%2F%2Fa&secret=x", 400, "24 to 64 bytes in base64"),
         case("url=http%3A%2F%2Fa&form=x", 400, "none of plain, dingtalk"),
-        case("url=http%3A%2F%2Fa&filter=x", 400, "filter is no JSON object"),
+        case("url=http%3A%2F%2Fa&filter=x", 400, "filter is not a JSON object"),
         unreadable("url=http%3A%2F%2Fa&on=perhaps", "boolean"),
     ];
     row("POST", hooks, new);
@@ -257,7 +257,7 @@ pub(crate) fn rows() -> Vec<Row> {
             case(
                 format!("{right}&grayName=a&grayType=beta&grayRuleExp=10.0.0.1,10.0.0.256&content=x"),
                 400,
-                "'10.0.0.256' is no IP address",
+                "'10.0.0.256' is not an IP address",
             ),
         ];
         row("POST", path, publish);

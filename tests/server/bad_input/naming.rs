@@ -148,13 +148,13 @@ fn beats() -> Vec<Case> {
             400,
             "Param 'port' is illegal",
         ),
-        case(with("%7Bnope"), 400, "the beat is no JSON object"),
-        case(with("[]"), 400, "the beat is no JSON object"),
+        case(with("%7Bnope"), 400, "the beat is not a JSON object"),
+        case(with("[]"), 400, "the beat is not a JSON object"),
         case(with("%7B%22port%22:80%7D"), 400, "Param 'ip' is required."),
         case(
             with("%7B%22ip%22:%22a%22,%22port%22:70000%7D"),
             400,
-            "the beat is no JSON object",
+            "the beat is not a JSON object",
         ),
         case(
             with("%7B%22ip%22:%22a%22,%22weight%22:-1%7D"),
@@ -187,7 +187,11 @@ fn settings(rest: &str) -> Vec<Case> {
         ),
         case(with("selector=nope"), 400, selector),
         case(with("selector=%7B%22type%22:%22x%22%7D"), 400, selector),
-        case(with("protectThreshold=NaN"), 400, "protectThreshold is no number"),
+        case(
+            with("protectThreshold=NaN"),
+            400,
+            "protectThreshold is not a number",
+        ),
     ]
 }
 
@@ -240,7 +244,7 @@ fn clusters() -> Vec<Case> {
 
 fn batches() -> Vec<Case> {
     let with = |said: &str| format!("serviceName=kept&metadata=a=b&{said}");
-    let instances = "instances are no JSON array of instances";
+    let instances = "instances are not a JSON array of instances";
     vec![
         case("serviceName=kept", 400, "Param 'metadata' is required."),
         case("serviceName=kept&metadata=x", 400, "metadata format incorrect:x"),

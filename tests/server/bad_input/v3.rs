@@ -116,7 +116,7 @@ fn ids() -> Vec<Case> {
 
 /// Changes of several configs together.
 fn together() -> Vec<Case> {
-    let unreadable = "changes is no JSON list of changes";
+    let unreadable = "changes is not a JSON list of changes";
     vec![
         parameter("", "changes", "String"),
         case("changes=x", 400, unreadable),
@@ -240,7 +240,7 @@ fn configs() -> Vec<Row> {
                 clone,
                 vec![
                     parameter("", target, "String"),
-                    case("namespaceId=kept", 400, "the body is no JSON list"),
+                    case("namespaceId=kept", 400, "the body is not a JSON list"),
                     case("namespaceId=a%20b", 400, ILLEGAL),
                 ],
             ),
@@ -661,7 +661,11 @@ fn cluster() -> Vec<Row> {
         ));
     }
     for path in ["/v1/core/ops/raft", "/v2/core/ops/raft"] {
-        rows.push(row("POST", path, vec![case("", 400, "the body is no command")]));
+        rows.push(row(
+            "POST",
+            path,
+            vec![case("", 400, "the body is not a command")],
+        ));
     }
     rows.push(row(
         "POST",

@@ -218,7 +218,7 @@ export const configs: Record<string, string> = {
   'No connected client gets this variant.': '没有已连接的客户端会得到此灰度版本。',
   '{{place}} after publishing: the text of {{from}}': '{{place}} 发布后：{{from}} 的内容',
   '{{place}} now': '{{place}} 当前内容',
-  '“{{text}}” is no IP address. Write addresses such as 10.0.0.7, separated by commas.': '“{{text}}”不是 IP 地址。请输入类似 10.0.0.7 的地址，用逗号分隔。',
+  '“{{text}}” is not an IP address. Write addresses such as 10.0.0.7, separated by commas.': '“{{text}}”不是 IP 地址。请输入类似 10.0.0.7 的地址，用逗号分隔。',
   '“{{text}}” is no label. Write name=value, such as env=blue.': '“{{text}}”不是标识。请写成 name=value，例如 env=blue。',
   'The list of configs in this zip file cannot be used: {{reason}}': '此 zip 文件中的配置清单无法使用：{{reason}}',
   'There are no configs in this file. Choose an export of Nacos, r-nacos or rnacos.': '此文件中没有配置。请选择 Nacos、r-nacos 或 rnacos 的导出文件。',

@@ -54,7 +54,7 @@ function useRuleCheck(name: ConfigName, kind: string, expression: string) {
     const names = parts.filter(part => !isAddress(part));
     const known = names.length > 0 ? (await reach(name, kind, names.join(','))).addresses : [];
     const wrong = parts.length === 0 ? expression : names.find(part => !known.includes(part));
-    return wrong ? t('“{{text}}” is no IP address. Write addresses such as 10.0.0.7, separated by commas.', { text: wrong }) : '';
+    return wrong ? t('“{{text}}” is not an IP address. Write addresses such as 10.0.0.7, separated by commas.', { text: wrong }) : '';
   };
   return {
     /** Of this text only: whoever goes on typing is left alone. */
