@@ -98,7 +98,7 @@ fn a_second_site_gives_away_no_secret() {
         "{shown}"
     );
 
-    let secrets = [PASSWORD, WEBHOOK_TOKEN, WEBHOOK_SECRET, "$2a$"];
+    let secrets = [PASSWORD, WEBHOOK_TOKEN, WEBHOOK_SECRET, "$10$"];
     assert!(run(folder, "backup whole").contains("keep it safe"));
     let whole = text(&folder.join("whole"));
     assert_eq!(secrets.map(|secret| whole.contains(secret)), [true; 4]);

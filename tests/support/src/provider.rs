@@ -144,7 +144,11 @@ impl MockProvider {
     }
 
     /// An access token for a program, with these claims beside the necessary ones, which they may replace.
-    pub fn token(&self, claims: Value) -> String {
+    /// It names a person only if they have `sub`.
+    pub fn token(&self, mut claims: Value) -> String {
+        if claims.get("sub").is_none() {
+            claims["sub"] = Value::Null;
+        }
         self.shared.sign(claims)
     }
 }

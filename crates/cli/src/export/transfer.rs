@@ -18,6 +18,7 @@ use crate::{CommandResult, Context, Failure};
 use engine::backup::Backup;
 use engine::clock;
 use engine::settings::Settings;
+use engine::terminal::complain;
 use migration::item::Found;
 use migration::r_nacos::{TransferWriter, Written};
 use migration::report::{Imported, Outcome, Report};
@@ -64,6 +65,12 @@ pub(super) async fn into_file(file: &Path, how: &How, settings: &Settings) -> Co
         written
             .persist(file)
             .map_err(|error| Failure::file(file)(error.error))?;
+        if !how.without_users {
+            complain(format!(
+                "{} has the hashes of any passwords: keep it safe",
+                file.display()
+            ));
+        }
     }
     let is_incomplete = report.is_incomplete();
     Ok(output(&report, context.json, how.dry_run).no_if(is_incomplete))

@@ -77,6 +77,7 @@ impl fmt::Display for Mistakes {
         for mistake in &self.0 {
             match &mistake.given {
                 Some((given, source)) => {
+                    let given = hide_login(given);
                     writeln!(f, "  {}={given} ({source}): {}", mistake.name, mistake.expected)?
                 }
                 None => writeln!(f, "  {}: {}", mistake.name, mistake.expected)?,
@@ -261,8 +262,6 @@ impl Sources {
         let is_secret = find(name).is_some_and(|setting| setting.secret);
         let given = self.look_up(name).map(|(text, source)| match is_secret {
             true => ("(hidden)".to_owned(), source),
-            // An address may be wrong because it has a login.
-            false if text.contains('@') && text.contains(':') => (hide_login(&text), source),
             false => (text, source),
         });
         self.mistakes.push(Mistake {
@@ -445,9 +444,11 @@ fn edits(a: &str, b: &str) -> usize {
     row.last().copied().unwrap_or(0)
 }
 
-/// An address with `***` in the place of its login.
-fn hide_login(address: &str) -> String {
-    let (login, place) = address.rsplit_once('@').unwrap_or(("", address));
+/// A value with `***` in the place of the login, if it is an address with one.
+fn hide_login(value: &str) -> String {
+    let Some((login, place)) = value.rsplit_once('@').filter(|(login, _)| login.contains(':')) else {
+        return value.to_owned();
+    };
     match login.split_once("://") {
         Some((scheme, _)) => format!("{scheme}://***@{place}"),
         None => format!("***@{place}"),
