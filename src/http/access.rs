@@ -256,11 +256,7 @@ fn permission(call: Call<'_>, done: &'static str, there: bool) -> Result<Answer>
     );
     let actions = call.params.required("action")?.to_owned();
     changed(call, done, move |services, who, from| async move {
-        let permission = RolePermission {
-            role: &role,
-            resource: &resource,
-            actions: &actions,
-        };
+        let permission = RolePermission::new(&role, &resource, &actions);
         services
             .access
             .accounts

@@ -213,7 +213,7 @@ pub(super) async fn start(
     let subscribers = Arc::clone(&services.naming.subscribers);
     stopping.spawn_while_running(async move { subscribers.count_those_of_lost().await });
     let (logins, others) = (Arc::clone(&services.access), services.cluster.others.clone());
-    stopping.spawn_while_running(async move { logins.learn_ended_logins(&others).await });
+    stopping.spawn_while_running(async move { logins.with_others(&others).learn_ended_logins().await });
     if let Some(plan) = settings.storage.backups.clone() {
         stopping.spawn_while_running(backups::make(Arc::clone(&services.operation.backups), plan));
     }

@@ -28,6 +28,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         "cli",
         &[
             "ai",
+            "follow",
             "migration",
             "client",
             "backup",
@@ -263,6 +264,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("service::freshness", &[]),
     ("service::author", &["caller"]),
     ("service::caller", &[]),
+    ("service::failure_log", &[]),
     ("service::bugs", &[]),
 ];
 

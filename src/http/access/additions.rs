@@ -38,7 +38,8 @@ fn observed(call: Call<'_>) -> Result<Answer> {
     call.reply_later(async move {
         Ok(services
             .access
-            .observed_everywhere(&services.cluster.others)
+            .with_others(&services.cluster.others)
+            .observed_everywhere()
             .await)
     })
 }
@@ -46,7 +47,13 @@ fn observed(call: Call<'_>) -> Result<Answer> {
 /// Successful and failed logins on all nodes.
 fn logins(call: Call<'_>) -> Result<Answer> {
     let services = Arc::clone(call.services);
-    call.reply_later(async move { Ok(services.access.logins_everywhere(&services.cluster.others).await) })
+    call.reply_later(async move {
+        Ok(services
+            .access
+            .with_others(&services.cluster.others)
+            .logins_everywhere()
+            .await)
+    })
 }
 
 fn is_required(call: Call<'_>) -> Result<Answer> {
@@ -76,7 +83,8 @@ fn require(call: Call<'_>) -> Result<Answer> {
         if wanted && !force {
             let observed = services
                 .access
-                .observed_everywhere(&services.cluster.others)
+                .with_others(&services.cluster.others)
+                .observed_everywhere()
                 .await;
             let since = clock::wall_ms() - OBSERVED_MS;
             let refused = observed

@@ -32,7 +32,8 @@ fn users(call: Call<'_>) -> Result<Answer> {
         Ok(PageJson::from(
             services
                 .access
-                .listed_users(&wanted, page, &services.cluster.others)
+                .with_others(&services.cluster.others)
+                .listed_users(&wanted, page)
                 .await,
         ))
     })
@@ -58,7 +59,8 @@ fn strangers(call: Call<'_>) -> Result<Answer> {
     call.reply_later(async move {
         Ok(services
             .access
-            .strangers_everywhere(&services.cluster.others)
+            .with_others(&services.cluster.others)
+            .strangers_everywhere()
             .await)
     })
 }

@@ -85,7 +85,11 @@ fn end(call: Call<'_>) -> Result<Answer> {
     let (services, dialect) = (Arc::clone(call.services), call.route.dialect);
     Ok(Answer::later(async move {
         if let Some(token) = token {
-            services.access.end_login(&token, &services.cluster.others).await;
+            services
+                .access
+                .with_others(&services.cluster.others)
+                .end_login(&token)
+                .await;
         }
         let mut reply = dialect.done(true);
         cookie::keep(&services, "", 0, reply.headers_mut());

@@ -58,12 +58,20 @@ impl AccessFilter<'_> {
 /// A permission of a role, as a client names it.
 #[derive(Clone, Copy, Debug)]
 pub struct RolePermission<'a> {
-    /// Name of the role.
-    pub role: &'a str,
-    /// Pattern of resources: `namespace:group:type/name`.
-    pub resource: &'a str,
-    /// `r`, `w` or `rw`.
-    pub actions: &'a str,
+    role: &'a str,
+    resource: &'a str,
+    actions: &'a str,
+}
+
+impl<'a> RolePermission<'a> {
+    /// `resource` is a pattern, `namespace:group:type/name`. `actions` is `r`, `w` or `rw`.
+    pub fn new(role: &'a str, resource: &'a str, actions: &'a str) -> RolePermission<'a> {
+        RolePermission {
+            role,
+            resource,
+            actions,
+        }
+    }
 }
 
 impl Accounts {

@@ -38,37 +38,55 @@ pub struct LoginsEverywhere {
     pub logins: Vec<Login>,
 }
 
+/// The use cases of access control that ask the other nodes.
+#[derive(Clone, Copy, Debug)]
+pub struct AllNodes<'a> {
+    pub(super) access: &'a Access,
+    pub(super) others: &'a OtherNodes,
+}
+
 impl Access {
+    /// Access control of this node together with that of `others`.
+    pub fn with_others<'a>(&'a self, others: &'a OtherNodes) -> AllNodes<'a> {
+        AllNodes { access: self, others }
+    }
+}
+
+impl AllNodes<'_> {
     /// Requests on all nodes that would be rejected if logins were required.
-    pub async fn observed_everywhere(&self, others: &OtherNodes) -> ObservedEverywhere {
-        let (mut requests, mut silent) = (self.observed.rows(), Vec::new());
-        for (member, seen) in others.ask::<Vec<ObservedRequests>>(&Question::Observed {}).await {
+    pub async fn observed_everywhere(&self) -> ObservedEverywhere {
+        let (mut requests, mut silent) = (self.access.observed.rows(), Vec::new());
+        for (member, seen) in self
+            .others
+            .ask::<Vec<ObservedRequests>>(&Question::Observed {})
+            .await
+        {
             match seen {
                 Some(seen) => requests.extend(seen),
                 None => silent.push(member.id.0),
             }
         }
         latest_first(&mut requests);
-        let directory = self.directory();
+        let directory = self.access.directory();
         for request in &mut requests {
             if let Some(source) = directory.source_of(&request.user) {
                 request.source = source.to_string();
             }
         }
         ObservedEverywhere {
-            observing: self.observes(),
+            observing: self.access.observes(),
             silent,
             requests,
         }
     }
 
     /// Ends a login to the console. No connected node renews its tokens any more.
-    pub async fn end_login(&self, token: &str, others: &OtherNodes) {
-        let Some(login) = self.console_login(token) else {
+    pub async fn end_login(&self, token: &str) {
+        let Some(login) = self.access.console_login(token) else {
             return;
         };
-        self.note_ended(&[login]);
-        others
+        self.access.note_ended(&[login]);
+        self.others
             .broadcast(&Question::EndLogins { logins: vec![login] })
             .await;
     }
@@ -77,10 +95,11 @@ impl Access {
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
-    pub async fn learn_ended_logins(&self, others: &OtherNodes) {
+    pub async fn learn_ended_logins(&self) {
         let mut pause = FIRST_ENDED_EVERY;
         loop {
-            let known = others
+            let known = self
+                .others
                 .ask_connected::<Vec<(u64, u64)>>(&Question::EndedLogins {})
                 .await;
             pause = if known.is_empty() {
@@ -90,19 +109,19 @@ impl Access {
                 ENDED_EVERY
             };
             for logins in known {
-                self.note_ended(&logins);
+                self.access.note_ended(&logins);
             }
             tokio::time::sleep(pause).await;
         }
     }
 
     /// Successful and failed logins on all nodes.
-    pub async fn logins_everywhere(&self, others: &OtherNodes) -> LoginsEverywhere {
-        let here = others.own_id();
+    pub async fn logins_everywhere(&self) -> LoginsEverywhere {
+        let here = self.others.own_id();
         let of_node = |node: u64, rows: Vec<Login>| rows.into_iter().map(move |row| Login { node, ..row });
-        let mut all: Vec<_> = of_node(here, self.logins()).collect();
+        let mut all: Vec<_> = of_node(here, self.access.logins()).collect();
         let mut silent = Vec::new();
-        for (member, rows) in others.ask::<Vec<Login>>(&Question::Logins {}).await {
+        for (member, rows) in self.others.ask::<Vec<Login>>(&Question::Logins {}).await {
             match rows {
                 Some(rows) => all.extend(of_node(member.id.0, rows)),
                 None => silent.push(member.id.0),

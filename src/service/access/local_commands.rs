@@ -60,18 +60,8 @@ impl Access {
                 resource,
                 actions,
             } => {
-                self.accounts
-                    .set_permission(
-                        RolePermission {
-                            role: &role,
-                            resource: &resource,
-                            actions: &actions,
-                        },
-                        true,
-                        &who,
-                        HERE,
-                    )
-                    .await?;
+                let permission = RolePermission::new(&role, &resource, &actions);
+                self.accounts.set_permission(permission, true, &who, HERE).await?;
                 format!("{role} may {actions} {resource}")
             }
             LocalCommand::Revoke {
@@ -79,17 +69,9 @@ impl Access {
                 resource,
                 actions,
             } => {
+                let permission = RolePermission::new(&role, &resource, &actions);
                 self.accounts
-                    .set_permission(
-                        RolePermission {
-                            role: &role,
-                            resource: &resource,
-                            actions: &actions,
-                        },
-                        false,
-                        &who,
-                        HERE,
-                    )
+                    .set_permission(permission, false, &who, HERE)
                     .await?;
                 format!("{role} may not {actions} {resource} any more")
             }

@@ -6,9 +6,10 @@ use serde::Serialize;
 
 use super::accounts::AccessFilter;
 use super::company::Stranger;
+use super::everywhere::AllNodes;
 use super::logins::LoginResult;
 use super::{Access, Identity};
-use crate::service::questions::{OtherNodes, Question};
+use crate::service::questions::Question;
 use domain::access::CompanyUser;
 use domain::model::{Page, PageRequest};
 
@@ -117,21 +118,16 @@ impl Access {
     }
 }
 
-impl Access {
+impl AllNodes<'_> {
     /// A page of users.
-    pub async fn listed_users(
-        &self,
-        wanted: &AccessFilter<'_>,
-        page: PageRequest,
-        others: &OtherNodes,
-    ) -> Page<ListedUser> {
-        let page = self.accounts.users(wanted, page);
+    pub async fn listed_users(&self, wanted: &AccessFilter<'_>, page: PageRequest) -> Page<ListedUser> {
+        let page = self.access.accounts.users(wanted, page);
         let users = page.items.clone();
-        let mut last = vec![self.last_logins(&users)];
+        let mut last = vec![self.access.last_logins(&users)];
         let question = Question::LastLogins { users };
-        last.extend(others.ask_connected::<LastLogins>(&question).await);
+        last.extend(self.others.ask_connected::<LastLogins>(&question).await);
         page.map(|username| {
-            let mut user = self.listed(&username);
+            let mut user = self.access.listed(&username);
             let latest = last.iter().filter_map(|logins| logins.get(&user.username)).max();
             user.last_login_ms = user.last_login_ms.max(latest.copied());
             user
@@ -139,9 +135,10 @@ impl Access {
     }
 
     /// Accounts of the company that could not log in on any node, because another user has their name. Latest first.
-    pub async fn strangers_everywhere(&self, others: &OtherNodes) -> Vec<Stranger> {
-        let mut all = self.strangers();
-        for strangers in others
+    pub async fn strangers_everywhere(&self) -> Vec<Stranger> {
+        let mut all = self.access.strangers();
+        for strangers in self
+            .others
             .ask_connected::<Vec<Stranger>>(&Question::Strangers {})
             .await
         {
