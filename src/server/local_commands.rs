@@ -43,16 +43,16 @@ async fn run_next(access: &Access, folder: &Path) -> Result<(), String> {
     let from = folder.to_path_buf();
     let found = blocking(move || LocalCommand::find(&from)).await;
     let found = found.map_err(|error| error.to_string())?;
-    let Some(errand) = found.map_err(|error| error.to_string())? else {
+    let Some(command) = found.map_err(|error| error.to_string())? else {
         return Ok(());
     };
-    let answer = match access.run(errand.clone()).await {
+    let answer = match access.run(command.clone()).await {
         Ok(lines) => LocalAnswer::Done(lines),
         Err(Error::Invalid(refusal)) => LocalAnswer::Refused(refusal),
         Err(error) => return Err(error.to_string()),
     };
     let to = folder.to_path_buf();
-    let answered = blocking(move || answer.give(&errand, &to)).await;
+    let answered = blocking(move || answer.give(&command, &to)).await;
     let answered = answered.map_err(|error| error.to_string())?;
     answered.map_err(|error| error.to_string())
 }
