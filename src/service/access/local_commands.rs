@@ -22,9 +22,9 @@ impl Access {
     ///
     /// # Errors
     /// [`Error::Invalid`]: it is impossible. Any other error: trying again may help.
-    pub async fn run(&self, errand: LocalCommand) -> Result<Vec<String>> {
+    pub async fn run(&self, command: LocalCommand) -> Result<Vec<String>> {
         let who = Identity::Machine;
-        let done = match errand {
+        let done = match command {
             LocalCommand::ResetPassword { user, hash } => {
                 self.replace_hash(&user, &hash, false).await?;
                 format!("the password of {user} was reset")
