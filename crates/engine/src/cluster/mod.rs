@@ -52,6 +52,7 @@ mod transport;
 mod wire;
 
 pub use self::client::{CallError, PeerClient};
+pub use self::identity::{Identity, Kind, Local, PeerIdentity, Target};
 pub use calls::{
     Call, CallDecodeError, CallRefused, CallReply, MembershipChange, Presence, StatusReport, WhyRefused,
 };
@@ -60,7 +61,6 @@ pub use divergence::Divergence;
 pub use door::{Door, DoorCounts, Exchange, IsLocal, Standing, Visit, is_loopback};
 pub use failures::Failures;
 pub use handshake::HandshakeError;
-pub use identity::{Identity, Kind, Local, PeerIdentity, Target};
 pub use lane::Class;
 pub use limits::{
     ANSWER_BYTES_MAX, FRAME_BYTES_MAX, LINK_FRAME_BYTES_MAX, VERSION, VERSION_MIN, WINDOW_BYTES,
