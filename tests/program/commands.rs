@@ -23,6 +23,7 @@ use tempfile::TempDir;
 use self::run::{refused, run, started};
 use support::ports;
 use support::process::{Node, wait_for_port};
+use support::wait::until_blocking;
 
 /// A backup of an earlier version. It has two configs, a namespace and a persistent instance.
 const KEPT: &str = concat!(
@@ -419,7 +420,9 @@ fn a_publish_waits_for_those_who_listen() {
     let target = format!("/nacos/v1/cs/configs/listener?{listened}");
     std::thread::scope(|scope| {
         let listener = scope.spawn(|| node.ask("POST", &target).body);
-        while !run(folder, &["config", "put", "a.yaml", "a", "--wait", "0"]).contains("1 of 1") {}
+        until_blocking("the poll listens", || {
+            run(folder, &["config", "put", "a.yaml", "a", "--wait", "0"]).contains("1 of 1")
+        });
         fs::write(folder.join("a"), "a: 2").expect("a file");
         run(folder, &["config", "put", "a.yaml", "a"]);
         assert!(listener.join().expect("an answer").contains("a.yaml"));
@@ -555,12 +558,9 @@ fn with_administrator(folder: &Path, node: Node) -> Node {
     .expect("a file");
     let node = Node::start(folder, "env", free_port(folder));
     node.wait_until_ready();
-    let is_there = || run(folder, &["user", "list"]).contains("nacos");
-    let begun = std::time::Instant::now();
-    while !is_there() {
-        assert!(begun.elapsed().as_secs() < 20, "no administrator");
-        std::thread::sleep(std::time::Duration::from_millis(50));
-    }
+    until_blocking("the administrator exists", || {
+        run(folder, &["user", "list"]).contains("nacos")
+    });
     node
 }
 

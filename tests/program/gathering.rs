@@ -3,11 +3,13 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
 use tempfile::TempDir;
 
 use support::ports;
 use support::process::Node;
+use support::wait::until_blocking;
 
 /// Writes the settings of three nodes, each in its own folder. Returns their HTTP ports.
 fn prepared(folder: &Path, more: &str) -> [u16; 3] {
@@ -60,8 +62,18 @@ fn listed_nodes_found_one_cluster_and_take_a_lost_one_back() {
     let place = |number: usize| folder.path().join(format!("node-{number}"));
     let start = |number: usize| Node::start(&place(number), "env", http[number]);
     // The node that founds the cluster is missing, so the others wait.
-    let others = [start(1), start(2)];
-    std::thread::sleep(std::time::Duration::from_secs(1));
+    let others = [1, 2].map(|number| {
+        let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
+        program.env_clear().args(["-e", "env"]).current_dir(place(number));
+        let log = place(number).join("log");
+        let node = Node::run(program, http[number], &log);
+        until_blocking("the node says that it waits", || {
+            fs::read_to_string(&log)
+                .expect("a log")
+                .contains("no cluster is found")
+        });
+        node
+    });
     let is_formed = |number: usize| place(number).join("db/FORMAT").exists();
     assert!(!is_formed(1) && !is_formed(2), "a cluster without its founder");
     let first = start(0);

@@ -4,14 +4,13 @@ use std::fs;
 use std::io::Write as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::thread::sleep;
-use std::time::Duration;
 
 use serde_json::Value;
 use tempfile::TempDir;
 
 use support::ports;
 use support::process::Node;
+use support::wait::until_blocking;
 
 const ADMINISTRATOR: &str = "username=nacos&password=Str0ng-and-long-1";
 
@@ -39,9 +38,9 @@ fn settle(folder: &Path) -> u16 {
 fn start(folder: &Path, http: u16) -> Node {
     let node = Node::start(folder, "env", http);
     node.wait_until_ready();
-    while login(&node, ADMINISTRATOR).is_none() {
-        sleep(Duration::from_millis(20));
-    }
+    until_blocking("the administrator can log in", || {
+        login(&node, ADMINISTRATOR).is_some()
+    });
     node
 }
 
@@ -76,16 +75,16 @@ fn application(node: &Node, admin: &str) -> String {
 
 /// 404 for a valid login, because there is no such config.
 fn is_served(node: &Node, token: &str) -> bool {
-    loop {
+    until_blocking("the login is checked", || {
         let answer = node.ask_as(token, "GET", CONFIG);
         match answer.status {
-            404 => return true,
-            403 => return false,
+            404 => Some(true),
+            403 => Some(false),
             // A restored cluster makes its secret first.
-            503 => sleep(Duration::from_millis(20)),
+            503 => None,
             status => panic!("{status}: {}", answer.body),
         }
-    }
+    })
 }
 
 /// Runs a command with the settings of the server. Returns what it says.

@@ -1,16 +1,19 @@
 //! The server as a process with a log, as an operator runs it.
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
-use std::process::{Child, ChildStderr, Command, Stdio};
-use std::time::Duration;
+use std::process::{Child, Command};
+
+use tempfile::NamedTempFile;
 
 use support::certificates::{Files, Order};
+use support::wait::{PATIENCE, until_blocking};
 
 /// A running server, which is killed when this is dropped.
 struct Node {
     process: Child,
-    log: BufReader<ChildStderr>,
+    log: NamedTempFile,
+    /// The log up to the line that was last waited for.
     seen: String,
     http: SocketAddr,
     _folder: tempfile::TempDir,
@@ -19,15 +22,15 @@ struct Node {
 impl Node {
     fn start(settings: &[(&str, &str)]) -> Node {
         let folder = tempfile::tempdir().expect("a folder");
-        let mut process = Command::new(env!("CARGO_BIN_EXE_rnacos"))
+        let log = NamedTempFile::new().expect("a log");
+        let process = Command::new(env!("CARGO_BIN_EXE_rnacos"))
             .args(["--http-port", "0", "--sdk-host", "127.0.0.1", "--data-dir"])
             .arg(folder.path())
             .envs(settings.iter().copied())
             .current_dir(folder.path())
-            .stderr(Stdio::piped())
+            .stderr(log.reopen().expect("a log"))
             .spawn()
             .expect("the server starts");
-        let log = BufReader::new(process.stderr.take().expect("a log"));
         let mut node = Node {
             process,
             log,
@@ -35,7 +38,7 @@ impl Node {
             http: SocketAddr::from(([127, 0, 0, 1], 0)),
             _folder: folder,
         };
-        let line = node.until("serving http=");
+        let line = node.logged("serving http=");
         let address = line.split("http=").nth(1).and_then(|rest| rest.split(' ').next());
         node.http = address
             .and_then(|address| address.parse().ok())
@@ -44,23 +47,25 @@ impl Node {
     }
 
     /// Waits for the next log line with this text.
-    fn until(&mut self, part: &str) -> String {
-        loop {
-            let mut line = String::new();
-            let length = self.log.read_line(&mut line).expect("a log");
-            assert!(length > 0, "the log ends without {part:?}:\n{}", self.seen);
-            self.seen.push_str(&line);
-            if line.contains(part) {
-                return line;
+    fn logged(&mut self, part: &str) -> String {
+        until_blocking(part, || {
+            let has_ended = self.process.try_wait().expect("a status").is_some();
+            let log = std::fs::read(self.log.path()).expect("a log");
+            let unseen = String::from_utf8_lossy(&log[self.seen.len()..]);
+            for line in unseen.split_inclusive('\n').filter(|line| line.ends_with('\n')) {
+                self.seen.push_str(line);
+                if line.contains(part) {
+                    return Ok(line.to_owned());
+                }
             }
-        }
+            assert!(!has_ended, "the log ends without {part:?}:\n{}", self.seen);
+            Err(self.seen.clone())
+        })
     }
 
     fn connect(&self) -> TcpStream {
         let socket = TcpStream::connect(self.http).expect("a connection");
-        socket
-            .set_read_timeout(Some(Duration::from_secs(20)))
-            .expect("a time limit");
+        socket.set_read_timeout(Some(PATIENCE)).expect("a time limit");
         socket
     }
 
@@ -75,14 +80,9 @@ impl Node {
 
     /// Repeats a query until the registry is loaded.
     fn once_ready(&self, method: &str, target: &str) -> String {
-        for _ in 0..100 {
-            let answer = self.ask(method, target);
-            if !answer.starts_with("HTTP/1.1 503") {
-                return answer;
-            }
-            std::thread::sleep(Duration::from_millis(100));
-        }
-        panic!("{target} is answered 503 for ten seconds");
+        until_blocking(target, || {
+            Some(self.ask(method, target)).filter(|answer| !answer.starts_with("HTTP/1.1 503"))
+        })
     }
 }
 
@@ -105,7 +105,7 @@ fn the_address_of_the_console_is_one_that_a_browser_can_open() {
             .iter()
             .map(|(name, value)| (*name, value.as_str()))
             .collect();
-        let told = Node::start(&settings).until(" and enter the code ");
+        let told = Node::start(&settings).logged(" and enter the code ");
         assert!(told.contains(&format!("Open {scheme}://127.0.0.1:")), "{told}");
     }
 }
@@ -131,7 +131,7 @@ fn a_first_start_warns_of_nothing_and_refused_connections_are_told() {
     assert!(list.contains("组@@订单 a") && list.contains("10.0.0.1"), "{list}");
 
     let _held: Vec<_> = (0..5).map(|_| node.connect()).collect();
-    let told = node.until("a connection to the HTTP port was refused");
+    let told = node.logged("a connection to the HTTP port was refused");
     assert!(
         told.contains("WARN") && told.contains("RNACOS_HTTP_CONNECTIONS_MAX"),
         "{told}"

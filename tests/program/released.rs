@@ -11,13 +11,12 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::thread::sleep;
-use std::time::Duration;
 
 use serde_json::Value;
 use tempfile::TempDir;
 
 use support::process::{FIXTURES, Node, unpack, wait_for_port};
+use support::wait::until_blocking;
 
 /// The commits that are in use, oldest first.
 const RELEASES: [&str; 2] = ["64e7c5f", "3f045f5"];
@@ -131,9 +130,9 @@ fn answers_as(surface: &Value) {
     let node = Node::fresh(folder.path());
     node.wait_until_ready();
     // A new cluster has no users until it has reached the feature level that they need.
-    while node.ask("GET", "/nacos/v1/auth/users").status == 503 {
-        sleep(Duration::from_millis(20));
-    }
+    until_blocking("there can be users", || {
+        node.ask("GET", "/nacos/v1/auth/users").status != 503
+    });
     let mut different = Vec::new();
     for route in surface["routes"].as_array().expect("a list") {
         let text = |place: usize| route[place].as_str().expect("a word");

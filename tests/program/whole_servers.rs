@@ -7,6 +7,7 @@ use std::time::Duration;
 use form_urlencoded::Serializer;
 use serde_json::{Value, json};
 use support::process::Node;
+use support::wait::{PATIENCE, until_blocking};
 
 const ROUNDS: u64 = 5;
 const TOOLS: usize = 200;
@@ -75,9 +76,7 @@ fn a_killed_node_has_whole_mcp_servers() {
             assert_eq!(tools, Some(TOOLS), "{name}");
         }
         // The first release succeeds when the new cluster has raised its feature level.
-        while !release(&node, &format!("s-{round}")) {
-            thread::sleep(Duration::from_millis(20));
-        }
+        until_blocking("a release succeeds", || release(&node, &format!("s-{round}")));
         known = servers + 1;
         let (done, acknowledged) = mpsc::channel();
         thread::scope(|scope| {
@@ -90,7 +89,7 @@ fn a_killed_node_has_whole_mcp_servers() {
                     done.send(()).expect("the test counts");
                 }
             });
-            acknowledged.recv().expect("a release");
+            acknowledged.recv_timeout(PATIENCE).expect("a release");
             // Each round ends at another moment of a release.
             thread::sleep(Duration::from_millis(7 * round));
             node.kill();

@@ -11,8 +11,11 @@ use rnacos::http::table::ROUTES;
 use rnacos::server::Server;
 use serde_json::Value;
 
-use support::accounts::{PASSWORD, guarded, guarded_in, is_reviewed, login, post, token, user};
+use support::accounts::{
+    PASSWORD, administrator, guarded, guarded_in, is_reviewed, login, post, token, user,
+};
 use support::door::Door;
+use support::wait::until;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rights_decide_what_a_user_may_do() {
@@ -154,9 +157,7 @@ async fn without_an_administrator_applications_and_their_logins_go_on() {
     // Managing users always requires a login. Otherwise the first client could make itself the administrator.
     let users = "/nacos/v1/auth/users?search=blur&pageNo=1&pageSize=9";
     // The answer is 503 until the new cluster has reached the feature level for users.
-    while door.get(users).await.status == 503 {
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    }
+    until("there can be users", async || door.get(users).await.status != 503).await;
     assert_eq!(door.get(users).await.status, 403);
     let begin = door
         .post("/nacos/v1/auth/users/admin", "password=long-enough")
@@ -198,14 +199,7 @@ async fn no_header_takes_the_place_of_a_login() {
 #[tokio::test(flavor = "multi_thread")]
 async fn before_logins_are_needed_it_is_told_who_has_none() {
     let door = Door::open(&[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]).await;
-    let admin = loop {
-        let answer = door.post("/nacos/v1/auth/login", &login("nacos")).await;
-        let body: Value = serde_json::from_str(&answer.body).expect("a welcome");
-        if body["globalAdmin"] == true {
-            break body["accessToken"].as_str().expect("a token").to_owned();
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    };
+    let admin = administrator(&door).await;
     let config = "/nacos/v1/cs/configs?dataId=a&group=g";
     assert_eq!(door.get(config).await.status, 404, "served without a login");
     assert_eq!(door.get(config).await.status, 404);
@@ -419,15 +413,7 @@ async fn scripts_have_tokens_of_their_own() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_administrator_turns_logins_on_for_all_nodes() {
     let door = Door::open(&[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]).await;
-    while !door
-        .post("/nacos/v1/auth/login", &login("nacos"))
-        .await
-        .body
-        .contains("\"globalAdmin\":true")
-    {
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    }
-    let admin = token(&door, "nacos").await;
+    let admin = administrator(&door).await;
     let config = "/nacos/v1/cs/configs?dataId=a&group=g";
     assert_eq!(door.get(config).await.status, 404);
     let switch = "/nacos/v3/console/rnacos/access/required";
@@ -589,12 +575,10 @@ async fn users_are_managed_on_the_machine_of_a_node() {
     let before = token(&door, "nacos").await;
     let ask = async |errand: LocalCommand| {
         errand.leave(folder.path()).expect("the errand is written");
-        loop {
-            if let Some(answer) = Came::take(folder.path()).expect("the answer is read") {
-                return answer;
-            }
-            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-        }
+        until("an answer", async || {
+            Came::take(folder.path()).expect("the answer is read")
+        })
+        .await
     };
     let hash = || {
         let hash = PasswordHash::of("battery staple").expect("a hash");

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use support::accounts::{guarded, token, user};
 use support::door::{Answer, Door};
 use support::grpc_node::Client;
+use support::wait::until;
 
 const MCP: &str = "/nacos/v3/admin/ai/mcp";
 const AGENTS: &str = "/nacos/v3/admin/ai/a2a";
@@ -75,15 +76,6 @@ async fn query_mcp(client: &mut Client) -> Value {
     let mut answer = ask(client, "QueryMcpServerRequest", &body).await;
     assert_eq!(answer["resultCode"], 200, "{answer}");
     answer["mcpServerDetailInfo"].take()
-}
-
-/// Waits until a question has the expected answer.
-async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
-    let begun = Instant::now();
-    while !is_so().await {
-        assert!(begun.elapsed().as_secs() < 30, "it never came: {what}");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

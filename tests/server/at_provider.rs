@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use serde_json::{Value, json};
 
 use proto::nacos::config::ConfigQueryRequest;
-use support::accounts::{PASSWORD, login, post, token, user};
+use support::accounts::{PASSWORD, administrator, login, post, token, user};
 use support::door::{Answer, Door};
 use support::grpc_node::Client;
 use support::provider::{CALLBACK, CLIENT, MockProvider, SECRET};
@@ -30,9 +30,7 @@ async fn server(provider: &MockProvider, more: &[(&str, &str)]) -> Door {
         ("RNACOS_OIDC_AUDIENCE", "api"),
     ];
     let door = Door::open(&[&settings[..], more].concat()).await;
-    while door.post("/nacos/v1/auth/login", &login("nacos")).await.status != 200 {
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-    }
+    administrator(&door).await;
     door
 }
 

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use proto::nacos::config::ConfigQueryRequest;
-use support::accounts::{PASSWORD, login, post, token};
+use support::accounts::{PASSWORD, administrator, login, post, token};
 use support::directory::{self, BASE, MockDirectory, MockEntry};
 use support::door::{Answer, Door};
 use support::grpc_node::Client;
@@ -43,9 +43,7 @@ pub(crate) async fn server_with(directory: &MockDirectory, more: &[(&str, &str)]
         ("RNACOS_LDAP_ROLES", "ROLE_ADMIN=ops;shop=shop"),
     ];
     let door = Door::open(&[&settings[..], more].concat()).await;
-    while door.post(LOGIN, &login("nacos")).await.status != 200 {
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-    }
+    administrator(&door).await;
     door
 }
 

@@ -5,7 +5,6 @@
 //! `Attributes`, so a new field does not compile here before it has a value.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use bytes::Bytes;
 use domain::model::{Attributes, ConfigType};
@@ -17,6 +16,7 @@ use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use rnacos::server::Server;
 use serde_json::{Value, json};
+use support::wait::until;
 use tempfile::TempDir;
 use tokio::net::TcpStream;
 
@@ -78,9 +78,10 @@ impl Shop {
             _folder: folder,
         };
         let level = format!("rnacos_feature_level {LEVEL_3}");
-        while !text(&shop.send("GET", "/metrics", &[]).await).contains(&level) {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        until(&level, async || {
+            text(&shop.send("GET", "/metrics", &[]).await).contains(&level)
+        })
+        .await;
         for id in ["from", "to"] {
             let fields = [("namespaceId", id), ("namespaceName", id)];
             shop.ask("POST", "/v3/admin/core/namespace", &fields).await;

@@ -4,14 +4,14 @@
 //! `Tuning::feature_level` simulates the versions. The tests wait for states, never for fixed times.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use domain::state::FEATURE_LEVEL_MAX;
 use rnacos::server::Tuning;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use support::cluster::{Cluster, Node, PATIENCE};
+use support::cluster::{Cluster, Node};
+use support::wait::until;
 
 const OLD: u32 = FEATURE_LEVEL_MAX - 1;
 const NEW: u32 = FEATURE_LEVEL_MAX;
@@ -37,15 +37,12 @@ async fn level(http: SocketAddr) -> u32 {
 }
 
 async fn has_level(cluster: &Cluster, wanted: u32) {
-    let reached = async {
-        for http in cluster.http() {
-            while level(http).await != wanted {
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
-        }
-    };
-    let reached = tokio::time::timeout(PATIENCE, reached).await;
-    assert!(reached.is_ok(), "not every node has reached level {wanted}");
+    for http in cluster.http() {
+        until(&format!("{http} is at level {wanted}"), async || {
+            level(http).await == wanted
+        })
+        .await;
+    }
 }
 
 async fn restart(cluster: &mut Cluster, id: u64, feature_level: u32) {

@@ -17,21 +17,9 @@ use tokio::net::TcpStream;
 use self::nacos::Nacos;
 use support::cluster::Cluster;
 use support::door::{Door, read_answer};
-
-/// Time limit that only a bug exceeds, even on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(90);
+use support::wait::{PATIENCE, until};
 
 const ROUTE: &str = "/nacos/v3/console/rnacos/follow";
-
-async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
-    let wait = async {
-        while !holds().await {
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-    };
-    let reached = tokio::time::timeout(PATIENCE, wait).await;
-    assert!(reached.is_ok(), "not reached: {what}");
-}
 
 async fn status(door: &Door) -> Value {
     let answer = door.get(ROUTE).await;
@@ -282,6 +270,7 @@ async fn no_address_is_listed_twice_for_long() {
     .await;
     for port in 1..=SERVICES {
         nacos.connect(&name(port), "10.0.0.1", port);
+        // The applications connect one after the other, so that the server sees many small changes.
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     until("no copy is left there", async || {

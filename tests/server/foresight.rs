@@ -1,8 +1,8 @@
 //! Queries by which the console and the command line show the effects of a change in advance, and changes of many
 //! instances at once.
 
-use std::time::Duration;
 use support::grpc_client::{Client, Stream, setup};
+use support::wait::until;
 
 use proto::nacos::naming::{Instance, InstanceRequest, SubscribeServiceRequest};
 use serde_json::{Value, json};
@@ -10,11 +10,10 @@ use support::door::Door;
 
 /// Repeats a query until the new node's registry answers.
 async fn ask(door: &Door, target: &str) -> Value {
-    let mut answer = door.get(target).await;
-    while answer.status == 503 {
-        tokio::time::sleep(Duration::from_millis(100)).await;
-        answer = door.get(target).await;
-    }
+    let answer = until(target, async || {
+        Some(door.get(target).await).filter(|answer| answer.status != 503)
+    })
+    .await;
     assert_eq!(answer.status, 200, "{target}: {}", answer.body);
     let body: Value = serde_json::from_str(&answer.body).expect("JSON");
     body["data"].clone()
@@ -231,13 +230,10 @@ async fn a_variant_tells_beforehand_whom_it_reaches() {
     };
     let (_, ()) = tokio::join!(door.raw(poll), async {
         // The poll of the client needs a moment until it listens.
-        let listens = async {
-            while reach("grayType=tag&grayRuleExp=canary").await.0 != 1 {
-                tokio::time::sleep(Duration::from_millis(20)).await;
-            }
-        };
-        let within = Duration::from_secs(8);
-        tokio::time::timeout(within, listens).await.expect("it listens");
+        until("it listens", async || {
+            reach("grayType=tag&grayRuleExp=canary").await.0 == 1
+        })
+        .await;
         assert_eq!(
             reach("grayType=tag&grayRuleExp=canary").await,
             (json!(1), json!(1))
@@ -272,11 +268,10 @@ async fn a_machine_is_taken_out_for_a_time_and_comes_back_by_itself() {
         }
     );
     // A new node is at the first feature level for a moment, and refuses this change until then.
-    let mut answer = door.raw(&put).await;
-    while answer.status == 503 {
-        tokio::time::sleep(Duration::from_millis(200)).await;
-        answer = door.raw(&put).await;
-    }
+    let answer = until("the feature level", async || {
+        Some(door.raw(&put).await).filter(|answer| answer.status != 503)
+    })
+    .await;
     assert_eq!(answer.status, 200, "{}", answer.body);
     let found = ask(&door, machine).await;
     let found = found.as_array().expect("instances");
@@ -295,13 +290,7 @@ async fn a_machine_is_taken_out_for_a_time_and_comes_back_by_itself() {
         let mut found = found.as_array().expect("instances").iter();
         found.all(|it| it["enabled"] == true && it["untilMs"].is_null())
     };
-    tokio::time::timeout(Duration::from_secs(20), async {
-        while !is_back().await {
-            tokio::time::sleep(Duration::from_millis(200)).await;
-        }
-    })
-    .await
-    .expect("back in traffic");
+    until("back in traffic", is_back).await;
     door.close().await;
 }
 
@@ -384,13 +373,7 @@ async fn a_service_whose_last_instance_dies_is_listed_until_somebody_dismisses_i
         let lost = found["lost"].as_array().expect("a list");
         lost.iter().map(|lost| lost["name"].clone()).collect::<Vec<_>>()
     };
-    tokio::time::timeout(Duration::from_secs(90), async {
-        while lost().await.is_empty() {
-            tokio::time::sleep(Duration::from_millis(200)).await;
-        }
-    })
-    .await
-    .expect("the service is lost");
+    until("the service is lost", async || !lost().await.is_empty()).await;
     assert_eq!(lost().await, ["cart"], "the other one was deregistered");
     delete("/nacos/v3/console/rnacos/services/lost?serviceName=cart").await;
     assert!(lost().await.is_empty());
@@ -413,16 +396,11 @@ async fn a_failing_check_is_told_with_its_reason() {
     let form = format!("serviceName=s&ip=127.0.0.1&port={port}&ephemeral=false");
     assert_eq!(door.post("/nacos/v1/ns/instance", &form).await.status, 200);
     let list = "/nacos/v3/console/ns/instance/list?serviceName=s";
-    let failing = tokio::time::timeout(Duration::from_secs(60), async {
-        loop {
-            let found = ask(&door, list).await["pageItems"][0].clone();
-            if found["healthy"] == false {
-                return found;
-            }
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-    });
-    let failing = failing.await.expect("it is checked");
+    let failing = until("it is checked", async || {
+        let found = ask(&door, list).await["pageItems"][0].clone();
+        (found["healthy"] == false).then_some(found)
+    })
+    .await;
     assert_eq!(failing["check"]["error"], "connection refused", "{failing}");
     assert!(failing["check"]["failures"].as_u64() >= Some(1), "{failing}");
     let ms = |value: &Value| value.as_i64().expect("a time");

@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use crate::grpc_identity::reviewed;
 use proto::nacos::ai::{McpServerEndpointRequest, QueryMcpServerRequest};
 use proto::nacos::config::{
     ConfigBatchListenRequest, ConfigFuzzyWatchRequest, ConfigPublishRequest, ConfigQueryRequest,
@@ -15,6 +16,7 @@ use proto::nacos::naming::{
 use proto::nacos::remote::HealthCheckRequest;
 use support::accounts::{guarded, is_reviewed, post, token, user};
 use support::grpc_node::Client;
+use support::wait::until;
 
 fn publish(content: &str) -> ConfigPublishRequest<'_> {
     ConfigPublishRequest {
@@ -181,8 +183,7 @@ async fn rights_that_are_taken_end_what_they_were_for_and_nothing_else() {
          host: x\r\n\r\n"
     );
     assert_eq!(door.raw(revoke).await.status, 200);
-    // A change of permissions takes effect within a second.
-    tokio::time::sleep(std::time::Duration::from_millis(1_200)).await;
+    reviewed(&door, &admin).await;
 
     let header = [("accessToken", admin.as_str())];
     assert_eq!(
@@ -210,7 +211,14 @@ async fn rights_that_are_taken_end_what_they_were_for_and_nothing_else() {
          Listening-Configs=a%02g%02c4ca4238a0b923820dcc509a6f75849b%02dev%01&ignored=aaaaa"
     );
     let (held, ()) = tokio::join!(door.raw(poll), async {
-        tokio::time::sleep(std::time::Duration::from_millis(300)).await;
+        let metrics = format!("/metrics?accessToken={admin}");
+        until("the poll waits", async || {
+            door.get(&metrics)
+                .await
+                .body
+                .contains("\nrnacos_config_listeners_waiting 1\n")
+        })
+        .await;
         let delete = "role=of-poller&username=poller";
         let delete =
             format!("DELETE /nacos/v1/auth/roles?{delete}&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n");

@@ -11,6 +11,7 @@ use proto::nacos::config::{
 use requests::{ConfigClient as _, Node, batch, key_of, listening, publish};
 use serde_json::{Value, json};
 use support::grpc_client as client;
+use support::wait::within;
 
 const MD5_OF_ONE: &str = "c4ca4238a0b923820dcc509a6f75849b";
 
@@ -405,7 +406,7 @@ async fn the_last_of_a_burst_reaches_every_listener() {
     }
     writer.publish("app", "last").await;
     for listener in listeners {
-        client::within(listener)
+        within("a listener ends", listener)
             .await
             .expect("every listener sees the last one");
     }

@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 use support::grpc_client as client;
+use support::wait::until;
 
 use domain::access::{Claims, TokenKeys};
 use proto::nacos::Payload;
@@ -13,12 +14,9 @@ use proto::nacos::config::{
 use proto::nacos::naming::{Instance, InstanceRequest, SubscribeServiceRequest};
 use proto::nacos::remote::HealthCheckRequest;
 use serde_json::Value;
-use support::accounts::{PASSWORD, guarded, login, post, token, user};
+use support::accounts::{PASSWORD, administrator, guarded, post, token, user};
 use support::door::Door;
 use support::grpc_node::{Answer, Client};
-
-/// Time limit that only a bug exceeds.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// `errorCode` for a config that does not exist.
 const NOT_FOUND: i32 = 300;
@@ -82,8 +80,7 @@ impl App {
 
     /// What the next push is about: the name of a config, or `service` with the number of its instances.
     async fn told(&mut self) -> String {
-        let push = tokio::time::timeout(PATIENCE, self.client.pushed()).await;
-        let push = push.expect("a push arrives");
+        let push = self.client.pushed().await;
         let text = subject(&push);
         let answer = push.type_name().replace("Request", "Response");
         self.client.acknowledge(&push, &answer).await;
@@ -137,7 +134,7 @@ async fn delete(door: &Door, admin: &str, target: &str) {
 }
 
 /// Waits until the server has checked the permissions of all connected clients at least once after this call.
-async fn reviewed(door: &Door, admin: &str) {
+pub(crate) async fn reviewed(door: &Door, admin: &str) {
     static NUMBER: std::sync::atomic::AtomicUsize = std::sync::atomic::AtomicUsize::new(0);
     let number = NUMBER.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
     // When the second client has lost its rights, the check in which the first one lost them is complete.
@@ -149,9 +146,10 @@ async fn reviewed(door: &Door, admin: &str) {
             format!("/nacos/v1/cs/configs/listener?dataId={name}&group=g&tenant=dev&accessToken={admin}");
         assert!(door.get(&listeners).await.body.contains("10.1.2.3"));
         delete(door, admin, &format!("users?username={name}")).await;
-        while door.get(&listeners).await.body.contains("10.1.2.3") {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        until("the listener is removed", async || {
+            !door.get(&listeners).await.body.contains("10.1.2.3")
+        })
+        .await;
     }
 }
 
@@ -203,15 +201,7 @@ async fn requests_without_a_login_end_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn requiring_logins_ends_only_what_has_none() {
     let door = Door::open(&[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]).await;
-    while !door
-        .post("/nacos/v1/auth/login", &login("nacos"))
-        .await
-        .body
-        .contains(r#""globalAdmin":true"#)
-    {
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-    let admin = token(&door, "nacos").await;
+    let admin = administrator(&door).await;
     let reader = user(&door, &admin, "reader", "dev:*:*", "r").await;
     let (mut app, mut anonymous) = (App::new(&door, &reader).await, App::new(&door, "").await);
     for app in [&mut app, &mut anonymous] {
@@ -376,10 +366,7 @@ async fn an_expired_token_counts_on_the_connection_that_has_used_it() {
         ("RNACOS_TOKEN_SECRET_KEY", SECRET),
     ];
     let door = Door::open(&settings).await;
-    while door.post("/nacos/v1/auth/login", &login("nacos")).await.status != 200 {
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-    let admin = token(&door, "nacos").await;
+    let admin = administrator(&door).await;
     let (stays, changes) = (
         user(&door, &admin, "stays", "dev:*:*", "r").await,
         user(&door, &admin, "changes", "dev:*:*", "r").await,
@@ -391,9 +378,10 @@ async fn an_expired_token_counts_on_the_connection_that_has_used_it() {
     }
     for token in [&stays, &changes] {
         let read = format!("/nacos/v1/cs/configs?dataId=a&group=g&tenant=dev&accessToken={token}");
-        while !door.get(&read).await.body.contains("token expired!") {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+        until("the token expires", async || {
+            door.get(&read).await.body.contains("token expired!")
+        })
+        .await;
     }
     assert_eq!(app.read("a").await.body["errorCode"], NOT_FOUND);
     let mut newcomer = App::new(&door, &stays).await;

@@ -4,6 +4,7 @@ use proto::nacos::lock::{LockInstance, LockOperationRequest};
 use serde_json::{Value, json};
 use support::grpc_client as client;
 use support::grpc_node::{Client, Node};
+use support::wait::until;
 
 fn operation<'a>(
     operation: &'a str,
@@ -54,9 +55,10 @@ async fn the_holder_goes_first_and_who_waits_is_told() {
     let (a, b) = (Some("uuid:1"), Some("uuid:2"));
     let reentrant = |what, owner, wait| operation(what, "REENTRANT", owner, (-1, wait));
     // A new cluster reaches the feature level for locks shortly after its start.
-    while one.ask(&reentrant("RELEASE", a, 0)).await.body["resultCode"] != 200 {
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    }
+    until("there can be locks", async || {
+        one.ask(&reentrant("RELEASE", a, 0)).await.body["resultCode"] == 200
+    })
+    .await;
     assert_eq!(asked(&mut one, &reentrant("ACQUIRE", a, 300_000)).await, held(1));
     let waits = json!({"success": false, "reentrantCount": 0, "waitPosition": 0, "waiting": true});
     assert_eq!(asked(&mut other, &reentrant("ACQUIRE", b, 300_000)).await, waits);
@@ -100,22 +102,25 @@ async fn leases_end_and_so_do_plain_locks_with_their_connection() {
     let node = Node::start().await;
     let mut stays = node.client().await;
     let plain = |what, lease| operation(what, "NACOS_LOCK", None, (lease, -1));
-    while stays.ask(&plain("RELEASE", 0)).await.body["resultCode"] != 200 {
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    }
+    until("there can be locks", async || {
+        stays.ask(&plain("RELEASE", 0)).await.body["resultCode"] == 200
+    })
+    .await;
     let mut goes = node.client().await;
     assert_eq!(asked(&mut goes, &plain("ACQUIRE", -1)).await, held(1));
     assert_eq!(asked(&mut stays, &plain("ACQUIRE", -1)).await["success"], false);
     drop(goes);
     let begun = std::time::Instant::now();
-    while asked(&mut stays, &plain("ACQUIRE", 700)).await["success"] == false {
-        assert!(begun.elapsed().as_secs() < 10, "30 s would be its lease");
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-    }
+    until("the lock is free", async || {
+        asked(&mut stays, &plain("ACQUIRE", 700)).await["success"] != false
+    })
+    .await;
+    assert!(begun.elapsed().as_secs() < 10, "30 s would be its lease");
     let (begun, mut next) = (std::time::Instant::now(), node.client().await);
-    while asked(&mut next, &plain("ACQUIRE", -1)).await["success"] == false {
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-    }
+    until("the lease ends", async || {
+        asked(&mut next, &plain("ACQUIRE", -1)).await["success"] != false
+    })
+    .await;
     let lasted_ms = begun.elapsed().as_millis();
     assert!((600..5_000).contains(&lasted_ms), "{lasted_ms} ms of 700");
     node.stop().await;

@@ -8,6 +8,7 @@ use requests::{Subscriber as _, at, batch, deregister, list, ports, query, regis
 use serde_json::json;
 use support::grpc_client as client;
 use support::grpc_node::Node;
+use support::wait::until;
 
 #[tokio::test]
 async fn what_is_registered_is_found_at_once_in_the_shape_every_sdk_reads() {
@@ -83,9 +84,10 @@ async fn a_connection_says_all_that_it_keeps_in_a_service() {
     client.ask(&register("other", 1)).await;
     drop(client);
     // When the connection ends, its instances are removed.
-    while !ports(&reader.ask(&query("shop")).await.body).is_empty() {
-        tokio::time::sleep(std::time::Duration::from_millis(5)).await;
-    }
+    until("the instances are removed", async || {
+        ports(&reader.ask(&query("shop")).await.body).is_empty()
+    })
+    .await;
     node.stop().await;
 }
 

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use tokio::net::UdpSocket;
 
 use support::door::Door;
+use support::wait::until;
 
 const INSTANCE: &str = "/nacos/v1/ns/instance";
 
@@ -284,9 +285,10 @@ async fn sdks_of_1x_are_told_over_udp() {
         .await
         .expect("sent");
     let state = "/nacos/v1/ns/operator/push/state?detail=true";
-    while !door.get(state).await.body.contains(r#""succeed":1"#) {
-        tokio::task::yield_now().await;
-    }
+    until("the push counts as a success", async || {
+        door.get(state).await.body.contains(r#""succeed":1"#)
+    })
+    .await;
     for other in 2..8 {
         let form = format!("serviceName=s&ip=a&port={other}");
         assert_eq!(door.post(INSTANCE, &form).await.body, "ok");
@@ -363,15 +365,17 @@ async fn a_lone_node_lists_after_a_restart_what_it_listed_before() {
         assert_eq!(registered.status, 200);
     }
     let file = folder.path().join("instances");
-    while !std::fs::read(&file).is_ok_and(|bytes| bytes.windows(8).any(|found| found == b"10.0.0.2")) {
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    until("the instances are stored", async || {
+        std::fs::read(&file).is_ok_and(|bytes| bytes.windows(8).any(|found| found == b"10.0.0.2"))
+    })
+    .await;
     door.close().await;
     let door = Door::open_in(folder, &[]).await;
     let list = format!("{INSTANCE}/list?serviceName=s");
-    while door.get(&list).await.status == 503 {
-        tokio::task::yield_now().await;
-    }
+    until("the service is listed", async || {
+        door.get(&list).await.status != 503
+    })
+    .await;
     assert_eq!(ports(&hosts(&door, "serviceName=s").await), [80, 80]);
     let unknown = door.get(&format!("{INSTANCE}/list?serviceName=unknown")).await;
     assert_eq!(unknown.status, 503, "an empty list is not told as truth yet");

@@ -18,6 +18,7 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use support::certificates::{Authority, Files, Order};
 use support::door::Door;
+use support::wait::until;
 
 fn fixture(name: &str) -> PathBuf {
     [env!("CARGO_MANIFEST_DIR"), "tests/fixtures/tls", name]
@@ -202,11 +203,11 @@ async fn the_end_of_each_certificate_is_announced() {
             assert_eq!(value("notice", port, server) <= now, gauge, "{days}");
             value("expires", port, ("client_authority", "clients"));
         }
-        let mut members = door.get("/nacos/v3/console/rnacos/members").await;
-        while members.status != 200 {
-            members = door.get("/nacos/v3/console/rnacos/members").await;
-        }
-        let members = members.body;
+        let members = until("the members are known", async || {
+            let members = door.get("/nacos/v3/console/rnacos/members").await;
+            (members.status == 200).then_some(members.body)
+        })
+        .await;
         assert_eq!(
             members.matches("the certificate CN=server").count(),
             notices,
@@ -243,13 +244,13 @@ async fn a_renewed_certificate_is_for_new_connections() {
         .expect("a connection");
     files.renew("server", Order::default());
     let new = CertificateDer::from_pem_file(&files.certificate).expect("a certificate");
-    while connect(door.address(), "localhost", new.clone(), None)
-        .await
-        .is_err()
-    {
+    until("the new certificate is used", async || {
         live(&mut open).await;
-        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
-    }
+        connect(door.address(), "localhost", new.clone(), None)
+            .await
+            .is_ok()
+    })
+    .await;
     assert!(connect(door.grpc_address(), "localhost", new, None).await.is_ok());
     assert!(connect(door.address(), "localhost", old, None).await.is_err());
     live(&mut open).await;

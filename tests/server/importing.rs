@@ -3,18 +3,15 @@
 use std::fs;
 use std::process::Command;
 use std::sync::Arc;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use tokio::net::{TcpListener, TcpSocket};
 
 use support::accounts::{self, PASSWORD};
 use support::door::Door;
+use support::wait::until;
 
 const JOB: &str = "/nacos/v3/console/rnacos/import/job";
-
-/// Time limit that only a bug exceeds, even on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(90);
 
 async fn target() -> Door {
     Door::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await
@@ -39,18 +36,10 @@ async fn job(door: &Door) -> Value {
 }
 
 async fn ended(door: &Door) -> Value {
-    let wait = async {
-        loop {
-            let job = job(door).await;
-            if job["state"] != "running" {
-                return job;
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(PATIENCE, wait)
-        .await
-        .expect("the import ends")
+    until("the import ends", async || {
+        Some(job(door).await).filter(|job| job["state"] != "running")
+    })
+    .await
 }
 
 /// Runs an import to its end.

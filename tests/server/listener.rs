@@ -5,7 +5,8 @@ mod polls;
 
 use std::time::{Duration, Instant};
 
-use self::polls::{CONFIGS, LISTENER, Link, Node, entry, entry_in, form, until};
+use self::polls::{CONFIGS, LISTENER, Link, Node, entry, entry_in, form};
+use support::wait::until;
 
 /// Maximum time until a change ends a poll. It takes milliseconds; the limit allows for a busy machine. A poll that
 /// misses the change ends after 29.5 s without a result, so it cannot pass by accident.
@@ -206,7 +207,7 @@ async fn a_client_that_goes_is_forgotten() {
     client.until_waiting(0).await;
     // Only the request for the metrics itself is in progress.
     let alone = "\nrnacos_http_requests_in_flight 1\n";
-    until("nothing is in flight", || async {
+    until("nothing is in flight", async || {
         client.send("GET", "/metrics", "").await.body.contains(alone)
     })
     .await;
@@ -286,14 +287,14 @@ async fn a_follower_that_lags_does_not_tell_older_as_new() {
     .await;
     link.lead_to(third.server.grpc_address());
     let (writer, follower) = (first.client(), third.client());
-    until("three voters", || async {
+    until("three voters", async || {
         let raft = writer.send("GET", "/nacos/v1/raft/metrics", "").await.body;
         raft.contains(r#""members":[1,2,3]"#)
     })
     .await;
 
     writer.publish("", "a", "1").await;
-    until("the follower has it", || async {
+    until("the follower has it", async || {
         follower.read("a").await.as_deref() == Some("1")
     })
     .await;
@@ -320,7 +321,7 @@ async fn a_follower_that_lags_does_not_tell_older_as_new() {
     let poll = follower.poll_aside(&entry("a", "3"));
     follower.until_waiting(1).await;
     link.cut(false);
-    until("the follower catches up", || async {
+    until("the follower catches up", async || {
         follower.read("a").await.as_deref() == Some("3")
     })
     .await;

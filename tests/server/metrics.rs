@@ -2,14 +2,14 @@
 //! values for its followers agree with their own.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use engine::metrics::names::FAMILIES;
 use rnacos::server::Tuning;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use support::cluster::{Cluster, PATIENCE};
+use support::cluster::Cluster;
+use support::wait::until;
 
 async fn exchange(http: SocketAddr, request: &str) -> String {
     let mut socket = TcpStream::connect(http).await.expect("a connection");
@@ -91,26 +91,18 @@ async fn three_nodes_tell_of_every_queue_cursor_and_peer() {
 async fn is_caught_up(cluster: &Cluster, leader: u64) {
     let position = usize::try_from(leader - 1).expect("small");
     let http = cluster.http()[position];
-    let caught_up = async {
-        loop {
-            let page = page(http).await;
-            let last = value(&page, "rnacos_raft_last_index");
-            let matched = |peer: &u64| {
-                value(
-                    &page,
-                    &format!("rnacos_raft_peer_matched_index{{peer=\"{peer}\"}}"),
-                )
-            };
-            if (1..=3)
-                .filter(|peer| *peer != leader)
-                .all(|peer| matched(&peer) >= last)
-            {
-                return;
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(PATIENCE, caught_up)
-        .await
-        .expect("followers catch up");
+    until("followers catch up", async || {
+        let page = page(http).await;
+        let last = value(&page, "rnacos_raft_last_index");
+        let matched = |peer: &u64| {
+            value(
+                &page,
+                &format!("rnacos_raft_peer_matched_index{{peer=\"{peer}\"}}"),
+            )
+        };
+        (1..=3)
+            .filter(|peer| *peer != leader)
+            .all(|peer| matched(&peer) >= last)
+    })
+    .await;
 }

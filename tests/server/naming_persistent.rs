@@ -3,7 +3,6 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{ClusterMetadata, Instance, OverridePatch, Persistent};
@@ -11,12 +10,10 @@ use domain::state::{Command, NamingCommand, Outcome};
 use engine::clock;
 use engine::settings::Settings;
 use rnacos::server::Server;
+use support::wait::{PATIENCE, until};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
-
-/// Time limit that only a bug exceeds, even on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(120);
 
 async fn start(folder: &TempDir) -> Server {
     let dir = folder.path().display().to_string();
@@ -89,13 +86,11 @@ async fn list_of(http: SocketAddr, name: &str) -> Option<Vec<(u64, f64, bool)>> 
 
 async fn shows(server: &Server, wanted: &[(u64, f64, bool)]) {
     let http = server.http_address();
-    let reached = async {
-        while listed(http).await.as_deref() != Some(wanted) {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    let reached = tokio::time::timeout(PATIENCE, reached).await;
-    assert!(reached.is_ok(), "{:?}, wanted {wanted:?}", listed(http).await);
+    until(&format!("{wanted:?} is listed"), async || {
+        let found = listed(http).await;
+        (found.as_deref() == Some(wanted)).then_some(()).ok_or(found)
+    })
+    .await;
 }
 
 /// A port on which nobody listens. No other process can use it as long as the socket exists.
@@ -190,14 +185,9 @@ async fn persistent_instances_need_no_clients_to_come_back() {
     let http = server.http_address();
     assert_eq!(list_of(http, "somebody-elses").await, None);
     // The answer comes once the node is the leader. Waiting for clients takes much longer.
-    let first = tokio::time::timeout(Duration::from_secs(10), async {
-        loop {
-            if let Some(first) = listed(http).await {
-                return first;
-            }
-        }
-    });
-    let first = first.await.expect("an answer");
+    let begun = std::time::Instant::now();
+    let first = until("an answer", async || listed(http).await).await;
+    assert!(begun.elapsed().as_secs() < 10, "it has waited for clients");
     assert_eq!(first.iter().map(|(port, ..)| *port).collect::<Vec<_>>(), [80]);
     assert!(server.stop().await);
 }

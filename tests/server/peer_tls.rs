@@ -2,8 +2,8 @@
 //! clients nor a failed renewal separates them.
 
 use std::sync::Arc;
-use std::time::Duration;
 use support::ports;
+use support::wait::until;
 
 use engine::settings::Settings;
 use rnacos::server::Server;
@@ -80,25 +80,23 @@ fn in_tls<'a>(files: &'a [(&'static str, String); 2], mode: &'a str) -> Vec<(&'a
 /// Writes a config on `other`, and waits until `one` returns it.
 async fn share(one: &Door, other: &Door, content: &str) {
     let form = format!("dataId=a&group=g&content={content}");
-    while other.post("/nacos/v1/cs/configs", &form).await.body != "true" {
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-    while one.get("/nacos/v1/cs/configs?dataId=a&group=g").await.body != content {
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    until("the config is written", async || {
+        other.post("/nacos/v1/cs/configs", &form).await.body == "true"
+    })
+    .await;
+    until("the other node has the config", async || {
+        one.get("/nacos/v1/cs/configs?dataId=a&group=g").await.body == content
+    })
+    .await;
 }
 
 /// Waits until the metrics page has a line that begins with `sample`.
 async fn shows(door: &Door, sample: &str) {
-    while !door
-        .get("/metrics")
-        .await
-        .body
-        .lines()
-        .any(|line| line.starts_with(sample))
-    {
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    until(sample, async || {
+        let page = door.get("/metrics").await.body;
+        page.lines().any(|line| line.starts_with(sample))
+    })
+    .await;
 }
 
 /// Whether the state of the members, as the console shows it, has this text.
@@ -271,9 +269,10 @@ async fn the_cluster_token_is_replaced_node_by_node() {
         if number > 1 {
             // Both know the new token, so both use it.
             for door in [&one, &other] {
-                while is_told(door, "uses the old cluster token").await {
-                    tokio::time::sleep(Duration::from_millis(100)).await;
-                }
+                until("the new token is used", async || {
+                    !is_told(door, "uses the old cluster token").await
+                })
+                .await;
             }
         }
     }

@@ -18,7 +18,8 @@ use engine::consensus::NodeStatus;
 use rnacos::server::Tuning;
 
 use self::writers::Writers;
-use support::cluster::{Cluster, Node, PATIENCE, small};
+use support::cluster::{Cluster, Node, small};
+use support::wait::within;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_three_five_three_nodes_under_writes() {
@@ -37,9 +38,7 @@ async fn one_three_five_three_nodes_under_writes() {
         // Clients may still send requests to the removed node until it notices its removal. Its answers must be
         // correct.
         let gone = cluster.take(id);
-        let sentence = tokio::time::timeout(PATIENCE, gone.server().failed())
-            .await
-            .expect("it finds out");
+        let sentence = within("it finds out", gone.server().failed()).await;
         assert!(sentence.contains("was removed from the cluster"), "{sentence}");
         gone.stop().await;
         writers.reach(cluster.http());
@@ -60,9 +59,7 @@ async fn a_leader_that_is_removed_hands_over_and_ends() {
     let leader = cluster.leader().await;
     cluster.done(ClusterAction::Remove { id: leader }).await;
     let gone = cluster.take(leader);
-    let sentence = tokio::time::timeout(PATIENCE, gone.server().failed())
-        .await
-        .expect("it finds out");
+    let sentence = within("it finds out", gone.server().failed()).await;
     assert!(sentence.contains("was removed from the cluster"), "{sentence}");
     gone.stop().await;
     writers.reach(cluster.http());

@@ -2,6 +2,7 @@
 
 use support::door::{Answer, Door};
 use support::grpc_node::Client;
+use support::wait::until;
 
 use std::io::{Cursor, Write as _};
 
@@ -203,15 +204,15 @@ async fn a_cluster_with_older_nodes_says_that_it_cannot_do_this_yet() {
         "POST /nacos/v3/console/rnacos/webhooks?url=http%3A%2F%2Fa",
     ] {
         let request = format!("{request} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
-        let begun = std::time::Instant::now();
         // A new node answers so as well until it is ready.
-        let mut answer = door.raw(&request).await;
-        while !answer.body.contains("need feature level 3") && !answer.body.contains("needs feature level 3")
-        {
-            assert!(begun.elapsed().as_secs() < 30, "{answer:?}");
-            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-            answer = door.raw(&request).await;
-        }
+        let answer = until("it names the feature level", async || {
+            let answer = door.raw(&request).await;
+            let names_it = ["need feature level 3", "needs feature level 3"]
+                .iter()
+                .any(|text| answer.body.contains(text));
+            if names_it { Ok(answer) } else { Err(answer) }
+        })
+        .await;
         assert_eq!(answer.status, 503);
     }
     door.close().await;

@@ -1,16 +1,13 @@
 //! Webhooks against a receiver in this process: what it gets, and what happens while it does not accept messages.
 
 use support::door::Door;
+use support::wait::until;
 
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
-
-/// Time limit that only a bug exceeds.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// What the receiver answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,22 +93,13 @@ impl Receiver {
     }
 
     /// Waits for a message for which this is true.
-    async fn until(&self, wanted: impl Fn(&Received) -> bool) -> Received {
-        let begun = std::time::Instant::now();
-        loop {
-            let found = self
-                .received
-                .lock()
-                .expect("the messages")
-                .iter()
-                .find(|one| wanted(one))
-                .cloned();
-            if let Some(found) = found {
-                return found;
-            }
-            assert!(begun.elapsed() < PATIENCE, "it never comes: {:?}", self.received);
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+    async fn message(&self, wanted: impl Fn(&Received) -> bool) -> Received {
+        until("the message comes", async || {
+            let received = self.received.lock().expect("the messages");
+            let found = received.iter().find(|one| wanted(one));
+            found.cloned().ok_or_else(|| format!("{received:?}"))
+        })
+        .await
     }
 }
 
@@ -174,7 +162,7 @@ async fn a_receiver_gets_each_change_in_order_whatever_it_answers() {
     assert!(made["secret"].as_str().expect("a secret").starts_with("whsec_"));
     publish(&door, "b", "1").await;
     publish(&door, "a1", "1").await;
-    let first = receiver.until(|one| !one.targets().is_empty()).await;
+    let first = receiver.message(|one| !one.targets().is_empty()).await;
     assert_eq!(first.targets(), ["public:g:config/a1"]);
     let change = &first.body["changes"][0];
     assert_eq!(
@@ -199,15 +187,15 @@ async fn a_receiver_gets_each_change_in_order_whatever_it_answers() {
     // What it does not accept is sent again, with what has happened since.
     *receiver.mood.lock().expect("the mood") = Mood::Refuses;
     publish(&door, "a2", "1").await;
-    receiver.until(|one| one.mood == Mood::Refuses).await;
+    receiver.message(|one| one.mood == Mood::Refuses).await;
     publish(&door, "a3", "1").await;
     *receiver.mood.lock().expect("the mood") = Mood::Talks;
-    let again = receiver.until(|one| one.mood == Mood::Talks).await;
+    let again = receiver.message(|one| one.mood == Mood::Talks).await;
     assert_eq!(again.targets(), ["public:g:config/a2", "public:g:config/a3"]);
     *receiver.mood.lock().expect("the mood") = Mood::Accepts;
     publish(&door, "a4", "1").await;
     let last = receiver
-        .until(|one| one.targets().contains(&"public:g:config/a4"))
+        .message(|one| one.targets().contains(&"public:g:config/a4"))
         .await;
     assert_eq!(
         last.targets(),
@@ -246,7 +234,7 @@ async fn a_receiver_that_limits_the_size_of_messages_gets_more_of_them() {
     .await;
     import(&door, COUNT).await;
     receiver
-        .until(|one| one.targets().len() <= 30 && one.targets().contains(&"public:g:config/c99"))
+        .message(|one| one.targets().len() <= 30 && one.targets().contains(&"public:g:config/c99"))
         .await;
     let received = receiver.received.lock().expect("the messages").clone();
     let accepted = received.iter().filter(|one| one.targets().len() <= 30);
@@ -269,16 +257,14 @@ async fn an_import_arrives_as_a_whole_although_the_leader_ends_meanwhile() {
     ];
     let door = Door::open_in(Arc::clone(&folder), &settings).await;
     let receiver = Receiver::open().await;
-    while !door.get("/metrics").await.body.contains("rnacos_feature_level 3") {
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    door.until_at_level("3").await;
     add(&door, &receiver.url, "").await;
     import(&door, COUNT).await;
     door.close().await;
 
     let door = Door::open_in(folder, &settings).await;
     receiver
-        .until(|one| one.targets().contains(&"public:g:config/c999"))
+        .message(|one| one.targets().contains(&"public:g:config/c999"))
         .await;
     let received = receiver.received.lock().expect("the messages").clone();
     let mut numbers = Vec::new();

@@ -11,6 +11,7 @@ use tempfile::TempDir;
 
 use super::run::{run, started, try_run};
 use support::ports;
+use support::wait::until_blocking;
 
 const TABLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/migration/nacos.sql");
 
@@ -92,12 +93,7 @@ impl Database {
             ]);
             client
         };
-        for _ in 0..300 {
-            if quiet(ask().args(["-e", "SELECT 1"])) {
-                break;
-            }
-            sleep(Duration::from_millis(200));
-        }
+        until_blocking("the database answers", || quiet(ask().args(["-e", "SELECT 1"])));
         let tables = File::open(TABLES).expect("a file");
         assert!(quiet(ask().stdin(tables)), "the tables cannot be made");
         Some(database)

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use super::run::{refused, run, started, try_run};
 use super::with_grpc;
+use support::wait::until_blocking;
 
 fn write(folder: &Path, path: &str, content: impl AsRef<[u8]>) {
     let path = folder.join(path);
@@ -125,9 +126,9 @@ fn a_dry_run_names_configs_that_the_user_may_not_write() {
     let (node, port) = with_grpc(folder, "RNACOS_INIT_ADMIN_PASSWORD=correct-horse\n");
     node.wait_until_ready();
     let login = "/nacos/v1/auth/login?username=nacos&password=correct-horse";
-    while node.ask("POST", login).status != 200 {
-        std::thread::sleep(std::time::Duration::from_millis(50));
-    }
+    until_blocking("the administrator can log in", || {
+        node.ask("POST", login).status == 200
+    });
     let welcome: serde_json::Value = serde_json::from_str(&node.ask("POST", login).body).expect("JSON");
     let admin = welcome["accessToken"].as_str().expect("a token");
     let user = "/nacos/v1/auth/users?username=ann&password=battery-staple";

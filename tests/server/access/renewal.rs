@@ -5,8 +5,9 @@ use std::sync::Arc;
 use domain::access::{Claims, TokenKeys};
 use serde_json::Value;
 
-use support::accounts::{PASSWORD, guarded, login, token, user};
+use support::accounts::{PASSWORD, administrator, guarded, login, token, user};
 use support::door::{Answer, Door};
+use support::wait::until;
 
 /// Secret of the tokens, base64.
 const SECRET: &str = "MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=";
@@ -50,9 +51,7 @@ async fn a_login_to_the_console_lasts_while_it_is_used() {
         ("RNACOS_TOKEN_SECRET_KEY", SECRET),
     ];
     let door = Door::open(&settings).await;
-    while door.post("/nacos/v1/auth/login", &login("nacos")).await.status != 200 {
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    }
+    administrator(&door).await;
     let (used, open) = (format!("GET {SESSION}?active=true"), format!("GET {SESSION}"));
     let old = old_login(&door).await;
     assert_eq!(cookie(&ask(&door, &open, &old, "").await), None, "nobody uses it");
@@ -130,13 +129,8 @@ async fn a_login_that_was_ended_is_renewed_by_no_node() {
         assert!(answer.body.contains(r#""user":"nacos""#), "{answer:?}");
         cookie(&answer).is_some()
     };
-    let is_known = async |door: &Door| {
-        while door.post("/nacos/v1/auth/login", &login("nacos")).await.status != 200 {
-            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-        }
-    };
-    is_known(&first).await;
-    is_known(&second).await;
+    administrator(&first).await;
+    administrator(&second).await;
     let session = old_login(&first).await;
     assert!(is_renewed(&first, &session).await && is_renewed(&second, &session).await);
     ask(&second, &format!("DELETE {SESSION}"), &session, "").await;
@@ -145,15 +139,11 @@ async fn a_login_that_was_ended_is_renewed_by_no_node() {
     // A node that was restarted learns of it from the others.
     second.close().await;
     let second = Door::open_in(folder, &settings).await;
-    is_known(&second).await;
-    let within = std::time::Duration::from_secs(30);
-    tokio::time::timeout(within, async {
-        while is_renewed(&second, &session).await {
-            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-        }
+    administrator(&second).await;
+    until("it learns of the end", async || {
+        !is_renewed(&second, &session).await
     })
-    .await
-    .expect("it learns of the end");
+    .await;
     second.close().await;
     first.close().await;
 }

@@ -10,6 +10,7 @@ use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
+use support::wait::until;
 use tokio::net::TcpStream;
 
 /// A case of `cases_base.json` or another suite.
@@ -118,17 +119,14 @@ impl Pass {
     /// Waits until the administrator from the settings can log in.
     pub(crate) async fn until_logged_in(&self, user: &str, password: &str) {
         let target = format!("/v3/auth/user/login?username={user}&password={password}");
-        for _ in 0..200 {
+        until("the administrator can log in", async || {
             let request = http::Request::post(&target)
                 .header("host", "x")
                 .body(Full::default());
             let answer = exchange(self.address, request.expect("a request")).await;
-            if String::from_utf8_lossy(answer.body()).contains("\"globalAdmin\":true") {
-                return;
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-        panic!("there is no administrator after ten seconds");
+            String::from_utf8_lossy(answer.body()).contains("\"globalAdmin\":true")
+        })
+        .await;
     }
 
     /// Sends a case, and its `background` request at the same time. A read is repeated until `good` returns true, or

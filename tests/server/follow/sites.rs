@@ -9,11 +9,12 @@ use serde_json::Value;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 
-use super::{ROUTE, open, request, until};
+use super::{ROUTE, open, request};
 use support::cluster::Cluster;
 use support::door::{Answer, Door, read_answer};
 use support::grpc_node::Client;
 use support::ports;
+use support::wait::until;
 
 async fn ask(at: SocketAddr, verb: &str, target: &str) -> Answer {
     let mut socket = TcpStream::connect(at).await.expect("a connection");

@@ -1,7 +1,6 @@
 //! Servers in this process, an HTTP client, and a link that can be cut.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use bytes::Bytes;
 use domain::model::Md5;
@@ -10,13 +9,11 @@ use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use rnacos::server::Server;
+use support::wait::{until, within};
 use tempfile::TempDir;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
-
-/// Time limit that only a bug exceeds. A test that hangs then fails with the position in the code.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 pub(crate) const CONFIGS: &str = "/nacos/v1/cs/configs";
 pub(crate) const LISTENER: &str = "/nacos/v1/cs/configs/listener";
@@ -163,22 +160,10 @@ impl Client {
     /// Waits until this number of polls is waiting on this node.
     pub(crate) async fn until_waiting(&self, polls: usize) {
         let line = format!("\nrnacos_config_listeners_waiting {polls}\n");
-        until(&format!("{polls} polls wait"), || async {
+        until(&format!("{polls} polls wait"), async || {
             self.send("GET", "/metrics", "").await.body.contains(&line)
         })
         .await;
-    }
-}
-
-/// Repeats a check until it succeeds.
-pub(crate) async fn until<F: Future<Output = bool>>(what: &str, is_so: impl Fn() -> F) {
-    within(what, async { while !is_so().await {} }).await;
-}
-
-pub(crate) async fn within<T>(what: &str, work: impl Future<Output = T>) -> T {
-    match tokio::time::timeout(PATIENCE, work).await {
-        Ok(done) => done,
-        Err(_late) => panic!("not within {PATIENCE:?}: {what}"),
     }
 }
 

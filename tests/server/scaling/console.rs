@@ -1,7 +1,5 @@
 //! Queries and changes of the web console that concern what only one node knows. Every node answers them alike.
 
-use std::time::Duration;
-
 use proto::nacos::naming::SubscribeServiceRequest;
 use rnacos::server::Tuning;
 use serde_json::{Value, json};
@@ -9,6 +7,7 @@ use serde_json::{Value, json};
 use super::operators::{becomes, connected, get};
 use super::writers::call;
 use support::cluster::Cluster;
+use support::wait::until;
 
 /// Beats of this instance are late after a second, and it is removed after eight.
 const DIES_SOON: &str = "metadata=preserved.heart.beat.interval%3D500%2Cpreserved.heart.beat.timeout%3D1000%2C\
@@ -65,13 +64,10 @@ async fn every_node_tells_what_a_client_subscribes_to() {
     let id = ids["data"][0].as_str().expect("a client");
     let of = |list: &str| format!("/v3/admin/ns/client/{list}?clientId={id}");
     // The nodes may not be connected yet.
-    tokio::time::timeout(Duration::from_secs(30), async {
-        while call(http[0], "GET", &of("subscribe/list"), "").await.0 != 200 {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+    until("the other node tells", async || {
+        call(http[0], "GET", &of("subscribe/list"), "").await.0 == 200
     })
-    .await
-    .expect("the other node tells");
+    .await;
     for node in &http {
         let told = get(*node, &of("subscribe/list")).await;
         assert_eq!(told["data"][0]["serviceName"], "s", "{told}");

@@ -11,7 +11,8 @@ use rnacos::server::Tuning;
 use storage::{Folder, Options};
 
 use super::writers::call;
-use support::cluster::{Cluster, PATIENCE};
+use support::cluster::Cluster;
+use support::wait::until;
 
 const LEFT_OUT: &str = "left-out";
 
@@ -57,20 +58,16 @@ fn apply_without_one(folder: &Path) {
 }
 
 /// Repeats a query until it returns this answer.
-async fn until(cluster: &Cluster, what: &str, is_it: impl Fn(&View) -> bool) -> View {
-    let asking = async {
-        loop {
-            let view = cluster.view().await;
-            if is_it(&view) {
-                return view;
-            }
-            tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+async fn view_where(cluster: &Cluster, what: &str, is_it: impl Fn(&View) -> bool) -> View {
+    until(what, async || {
+        let view = cluster.view().await;
+        if is_it(&view) {
+            Ok(view)
+        } else {
+            Err(view.to_string())
         }
-    };
-    match tokio::time::timeout(PATIENCE, asking).await {
-        Ok(view) => view,
-        Err(_) => panic!("{what}: {}", cluster.view().await),
-    }
+    })
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -96,7 +93,7 @@ async fn a_node_whose_data_were_changed_is_named_and_mended_as_it_says() {
     cluster.add(stopped.try_start().await.expect("it starts"));
     cluster.settle().await;
 
-    let view = until(&cluster, "node 3 is named", |view| {
+    let view = view_where(&cluster, "node 3 is named", |view| {
         view.members[2].differs_since.is_some()
     })
     .await;
@@ -112,18 +109,12 @@ async fn a_node_whose_data_were_changed_is_named_and_mended_as_it_says() {
         Exit::NeedsAttention
     );
     for (place, address) in cluster.http().into_iter().enumerate() {
-        let healthy = async {
-            loop {
-                let (status, body) = call(address, "GET", "/health", "").await;
-                if (status, body.contains("data of node 3")) == (503, true) || (place < 2 && status == 200) {
-                    return status;
-                }
-                tokio::time::sleep(std::time::Duration::from_millis(100)).await;
-            }
-        };
-        let status = tokio::time::timeout(PATIENCE, healthy)
-            .await
-            .expect("it says how it is");
+        let status = until("it says how it is", async || {
+            let (status, body) = call(address, "GET", "/health", "").await;
+            let differs = status == 503 && body.contains("data of node 3");
+            (differs || (place < 2 && status == 200)).then_some(status)
+        })
+        .await;
         assert_eq!(status, if place == 2 { 503 } else { 200 }, "node {}", place + 1);
     }
 
@@ -131,7 +122,7 @@ async fn a_node_whose_data_were_changed_is_named_and_mended_as_it_says() {
     cluster.done(ClusterAction::Remove { id: 3 }).await;
     cluster.join(3).await;
     cluster.has_voters(&[1, 2, 3]).await;
-    let view = until(&cluster, "all are well again", View::is_well).await;
+    let view = view_where(&cluster, "all are well again", View::is_well).await;
     assert!(view.members.iter().all(|member| member.differs_since.is_none()));
     cluster.stop().await;
 }

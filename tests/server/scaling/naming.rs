@@ -7,8 +7,9 @@ use std::time::Duration;
 use rnacos::server::Tuning;
 
 use super::writers::call;
-use support::cluster::{Cluster, PATIENCE};
+use support::cluster::Cluster;
 use support::grpc_client::{Client, Outcome};
+use support::wait::until;
 
 const SERVICES: usize = 20;
 
@@ -41,14 +42,13 @@ async fn ips(address: SocketAddr, service: usize) -> Option<Vec<String>> {
 /// Waits until a node lists exactly these instances in every service.
 async fn shows(address: SocketAddr, expected: &[&str]) {
     for service in 0..SERVICES {
-        let shown = async {
-            while ips(address, service).await.is_none_or(|found| found != expected) {
-                tokio::time::sleep(Duration::from_millis(10)).await;
+        until(&format!("s{service} at {address}"), async || {
+            match ips(address, service).await {
+                Some(found) if found == expected => Ok(()),
+                other => Err(other),
             }
-        };
-        if tokio::time::timeout(PATIENCE, shown).await.is_err() {
-            panic!("s{service} at {address}: {:?}", ips(address, service).await);
-        }
+        })
+        .await;
     }
 }
 
@@ -88,17 +88,7 @@ async fn a_node_that_comes_back_knows_everything_or_says_that_it_does_not() {
     let address = back.server().http_address();
     cluster.add(back);
     for service in 0..SERVICES {
-        let answered = async {
-            loop {
-                match ips(address, service).await {
-                    Some(found) => return found,
-                    None => tokio::time::sleep(Duration::from_millis(10)).await,
-                }
-            }
-        };
-        let first = tokio::time::timeout(PATIENCE, answered)
-            .await
-            .expect("it gets ready");
+        let first = until("it gets ready", async || ips(address, service).await).await;
         assert_eq!(first, ["10.0.0.1"], "s{service}: its first answer");
     }
     cluster.stop().await;
@@ -127,18 +117,12 @@ async fn a_node_alone_registers_beats_and_answers() {
 /// Waits until the node accepts a client. Returns the client and the time that this took.
 async fn taken(address: SocketAddr) -> (Client, Duration) {
     let begun = tokio::time::Instant::now();
-    let taken = async {
-        loop {
-            let mut client = Client::connect(address).await;
-            if client.call_as("ServerCheckRequest", b"{}").await.codes() == (200, 0) {
-                return client;
-            }
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    let client = tokio::time::timeout(PATIENCE, taken)
-        .await
-        .expect("it takes clients");
+    let client = until("it takes clients", async || {
+        let mut client = Client::connect(address).await;
+        let codes = client.call_as("ServerCheckRequest", b"{}").await.codes();
+        (codes == (200, 0)).then_some(client)
+    })
+    .await;
     (client, begun.elapsed())
 }
 
@@ -184,17 +168,10 @@ async fn a_node_that_starts_without_a_majority_takes_clients_at_once() {
         assert!(old || told == ("ErrorResponse", (300, 300)), "{name}: {told:?}");
     }
     // By now the node has waited long enough for earlier clients. None of them has registered again.
-    let first = async {
-        loop {
-            match ips(node.server().http_address(), 0).await {
-                Some(found) => return found,
-                None => tokio::time::sleep(Duration::from_millis(10)).await,
-            }
-        }
-    };
-    let first = tokio::time::timeout(PATIENCE, first)
-        .await
-        .expect("it gets ready");
+    let first = until("it gets ready", async || {
+        ips(node.server().http_address(), 0).await
+    })
+    .await;
     assert_eq!(first, ["10.0.0.9"]);
     node.stop().await;
 }

@@ -10,8 +10,9 @@ use rnacos::server::Tuning;
 use serde_json::{Value, json};
 
 use super::writers::call;
-use support::cluster::{Cluster, PATIENCE};
+use support::cluster::Cluster;
 use support::grpc_client::{Client, Stream, json as body_of, setup};
+use support::wait::until;
 
 /// Waits until the registry of a new node answers. It returns 503 until it has all records.
 pub(super) async fn get(address: SocketAddr, target: &str) -> Value {
@@ -23,19 +24,15 @@ pub(super) async fn get(address: SocketAddr, target: &str) -> Value {
 
 /// Repeats a query until the answer is as expected.
 pub(super) async fn becomes(address: SocketAddr, target: &str, is_right: impl Fn(&Value) -> bool) -> Value {
-    let right = async {
-        loop {
-            let answer = get(address, target).await;
-            if is_right(&answer) {
-                return answer;
-            }
-            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+    until(&format!("{target} at {address}"), async || {
+        let answer = get(address, target).await;
+        if is_right(&answer) {
+            Ok(answer)
+        } else {
+            Err(answer)
         }
-    };
-    match tokio::time::timeout(PATIENCE, right).await {
-        Ok(answer) => answer,
-        Err(_) => panic!("{target} at {address}: {}", get(address, target).await),
-    }
+    })
+    .await
 }
 
 /// A client of one node with an address of its own.
@@ -285,7 +282,8 @@ async fn switches_are_turned_on_all_nodes_or_on_one() {
 }
 
 async fn becomes_ready(address: SocketAddr) {
-    while call(address, "GET", "/v1/ns/operator/metrics", "").await.0 == 503 {
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-    }
+    until("it gets ready", async || {
+        call(address, "GET", "/v1/ns/operator/metrics", "").await.0 != 503
+    })
+    .await;
 }

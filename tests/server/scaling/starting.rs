@@ -8,7 +8,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use super::writers::call;
-use support::cluster::{Cluster, Node, PATIENCE};
+use support::cluster::{Cluster, Node};
+use support::wait::{until, within};
 
 /// Number of configs. It is so large that a node needs some time to apply them.
 const CONFIGS: usize = 200;
@@ -46,14 +47,9 @@ async fn never_says_that_it_is_not_there(address: SocketAddr, name: &str) {
             }
         }
     };
-    tokio::time::timeout(PATIENCE, knows)
-        .await
-        .expect("it catches up");
+    within("it catches up", knows).await;
     // The registry may take a moment longer.
-    let is_ready = async { while readiness(address, "x").await != 200 {} };
-    tokio::time::timeout(PATIENCE, is_ready)
-        .await
-        .expect("it is ready");
+    until("it is ready", async || readiness(address, "x").await == 200).await;
 }
 
 /// Status that a program with this name gets.
@@ -77,17 +73,22 @@ async fn after_a_restart_of_all_nodes_readiness_waits_for_the_registry() {
     let registered = call(cluster.http()[0], "POST", instance, "").await;
     assert_eq!(registered, (200, "ok".to_owned()));
     let list = "/v1/ns/instance/list?serviceName=s";
-    while !call(cluster.http()[1], "GET", list, "")
-        .await
-        .1
-        .contains("10.0.0.1")
-    {}
+    until("the other node lists the instance", async || {
+        call(cluster.http()[1], "GET", list, "")
+            .await
+            .1
+            .contains("10.0.0.1")
+    })
+    .await;
     let nodes = [cluster.take(1).halt().await, cluster.take(2).halt().await];
     for node in &nodes {
         cluster.add(node.try_start().await.expect("it starts again"));
     }
     let address = cluster.http()[0];
-    while readiness(address, "kube-probe/1.30").await != 200 {}
+    until("it is ready", async || {
+        readiness(address, "kube-probe/1.30").await == 200
+    })
+    .await;
     let (status, body) = call(address, "GET", list, "").await;
     assert_eq!(status, 503, "{body}");
     assert_eq!(readiness(address, "a balancer").await, 500);
@@ -128,13 +129,11 @@ async fn without_a_leader_a_node_tells_what_it_has_and_of_nothing_that_it_is_not
     let alone = last.try_start().await.expect("it starts again");
     let http = alone.server().http_address();
     let known = "/v1/cs/configs?dataId=before-0&group=g";
-    let tells = async {
-        // The node waits for a leader before it answers this.
-        while call(http, "GET", known, "").await.0 != 200 {}
-    };
-    tokio::time::timeout(PATIENCE, tells)
-        .await
-        .expect("it gives up waiting");
+    // The node waits for a leader before it answers this.
+    until("it gives up waiting", async || {
+        call(http, "GET", known, "").await.0 == 200
+    })
+    .await;
     let (status, body) = call(http, "GET", "/v1/cs/configs?dataId=unknown&group=g", "").await;
     assert_eq!(status, 503, "{body}");
     alone.stop().await;

@@ -6,6 +6,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::door::{Answer, Door};
+use crate::wait::until;
 
 pub const PASSWORD: &str = "correct horse";
 
@@ -20,10 +21,21 @@ pub async fn guarded_in(folder: Arc<TempDir>) -> Door {
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
     ];
     let door = Door::open_in(folder, &settings).await;
-    while door.post("/nacos/v1/auth/login", &login("nacos")).await.status != 200 {
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    }
+    administrator(&door).await;
     door
+}
+
+/// Waits until the administrator from the settings can log in, and returns the token.
+pub async fn administrator(door: &Door) -> String {
+    until("the administrator can log in", async || {
+        let answer = door.post("/nacos/v1/auth/login", &login("nacos")).await;
+        let body: Value = serde_json::from_str(&answer.body).unwrap_or_default();
+        match body["accessToken"].as_str() {
+            Some(token) if body["globalAdmin"] == true => Ok(token.to_owned()),
+            _ => Err(answer),
+        }
+    })
+    .await
 }
 
 pub fn login(user: &str) -> String {

@@ -1,11 +1,11 @@
 //! Servers in this process, each with its own folder and ports, and the command `rnacos cluster`.
 
 use crate::ports;
+use crate::wait::{PATIENCE, within};
 
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use cli::cluster::{self, ClusterAction, ClusterAnswer, ClusterCommand, Failure, View};
 use engine::consensus::NodeStatus;
@@ -13,9 +13,6 @@ use engine::settings::Settings;
 use raft::{Index, NodeId};
 use rnacos::server::{Server, Tuning};
 use tempfile::TempDir;
-
-/// Time limit that only a bug exceeds, even on a busy machine.
-pub const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Limits with which the log is cut after some hundred small writes.
 pub fn small() -> Tuning {
@@ -115,7 +112,7 @@ impl Node {
             settings.push(("RNACOS_FEATURE_LEVEL_MAX", level.as_str()));
         }
         let settings = Settings::with(&settings).expect("settings");
-        let server = Box::pin(Server::start_tuned(settings, self.tuning)).await?;
+        let server = within("the node starts", Server::start_tuned(settings, self.tuning)).await?;
         Ok(Running {
             node: Node {
                 folder: self.folder.clone(),
@@ -156,7 +153,7 @@ impl Running {
     pub async fn halt(self) -> Node {
         let core = self.server.consensus().clone();
         assert!(
-            self.server.stop().await,
+            within("the node stops", self.server.stop()).await,
             "node {} did not stop in order",
             self.node.id
         );
@@ -322,7 +319,11 @@ impl Cluster {
             json: false,
         };
         let settings = Settings::with(&[]).expect("settings");
-        Box::pin(cluster::carry_out(&command, &settings.cluster)).await
+        within(
+            "the command ends",
+            cluster::carry_out(&command, &settings.cluster),
+        )
+        .await
     }
 
     pub async fn done(&self, action: ClusterAction) -> String {

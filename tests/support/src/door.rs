@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use crate::wait::{until, within};
 use domain::state::LEVEL_3;
 use engine::settings::Settings;
 use rnacos::server::Server;
@@ -54,30 +55,22 @@ impl Door {
     }
 
     async fn until_ready(&self) {
-        let begun = std::time::Instant::now();
-        loop {
+        until("the server is ready", async || {
             let answer = self.get("/nacos/v2/console/health/readiness").await;
-            if answer.status == 200 {
-                return;
-            }
-            assert!(begun.elapsed().as_secs() < 30, "still not ready: {answer:?}");
-            tokio::time::sleep(std::time::Duration::from_millis(5)).await;
-        }
+            (answer.status == 200).then_some(()).ok_or(answer)
+        })
+        .await;
     }
 
     /// Waits for a feature level, which a new server reaches some ms after it is ready. Where metrics need a login,
     /// the tests of the door wait for what they need.
-    async fn until_at_level(&self, level: &str) {
-        let begun = std::time::Instant::now();
-        let shown = format!("rnacos_feature_level {level}\n");
-        loop {
+    pub async fn until_at_level(&self, level: &str) {
+        let line = format!("rnacos_feature_level {level}\n");
+        until(&line, async || {
             let metrics = self.get("/metrics").await;
-            if metrics.status != 200 || metrics.body.contains(&shown) {
-                return;
-            }
-            assert!(begun.elapsed().as_secs() < 30, "still not at level {level}");
-            tokio::time::sleep(std::time::Duration::from_millis(5)).await;
-        }
+            metrics.status != 200 || metrics.body.contains(&line)
+        })
+        .await;
     }
 
     /// Starts a server with a folder that outlives it.
@@ -89,9 +82,12 @@ impl Door {
             ("RNACOS_HTTP_PORT", "0"),
         ];
         let all: Vec<_> = base.iter().chain(settings).copied().collect();
-        let server = Server::start(Settings::with(&all).expect("settings"))
-            .await
-            .expect("a server");
+        let server = within(
+            "the server starts",
+            Server::start(Settings::with(&all).expect("settings")),
+        )
+        .await
+        .expect("a server");
         Door {
             server,
             _folder: folder,
@@ -123,7 +119,7 @@ impl Door {
     pub async fn raw(&self, request: impl AsRef<[u8]>) -> Answer {
         let mut socket = TcpStream::connect(self.address()).await.expect("a connection");
         // The server may answer and close the connection before it has received everything.
-        drop(socket.write_all(request.as_ref()).await);
+        drop(within("the request is read", socket.write_all(request.as_ref())).await);
         read_answer(&mut socket).await
     }
 
@@ -142,7 +138,10 @@ impl Door {
     }
 
     pub async fn close(self) {
-        assert!(self.server.stop().await, "the server stops in order");
+        assert!(
+            within("the server stops", self.server.stop()).await,
+            "the server stops in order"
+        );
     }
 }
 
@@ -152,7 +151,9 @@ pub async fn read_answer(socket: &mut TcpStream) -> Answer {
         if let Some(answer) = parse(&bytes) {
             return answer;
         }
-        let read = socket.read_buf(&mut bytes).await.unwrap_or(0);
+        let read = within("an answer", socket.read_buf(&mut bytes))
+            .await
+            .unwrap_or(0);
         assert!(
             read > 0,
             "the connection ended after {:?}",

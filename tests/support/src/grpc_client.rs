@@ -3,8 +3,8 @@
 //! server (over sockets).
 
 use std::future::poll_fn;
-use std::time::Duration;
 
+use crate::wait::{until, within};
 use bytes::Bytes;
 use h2::client::SendRequest;
 use h2::{RecvStream, SendStream};
@@ -17,9 +17,6 @@ use proto::nacos::{self, Message, Payload};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
-
-/// Time limit that only a bug exceeds. A test that hangs then fails with the position in the code.
-const PATIENCE: Duration = Duration::from_secs(600);
 
 /// An HTTP/2 connection.
 pub struct Client {
@@ -107,9 +104,10 @@ impl Client {
         ip: &str,
     ) -> (Client, Stream) {
         let mut client = Client::connect(address).await;
-        while client.call(&ServerCheckRequest::default()).await.codes().0 == 300 {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+        until("the node accepts clients", async || {
+            client.call(&ServerCheckRequest::default()).await.codes().0 != 300
+        })
+        .await;
         let mut stream = client.stream().await;
         let setup = nacos::request_frame(setup, &[], ip);
         stream.raw(setup).await.expect("the stream takes it");
@@ -150,7 +148,7 @@ impl Client {
     }
 
     pub async fn raw_with(&mut self, headers: &[(&'static str, &str)], frame: Bytes) -> Outcome {
-        match within(self.exchange(headers, frame)).await {
+        match within("an answer", self.exchange(headers, frame)).await {
             Ok(outcome) => outcome,
             Err(error) => Outcome::Broken(error),
         }
@@ -202,7 +200,7 @@ impl Client {
 
     /// Opens the bidirectional stream.
     pub async fn stream(&mut self) -> Stream {
-        within(self.try_stream()).await.expect("a stream")
+        within("a stream", self.try_stream()).await.expect("a stream")
     }
 
     pub async fn try_stream(&mut self) -> Result<Stream, String> {
@@ -222,7 +220,7 @@ impl Client {
     /// Waits until the server has closed the connection.
     pub async fn closed(self) {
         let Client { send, driver } = self;
-        let ended = within(driver).await;
+        let ended = within("the connection ends", driver).await;
         drop(send);
         drop(ended);
     }
@@ -250,7 +248,7 @@ impl Stream {
     pub async fn raw(&mut self, mut frame: Bytes) -> Result<(), h2::Error> {
         while !frame.is_empty() {
             self.out.reserve_capacity(frame.len());
-            let room = within(poll_fn(|cx| self.out.poll_capacity(cx))).await;
+            let room = within("room in the stream", poll_fn(|cx| self.out.poll_capacity(cx))).await;
             let room = room.transpose()?.unwrap_or(0).min(frame.len());
             self.out.send_data(frame.split_to(room), false)?;
         }
@@ -259,7 +257,7 @@ impl Stream {
 
     /// Waits for the next push. Returns `None` if the server has ended the stream in the way that SDKs expect.
     pub async fn next(&mut self) -> Option<Payload> {
-        within(self.try_next())
+        within("a push", self.try_next())
             .await
             .expect("the stream stands or was ended")
     }
@@ -342,12 +340,6 @@ async fn send_all(mut stream: SendStream<Bytes>, mut bytes: Bytes, end: bool) ->
         stream.send_data(piece, end && bytes.is_empty())?;
     }
     Ok(())
-}
-
-pub async fn within<T>(work: impl Future<Output = T>) -> T {
-    tokio::time::timeout(PATIENCE, work)
-        .await
-        .expect("it takes longer than anything in these tests")
 }
 
 fn text(value: &http::HeaderValue) -> String {

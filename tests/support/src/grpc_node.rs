@@ -7,7 +7,8 @@ use rnacos::server::Server;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::grpc_client::{self as client, Stream, within};
+use crate::grpc_client::{self as client, Stream};
+use crate::wait::within;
 
 /// A server with its own data folder.
 pub struct Node {
@@ -24,7 +25,7 @@ impl Node {
             ("RNACOS_SDK_HOST", "127.0.0.1"),
             ("RNACOS_HTTP_PORT", "0"),
         ]);
-        let server = Box::pin(Server::start(settings.expect("settings"))).await;
+        let server = within("the server starts", Server::start(settings.expect("settings"))).await;
         Node {
             server: server.expect("a server"),
             _folder: folder,
@@ -52,7 +53,10 @@ impl Node {
     }
 
     pub async fn stop(self) {
-        assert!(self.server.stop().await, "everything ends in time");
+        assert!(
+            within("the server stops", self.server.stop()).await,
+            "everything ends in time"
+        );
     }
 }
 
@@ -107,12 +111,12 @@ impl Client {
 
     /// Waits for the next push.
     pub async fn pushed(&mut self) -> Payload {
-        within(self.stream.next()).await.expect("the stream stands")
+        self.stream.next().await.expect("the stream stands")
     }
 
     /// Waits for the next push. Returns `None` if the server has ended the stream.
     pub async fn next_push(&mut self) -> Option<Payload> {
-        within(self.stream.next()).await
+        self.stream.next().await
     }
 
     pub async fn acknowledge(&mut self, push: &Payload, type_name: &str) {

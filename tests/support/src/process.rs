@@ -1,26 +1,19 @@
 //! Data folders of released versions, a server process that is started with an env file, and HTTP requests to it.
 
 use crate::ports;
+use crate::wait::{PATIENCE, until_blocking};
 
 use std::fs::File;
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::thread::sleep;
-use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
 /// Folder with an archive for each released version.
 pub const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../fixtures/released");
-
-/// Time limit that only a bug exceeds, even on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
-
-/// Interval at which the state of another process is checked.
-const POLL: Duration = Duration::from_millis(20);
 
 /// The folders of a released version: `one` and `three`.
 pub fn unpack(release: &str) -> TempDir {
@@ -105,15 +98,10 @@ impl Node {
 
     /// Waits until the server reports that it has caught up with a leader.
     pub fn wait_until_ready(&self) {
-        let deadline = Instant::now() + PATIENCE;
-        while self
-            .try_ask("", "GET", "/nacos/v2/console/health/readiness")
-            .map(|answer| answer.status)
-            != Some(200)
-        {
-            assert!(Instant::now() < deadline, "{} is not ready", self.http);
-            sleep(POLL);
-        }
+        until_blocking(&format!("{} is ready", self.http), || {
+            let answer = self.try_ask("", "GET", "/nacos/v2/console/health/readiness");
+            answer.is_some_and(|answer| answer.status == 200)
+        });
     }
 
     pub fn ask(&self, method: &str, target: &str) -> Answer {
@@ -161,7 +149,8 @@ impl Node {
     /// Sends SIGTERM. The server must end without an error.
     pub fn stop(mut self) {
         kill_process(Pid::from_child(&self.process), Signal::TERM).expect("it runs");
-        assert!(self.process.wait().expect("it ends").success());
+        let status = until_blocking("the server ends", || self.process.try_wait().expect("a status"));
+        assert!(status.success(), "{status}");
     }
 }
 
@@ -175,9 +164,7 @@ impl Drop for Node {
 
 /// The ports are part of the stored folders. Another run of this test may still be using them.
 pub fn wait_for_port(port: u16) {
-    let deadline = Instant::now() + PATIENCE;
-    while let Err(error) = TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
-        assert!(Instant::now() < deadline, "port {port}: {error}");
-        sleep(POLL);
-    }
+    until_blocking(&format!("port {port} is free"), || {
+        TcpListener::bind((Ipv4Addr::LOCALHOST, port))
+    });
 }

@@ -42,11 +42,18 @@ impl<T, E: std::fmt::Debug> Check for Result<T, E> {
     }
 }
 
-/// Waits for `work`. The test fails if that takes longer than [`PATIENCE`].
-pub async fn within<T>(what: &str, work: impl Future<Output = T>) -> T {
-    match tokio::time::timeout(PATIENCE, work).await {
-        Ok(done) => done,
-        Err(_late) => panic!("not within {PATIENCE:?}: {what}"),
+/// Waits for `work`. The test fails if that takes longer than [`PATIENCE`], in real time also where the clock of the
+/// runtime is paused.
+pub fn within<T>(what: &str, work: impl Future<Output = T>) -> impl Future<Output = T> {
+    let mut work = Box::pin(work);
+    async move {
+        let begun = Instant::now();
+        loop {
+            match tokio::time::timeout(PATIENCE, &mut work).await {
+                Ok(done) => return done,
+                Err(_late) => assert!(begun.elapsed() < PATIENCE, "not within {PATIENCE:?}: {what}"),
+            }
+        }
     }
 }
 
