@@ -15,11 +15,12 @@ use std::process::Command;
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::upgrades::{has_all, program, start};
 use support::process::{FIXTURES, Node, unpack, wait_for_port};
 use support::wait::until_blocking;
 
 /// The commits that are in use, oldest first.
-const RELEASES: [&str; 2] = ["64e7c5f", "3f045f5"];
+const RELEASES: [&str; 3] = ["64e7c5f", "3f045f5", "c6013ff"];
 
 /// Starts nodes with their original env files, repeats the recorded requests, compares the answers, and stops the
 /// nodes.
@@ -57,6 +58,31 @@ fn three_killed_nodes_of_each_release_open_whole() {
     for release in RELEASES {
         opens_whole(&unpack(release).path().join("three"), &nodes);
     }
+}
+
+/// Ports of its own let this test run beside those that need the recorded ones.
+#[test]
+fn the_backup_of_level_3_is_restored_whole() {
+    let unpacked = unpack("c6013ff");
+    let folder = unpacked.path().join("one");
+    fs::remove_dir_all(folder.join("db1")).expect("the folder of the node");
+    let (mut restore, _) = program(&folder, &[]);
+    let restored = restore
+        .args(["restore", "level-3.backup"])
+        .output()
+        .expect("it runs");
+    assert!(restored.status.success(), "{restored:?}");
+    // A restored cluster does nothing by itself: its webhooks are off, and its proposals have lost their times.
+    let file = folder.join("answers.json");
+    let mut stored: Value = serde_json::from_slice(&fs::read(&file).expect("answers")).expect("JSON");
+    stored["level 3 webhooks"][1][0]["isOn"] = false.into();
+    let scheduled = &mut stored["level 3 proposals"][1][1];
+    assert!(scheduled["schedule"].take().is_object());
+    scheduled["error"] = "the cluster was restored from a backup: set the time again".into();
+    fs::write(&file, stored.to_string()).expect("a file");
+    let node = start(&folder, &[]);
+    has_all(&node, &folder);
+    node.stop();
 }
 
 fn surfaces() -> impl Iterator<Item = Value> {
@@ -144,7 +170,7 @@ fn answers_as(surface: &Value) {
             .find(|(verb, place, _)| (*verb, *place) == (method, path));
         let status = corrected.map_or(status, |(_, _, right)| *right);
         let prefix = if path.starts_with("/v") { "/nacos" } else { "" };
-        let answer = node.ask(method, &format!("{prefix}{path}"));
+        let answer = node.ask(method, &format!("{prefix}{}", path.replace("{key}", "x")));
         if u64::from(answer.status) != status {
             different.push(format!("{method} {path}: {}, was {status}", answer.status));
         }

@@ -17,7 +17,7 @@ const RELEASE: &str = "3f045f5";
 const CLUSTER_TOKEN: &str = "0123456789abcdef0123";
 
 /// The program with the settings of the recorded node, other ports and a changed environment.
-fn program(folder: &Path, environment: &[(&str, &str)]) -> (Command, u16) {
+pub(crate) fn program(folder: &Path, environment: &[(&str, &str)]) -> (Command, u16) {
     let [http, grpc] = [ports::free(), ports::free()];
     let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
     program.env_clear().args(["-e", "env1"]).current_dir(folder);
@@ -29,7 +29,7 @@ fn program(folder: &Path, environment: &[(&str, &str)]) -> (Command, u16) {
     (program, http)
 }
 
-fn start(folder: &Path, environment: &[(&str, &str)]) -> Node {
+pub(crate) fn start(folder: &Path, environment: &[(&str, &str)]) -> Node {
     let (program, http) = program(folder, environment);
     let node = Node::run(program, http, &folder.join("log"));
     node.wait_until_ready();
@@ -43,7 +43,7 @@ fn refused(folder: &Path, environment: &[(&str, &str)]) -> String {
     String::from_utf8(output.stderr).expect("text")
 }
 
-fn has_all(node: &Node, folder: &Path) {
+pub(crate) fn has_all(node: &Node, folder: &Path) {
     let stored = fs::read_to_string(folder.join("answers.json")).expect("answers");
     let stored: Value = serde_json::from_str(&stored).expect("JSON");
     let different = answers::different(node, stored.as_object().expect("an object"));

@@ -1,5 +1,6 @@
 //! The requests that were recorded with the released versions, and how answers are compared.
 
+mod level_3;
 mod rights;
 
 use serde_json::{Map, Value, json};
@@ -25,6 +26,9 @@ pub(crate) fn different(node: &Node, stored: &Map<String, Value>) -> Vec<String>
         token = rights::login(node, &administrator[0]);
         answers = rights::answers(node, &token, &administrator[1]);
         answers.insert("administrator".into(), administrator.clone());
+    }
+    if stored.contains_key(level_3::MARK) {
+        answers.extend(level_3::answers(node, &token));
     }
     for Question { name, target, keep } in questions() {
         let answer = node.ask_as(&token, "GET", &target);

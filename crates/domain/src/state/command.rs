@@ -41,7 +41,7 @@ pub const COMMAND_LEVEL: u32 = 1;
 /// Feature level that adds authors to the envelope, and users, roles and permissions.
 pub const ACCESS_LEVEL: u32 = 2;
 
-/// Feature level of all commands, fields and rows that commit 3f045f5 does not know.
+/// Feature level of all commands, fields and rows that version 0.2 does not know.
 pub const LEVEL_3: u32 = 3;
 
 // The limits below are part of the log format, see the note in `state/mod.rs`.

@@ -8,6 +8,7 @@ mod determinism;
 mod digest;
 mod history;
 mod level_2;
+mod level_3;
 mod limits;
 mod model;
 mod naming;

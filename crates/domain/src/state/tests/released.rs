@@ -1,10 +1,10 @@
 //! This version must make the same rows from a log as the released version did. A node that applies an old entry
 //! differently would silently have other data than the other nodes.
 //!
-//! Folders of the released commits lie in `tests/fixtures/released`, one of each with every kind of command.
+//! Folders of the releases lie in `tests/fixtures/released`, one of each with every kind of command.
 //! `tests/fixtures/released/compare OLD_BINARY` has that binary apply a log that is made anew, and compares.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::io::{BufRead as _, BufReader};
 use std::mem::discriminant;
 use std::path::{Path, PathBuf};
@@ -18,38 +18,44 @@ use tempfile::TempDir;
 
 use super::support::{Node, open};
 use super::workload::Workload;
-use super::{level_2, limits, naming};
+use super::{level_2, level_3, limits, naming};
 use crate::config::ConfigId;
 use crate::model::ConfigKey;
+use crate::proposal::{Phase, Proposal};
 use crate::state::command::Envelope;
-use crate::state::{ACCESS_LEVEL, COMMAND_LEVEL, Command, Outcome};
+use crate::state::{ACCESS_LEVEL, COMMAND_LEVEL, Command, LEVEL_3, Outcome};
 
 /// Number of kinds of commands up to a feature level.
 fn kinds_of(level: u32) -> usize {
-    if level < ACCESS_LEVEL { 19 } else { 22 }
+    match level {
+        COMMAND_LEVEL => 19,
+        ACCESS_LEVEL => 22,
+        _ => 26,
+    }
 }
 
 #[test]
 fn a_released_log_gives_the_tables_that_the_release_has_stored() {
-    for (release, level) in [("64e7c5f", COMMAND_LEVEL), ("3f045f5", ACCESS_LEVEL)] {
-        let archive = format!("../../tests/fixtures/released/{release}.tar.gz");
+    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/released");
+    let files = std::fs::read_dir(fixtures).expect("the fixtures");
+    let files = files.map(|file| file.expect("a file").path());
+    let mut levels = BTreeSet::new();
+    for archive in files.filter(|file| file.to_string_lossy().ends_with(".tar.gz")) {
         let folders = TempDir::new().expect("a folder");
         let mut tar = Process::new("tar");
-        let tar = tar
-            .arg("-xzf")
-            .arg(Path::new(env!("CARGO_MANIFEST_DIR")).join(archive));
-        assert!(
-            tar.current_dir(folders.path())
-                .status()
-                .expect("tar runs")
-                .success()
-        );
-        // Folders written by requests over HTTP, and one that contains every kind of command.
-        for (folder, least) in [("one/db1", 5), ("commands", kinds_of(level))] {
-            let (kinds, _) = applied_again(&folders.path().join(folder));
-            assert!(kinds >= least, "{release}, {folder}: {kinds} kinds of commands");
-        }
+        let unpacked = tar.arg("-xzf").arg(&archive).current_dir(folders.path()).status();
+        assert!(unpacked.expect("tar runs").success());
+        // One folder was written by requests over HTTP. The other one contains every kind of command.
+        let by_requests = applied_again(&folders.path().join("one/db1"));
+        assert!(by_requests.kinds >= 5, "{archive:?}: {by_requests:?}");
+        let all = applied_again(&folders.path().join("commands"));
+        assert_eq!(all.kinds, kinds_of(all.level), "{archive:?}: kinds of commands");
+        levels.insert(all.level);
     }
+    assert!(
+        levels.is_superset(&(COMMAND_LEVEL..=LEVEL_3).collect()),
+        "there are only archives of the levels {levels:?}"
+    );
 }
 
 #[test]
@@ -74,14 +80,24 @@ fn a_released_binary_makes_the_same_tables_of_a_new_log() {
         .arg(copy.path().join("copy"))
         .status();
     assert!(copied.expect("cp runs").success());
-    let (kinds, applied) = applied_again(&copy.path().join("copy"));
+    let Replayed { kinds, applied, .. } = applied_again(&copy.path().join("copy"));
     assert_eq!(kinds, kinds_of(level), "kinds of commands");
     assert!(applied > last, "only {applied} of {last} entries were applied");
 }
 
-/// Applies the log of a folder from its first entry and compares every row with the stored ones. Returns the number of
-/// kinds of commands and the index of the last entry.
-fn applied_again(folder: &Path) -> (usize, Index) {
+/// What a log has contained.
+#[derive(Debug)]
+struct Replayed {
+    /// Number of kinds of commands.
+    kinds: usize,
+    /// Index of the last entry.
+    applied: Index,
+    /// Feature level at the end.
+    level: u32,
+}
+
+/// Applies the log of a folder from its first entry and compares every row with the stored ones.
+fn applied_again(folder: &Path) -> Replayed {
     let opened = open(folder);
     let applied = opened.tables.applied().id.index;
     let entries = opened.reader.entries(Index(1)..applied.next(), usize::MAX);
@@ -98,7 +114,11 @@ fn applied_again(folder: &Path) -> (usize, Index) {
     different.sort();
     different.truncate(5);
     assert!(different.is_empty(), "{folder:?}: rows differ: {different:?}");
-    (kinds(&entries), applied)
+    Replayed {
+        kinds: kinds(&entries),
+        applied,
+        level: node.reader().feature_level(),
+    }
 }
 
 fn rows(tables: &Tables) -> BTreeMap<(u8, Bytes), Bytes> {
@@ -141,7 +161,9 @@ fn every_kind(seed: u64, level: u32) -> Vec<Entry> {
             Command::ConfigPut(publish) => Some(publish.key.clone()),
             _ => None,
         };
-        let entry = if level >= ACCESS_LEVEL && number % 2 == 1 {
+        let entry = if level >= LEVEL_3 && number > RAISED_AT && number % 5 < 2 {
+            level_3::entry(&mut workload.random, &node, &mut log)
+        } else if level >= ACCESS_LEVEL && number % 2 == 1 {
             level_2::entry(&mut workload.random, &mut log, command)
         } else {
             log.command(command)
@@ -150,6 +172,15 @@ fn every_kind(seed: u64, level: u32) -> Vec<Entry> {
         if let (Some(key), Outcome::ConfigInserted(id)) = (key, outcome) {
             ids.push((key, id));
         }
+    }
+    if level >= LEVEL_3 {
+        let proposals = node.reader().proposals().expect("reads");
+        let is_approved =
+            |proposal: &Proposal| proposal.phase == Phase::Published && !proposal.approvals.is_empty();
+        assert!(
+            proposals.iter().any(is_approved),
+            "seed {seed} publishes no approved proposal"
+        );
     }
     for (command, _) in limits::at_and_beyond() {
         let _outcome = apply(&mut node, log.command(command));

@@ -1,0 +1,237 @@
+//! Random commands of feature level 3.
+
+use bytes::Bytes;
+use raft::{Entry, EntryKind};
+
+use super::support::{Log, Node, Random, authorship, key};
+use crate::access::{self, Account, Actions, PasswordHash};
+use crate::ai::resource::{Content, Key, Kind, Put, Resource};
+use crate::config::batch::{Expected, Step};
+use crate::config::{Publish, Removal};
+use crate::follow::{self, Agreed, Followed, Note, Phase, Registered, Task};
+use crate::model::{Endpoint, Md5, NamespaceId, ServiceKey};
+use crate::proposal::{self, EMERGENCY, ProposedRules, Rule, Time};
+use crate::state::{Author, Command, NamingCommand, ProposalEdit, Standing};
+
+const USERS: [&str; 3] = ["ann", "bob", "eve"];
+const TEXTS: [&str; 3] = ["one", "two", "three"];
+
+/// A time at which no proposal is due while a server applies the log: the year 2096.
+const LATER_MS: i64 = 4_000_000_000_000;
+
+/// The next entry. It refers to the proposals and resources of `node`, so that most commands succeed.
+pub(super) fn entry(random: &mut Random, node: &Node, log: &mut Log) -> Entry {
+    let command = match random.below(12) {
+        0..=1 => Command::Access(Box::new(access(random))),
+        2..=3 => Command::ConfigBatch(steps(random)),
+        4 => Command::Resource(Box::new(resource(random, node))),
+        5..=6 => Command::Follow(Box::new(follow(random))),
+        7 => Command::Naming(NamingCommand::SwitchPut {
+            name: "webhook:1".into(),
+            value: random
+                .word(&["", r#"{"name":"chat","url":"http://127.0.0.1:1/token"}"#])
+                .into(),
+        }),
+        _ => Command::Proposal(Box::new(proposal(random, node))),
+    };
+    let author = Author {
+        now_ms: random.below(5_000) as i64,
+        user: random.word(&USERS).into(),
+        address: "10.0.0.1".into(),
+        standing: match random.once_in(4) {
+            true => *random.pick(&[Standing::Program, Standing::Follower]),
+            false => Standing::Person,
+        },
+        emergency: if random.once_in(10) { "outage" } else { "" }.into(),
+    };
+    log.session.counter += 1;
+    let payload = command.encode_by(Some(&author), log.session, log.low_watermark);
+    log.entry(EntryKind::Command, payload)
+}
+
+/// Users who may approve, and their accounts of the company.
+fn access(random: &mut Random) -> access::Edit {
+    let user = random.word(&USERS).into();
+    match random.below(8) {
+        0..=1 => access::Edit::CreateUser {
+            user,
+            password: PasswordHash::stored("$2a$10$one"),
+        },
+        2..=5 => access::Edit::Bind {
+            role: random.word(&["dev", "dev", EMERGENCY]).into(),
+            user,
+        },
+        6 => access::Edit::Grant {
+            role: "dev".into(),
+            resource: "*:*:config/*".into(),
+            actions: Actions::Both,
+            is_mapped: random.once_in(2),
+        },
+        _ => access::Edit::Link {
+            user,
+            account: Account {
+                source: "ldap".into(),
+                id: random.word(&["7", "8"]).into(),
+                name: random.word(&USERS).into(),
+            },
+        },
+    }
+}
+
+/// Changes of one or two configs.
+fn steps(random: &mut Random) -> Vec<Step> {
+    let names = &["guarded", "free"][random.below(2) as usize..];
+    let step = |name: &&str| {
+        let expected = match random.below(6) {
+            0 => Expected::Nothing,
+            1 => Expected::Content(md5(random)),
+            _ => Expected::Anything,
+        };
+        let authorship = authorship(random.below(9) as i64);
+        if random.once_in(5) {
+            let removal = Removal {
+                key: key(name),
+                variant: None,
+                authorship,
+            };
+            return Step::remove(removal, expected);
+        }
+        Step::publish(Publish::new(key(name), random.word(&TEXTS), authorship), expected)
+    };
+    names.iter().map(step).collect()
+}
+
+fn md5(random: &mut Random) -> Md5 {
+    Md5::of(random.word(&TEXTS).as_bytes())
+}
+
+fn proposal(random: &mut Random, node: &Node) -> ProposalEdit {
+    use proposal::Edit;
+    let mut open = node.reader().proposals().expect("reads");
+    open.retain(|proposal| proposal.phase == proposal::Phase::Open);
+    let chosen = (!open.is_empty()).then(|| random.pick(&open));
+    let (id, revision) = chosen.map_or((1, 1), |proposal| (proposal.id, proposal.revision));
+    let text = random.word(&TEXTS).to_owned();
+    let time = random.once_in(3).then(|| Time {
+        at_ms: LATER_MS,
+        is_guarded: random.once_in(2),
+    });
+    let rules = ProposedRules {
+        namespace_id: "public".to_owned(),
+        rules: vec![Rule {
+            data_id: "guarded".to_owned(),
+            approvals: random.below(3) as u32,
+            ..Rule::default()
+        }],
+    };
+    let edit = match random.below(16) {
+        0..=2 => Edit::Open {
+            reason: text,
+            rules: random.once_in(5).then_some(rules),
+            time,
+        },
+        3 => Edit::Revise {
+            id,
+            revision,
+            reason: text,
+            time,
+        },
+        4 => Edit::Schedule { id, revision, time },
+        5..=8 => Edit::Approve { id, revision },
+        9 if random.once_in(2) => Edit::Reject { id, text },
+        9 => Edit::Withdraw { id },
+        10 => Edit::Comment { id, text },
+        11..=13 => Edit::Publish {
+            id,
+            revision,
+            is_due: random.once_in(4),
+        },
+        14 => Edit::Fail {
+            id,
+            revision,
+            why: text,
+        },
+        _ => Edit::SetRules(rules),
+    };
+    let steps = match edit {
+        Edit::Open { rules: None, .. } | Edit::Revise { .. } => steps(random),
+        _ => Vec::new(),
+    };
+    ProposalEdit { edit, steps }
+}
+
+/// Adds a version to a prompt or a skill, or removes it with all versions.
+fn resource(random: &mut Random, node: &Node) -> Put {
+    let key = Key {
+        kind: *random.pick(&[Kind::Prompt, Kind::Skill]),
+        namespace: NamespaceId::new("dev"),
+        name: random.word(&["one", "two"]).into(),
+    };
+    let mut resource = Resource::default();
+    let read = node.reader().for_each_resource(|found, stored| {
+        if found == key {
+            resource = stored;
+        }
+    });
+    read.expect("reads");
+    let expected = resource.revision + u64::from(random.once_in(6));
+    let text = random.word(&TEXTS).as_bytes();
+    let content = Content {
+        bytes: Bytes::from_static(text),
+        md5: Md5::of(text),
+        author: "ann".into(),
+        message: "why".into(),
+        now_ms: 7,
+    };
+    let (_, contents) = resource.make_draft(None, true, content).expect("a draft");
+    resource.submit(None, 8).expect("a draft");
+    let stays = !random.once_in(5);
+    Put {
+        key,
+        expected,
+        resource: stays.then_some(resource),
+        contents: if stays { contents } else { Vec::new() },
+    }
+}
+
+fn follow(random: &mut Random) -> follow::Edit {
+    use follow::Edit;
+    let service = ServiceKey::new(&NamespaceId::new("followed"), "g", "a");
+    let endpoint = Endpoint::new("127.0.0.1", 1, "c1");
+    match random.below(10) {
+        0..=1 => Edit::Begin(Task {
+            url: random.word(&["http://127.0.0.1:1", "http://127.0.0.2:1"]).into(),
+            namespaces: vec![NamespaceId::new("followed")],
+            is_read_only: random.once_in(3),
+            ..Task::default()
+        }),
+        2 => Edit::Turn(*random.pick(&[Phase::Running, Phase::Paused, Phase::Ending, Phase::Dropping])),
+        3 => Edit::Confirm,
+        4..=5 => {
+            let note = Note::Agreed {
+                agreed: Agreed {
+                    theirs: md5(random),
+                    ours: md5(random),
+                },
+                lost: random.once_in(3).then(|| md5(random)),
+            };
+            let about = [
+                Followed::Config(key("free")),
+                Followed::Persistent(service, endpoint),
+            ];
+            Edit::Note(vec![(
+                random.pick(&about).clone(),
+                random.once_in(2).then_some(note),
+            )])
+        }
+        6..=7 => {
+            let copy = Registered {
+                instance: std::sync::Arc::default(),
+                healthy: random.once_in(2),
+            };
+            Edit::Copy(vec![(service, endpoint, random.once_in(2).then_some(copy))])
+        }
+        8 => Edit::Report(random.word(&TEXTS).into()),
+        _ => Edit::End,
+    }
+}
