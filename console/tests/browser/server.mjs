@@ -273,7 +273,8 @@ export async function shoot(page, name) {
 /** No serious finding of axe-core on the page as it is. */
 export async function isAccessible(page) {
   // The policy of the page forbids inline scripts; the test adds its own by the protocol of the browser.
-  await page.evaluate(axe);
+  // Once for each document is enough.
+  if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(axe);
   const found = await page.evaluate(() => window.axe.run(document, { resultTypes: ['violations'] }));
   const serious = found.violations.filter(one => ['serious', 'critical'].includes(one.impact));
   assert.deepEqual(serious.map(one => `${one.id}: ${one.nodes[0].html}`), [], page.url());
