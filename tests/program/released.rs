@@ -7,7 +7,7 @@
 
 pub(crate) mod answers;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -99,38 +99,38 @@ fn words(value: &Value) -> impl Iterator<Item = &str> {
 
 #[test]
 fn every_setting_and_flag_of_each_release_is_there() {
-    let all = Command::new(env!("CARGO_BIN_EXE_rnacos")).arg("--help").output();
-    let all = String::from_utf8(all.expect("it runs").stdout).expect("text");
-    let surfaces: Vec<Value> = surfaces().collect();
-    let commands = surfaces
-        .iter()
-        .flat_map(|surface| surface["names"].as_object().expect("an object"));
-    for (command, names) in commands {
+    let help = |arguments: &[&str]| {
         let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
-        let output = program.args(command.split_whitespace()).arg("--help").output();
-        let help = output.expect("it runs").stdout;
-        let help = String::from_utf8(help).expect("text");
-        let there: BTreeSet<&str> = help
+        program.args(arguments).arg("--help").output().expect("it runs")
+    };
+    let all = String::from_utf8(help(&[]).stdout).expect("text");
+    let surfaces: Vec<Value> = surfaces().collect();
+    let mut commands: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for surface in &surfaces {
+        for (command, names) in surface["names"].as_object().expect("an object") {
+            commands.entry(command).or_default().extend(words(names));
+        }
+    }
+    for (command, names) in commands {
+        let mut arguments: Vec<&str> = command.split_whitespace().collect();
+        let own = String::from_utf8(help(&arguments).stdout).expect("text");
+        let listed: BTreeSet<&str> = own
             .split(|sign: char| !sign.is_ascii_alphanumeric() && sign != '-' && sign != '_')
             .collect();
         // The help of a subcommand lists only the flags that concern it, but the subcommand accepts all.
-        let is_taken = |name: &str| {
-            let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
-            let arguments = command.split_whitespace().chain([name, "x", "--help"]);
-            !name.starts_with("--")
-                || program
-                    .args(arguments)
-                    .output()
-                    .expect("it runs")
-                    .status
-                    .success()
-        };
-        let missing: Vec<_> = words(names)
-            .filter(|name| !(there.contains(name) || all.contains(*name) && is_taken(name)))
-            .collect();
+        let unlisted = names.difference(&listed);
+        let missing: Vec<_> = unlisted.clone().filter(|name| !all.contains(**name)).collect();
         assert!(
             missing.is_empty(),
             "`rnacos {command}` has no {missing:?} any more"
+        );
+        let flags = unlisted.filter(|name| name.starts_with("--"));
+        arguments.extend(flags.flat_map(|flag| [*flag, "x"]));
+        let taken = help(&arguments);
+        assert!(
+            taken.status.success(),
+            "`rnacos {command}`: {}",
+            String::from_utf8_lossy(&taken.stderr)
         );
     }
 }

@@ -268,6 +268,9 @@ async fn the_last_of_a_burst_reaches_every_subscriber() {
     for count in 1..=200 {
         let set: Vec<i32> = (1..=count).collect();
         publisher.ask(&batch("shop", &set)).await;
+        // Each subscriber sends something now and then, like an SDK. The server closes silent connections.
+        let subscriber = &mut subscribers[count as usize % 10];
+        subscriber.ask_as("HealthCheckRequest", b"{}").await;
     }
     let all: Vec<i64> = (1..=200).collect();
     for subscriber in &mut subscribers {

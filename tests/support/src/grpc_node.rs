@@ -111,12 +111,22 @@ impl Client {
 
     /// Waits for the next push.
     pub async fn pushed(&mut self) -> Payload {
-        self.stream.next().await.expect("the stream stands")
+        self.next_push().await.expect("the stream stands")
     }
 
     /// Waits for the next push. Returns `None` if the server has ended the stream.
     pub async fn next_push(&mut self) -> Option<Payload> {
-        self.stream.next().await
+        let next = async {
+            loop {
+                let push = self.stream.next().await?;
+                if push.type_name() != "ClientDetectionRequest" {
+                    return Some(push);
+                }
+                // The server checks whether a silent client lives, which a slow test must not take for its push.
+                self.acknowledge(&push, "ClientDetectionResponse").await;
+            }
+        };
+        within("a push", next).await
     }
 
     pub async fn acknowledge(&mut self, push: &Payload, type_name: &str) {

@@ -135,6 +135,8 @@ fn the_server_knows_the_variables_of_the_commands() {
     let mut names = Vec::new();
     variables(&grammar(), &mut names);
     assert!(names.contains(&"RNACOS_URL".to_owned()), "{names:?}");
+    names.sort();
+    names.dedup();
     for name in names {
         let warnings = invoke(&[], &[(&name, "x")]).unwrap().loaded.warnings;
         assert!(
