@@ -78,3 +78,6 @@ pub mod grpc;
 pub mod http;
 #[doc(hidden)]
 pub mod service;
+
+#[cfg(test)]
+use watchdog as _;

@@ -43,3 +43,6 @@ pub mod subscribers;
 pub mod syncs;
 pub mod upgrade;
 pub mod verdict;
+
+#[cfg(test)]
+use watchdog as _;

@@ -601,6 +601,9 @@ async fn chaos_runs(server: &std::path::Path, scratch: &Scratch, chaos: Chaos) -
 }
 
 #[cfg(test)]
+use watchdog as _;
+
+#[cfg(test)]
 mod tests {
     use clap::CommandFactory as _;
 

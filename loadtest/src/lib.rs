@@ -54,3 +54,6 @@ mod stored;
 pub mod tools;
 pub mod traffic;
 pub mod work;
+
+#[cfg(test)]
+use watchdog as _;

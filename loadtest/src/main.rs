@@ -617,6 +617,9 @@ fn say(line: &str) -> std::io::Result<()> {
 }
 
 #[cfg(test)]
+use watchdog as _;
+
+#[cfg(test)]
 mod tests {
     use super::*;
 

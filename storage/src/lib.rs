@@ -149,3 +149,6 @@ pub struct Opened {
     /// Problems that were found and handled; the caller should log them.
     pub findings: Vec<Finding>,
 }
+
+#[cfg(test)]
+use watchdog as _;

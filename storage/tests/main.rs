@@ -10,3 +10,5 @@ mod recovery;
 mod snapshot;
 mod space;
 mod support;
+
+use watchdog as _;

@@ -9,3 +9,5 @@ mod released;
 mod secrets;
 mod upgrades;
 mod whole_servers;
+
+use watchdog as _;

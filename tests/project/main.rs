@@ -3,3 +3,5 @@
 mod docs;
 mod openapi;
 mod tidy;
+
+use watchdog as _;

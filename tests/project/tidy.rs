@@ -622,6 +622,31 @@ fn packages_whose_files_we_read_ourselves_do_not_move() {
     }
 }
 
+/// Crates whose tests cannot wait, because they have no threads, sockets or processes.
+const NEVER_WAITING: [&str; 3] = ["raft", "proto", "rnacos-fuzz"];
+
+#[test]
+fn every_test_program_has_a_time_limit() {
+    let metadata = metadata();
+    let packages = metadata["packages"].as_array().expect("packages").iter();
+    let ours = packages.filter(|package| package["source"].is_null());
+    let waiting = ours.filter(|package| !NEVER_WAITING.iter().any(|name| package["name"] == *name));
+    let targets = waiting.flat_map(|package| package["targets"].as_array().expect("targets"));
+    let mut unlimited = Vec::new();
+    for target in targets.filter(|target| target["test"] == true) {
+        let file = target["src_path"].as_str().expect("a path");
+        let text = read(Path::new(file));
+        let has_tests = target["kind"][0] != "bin" || text.contains("#[cfg(test)]");
+        if has_tests && !text.contains("use watchdog as _;") {
+            unlimited.push(file);
+        }
+    }
+    assert!(
+        unlimited.is_empty(),
+        "these need the line `use watchdog as _;`: {unlimited:#?}"
+    );
+}
+
 fn metadata() -> serde_json::Value {
     let metadata = Command::new(env!("CARGO"))
         .args(["metadata", "--format-version", "1", "--locked", "--offline"])

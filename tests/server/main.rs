@@ -32,3 +32,5 @@ mod peer_tls;
 mod scaling;
 mod syntax;
 mod webhooks;
+
+use watchdog as _;

@@ -164,3 +164,6 @@ fn end(result: CommandResult, without_output: Exit) -> ExitCode {
         Err(failure) => refuse(failure),
     }
 }
+
+#[cfg(test)]
+use watchdog as _;

@@ -390,3 +390,6 @@ fn rows(page: &Value) -> (Vec<Value>, u64) {
     let total = total.and_then(Value::as_u64).unwrap_or(items.len() as u64);
     (items, total)
 }
+
+#[cfg(test)]
+use watchdog as _;

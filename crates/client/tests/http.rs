@@ -1,5 +1,7 @@
 //! The client against small servers on this machine.
 
+use watchdog as _;
+
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};

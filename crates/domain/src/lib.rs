@@ -17,3 +17,6 @@ pub mod proposal;
 pub mod seeded;
 pub mod state;
 pub mod syntax;
+
+#[cfg(test)]
+use watchdog as _;

@@ -19,3 +19,6 @@ pub mod shutdown;
 pub mod telemetry;
 pub mod terminal;
 pub mod tls;
+
+#[cfg(test)]
+use watchdog as _;

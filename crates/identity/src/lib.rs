@@ -13,3 +13,6 @@ pub mod oidc;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct SetUpError(String);
+
+#[cfg(test)]
+use watchdog as _;

@@ -10,3 +10,6 @@ pub mod report;
 pub mod running;
 pub mod source;
 pub mod writing;
+
+#[cfg(test)]
+use watchdog as _;

@@ -1,5 +1,7 @@
 //! Files that real servers have made are read as what was stored there.
 
+use watchdog as _;
+
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::Path;

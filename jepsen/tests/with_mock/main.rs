@@ -6,6 +6,8 @@
 //! runs every scenario against the right mock, which must pass, and against each wrong one, which must be
 //! found out. No root and no network but loopback is needed.
 
+use watchdog as _;
+
 use std::path::PathBuf;
 use std::time::Duration;
 

@@ -1,0 +1,32 @@
+//! Ends a test program that hangs, whatever its tests wait for: a channel, a socket, a thread or a child process.
+//!
+//! Each test program of the workspace has the line `use watchdog as _;`, which a test in `tests/project` checks. The
+//! crate stands apart from `support`, so that the tests of small crates do not need the whole server.
+//!
+//! `TEST_SECONDS_MAX` sets another limit, and 0 removes it: for a debugger, or for long runs of the simulators.
+
+use std::time::Duration;
+
+/// The slowest test program takes a fifth of this on two cores.
+const SECONDS_MAX: u64 = 1_200;
+
+ctor::declarative::ctor! {
+    #[ctor(unsafe)]
+    fn start() {
+        let seconds = std::env::var("TEST_SECONDS_MAX").map_or(SECONDS_MAX, |seconds| {
+            seconds.parse().expect("TEST_SECONDS_MAX is a number of seconds")
+        });
+        if seconds > 0 {
+            std::thread::spawn(move || end_after(seconds));
+        }
+    }
+}
+
+fn end_after(seconds: u64) {
+    std::thread::sleep(Duration::from_secs(seconds));
+    eprintln!(
+        "\nerror: the tests have not ended within {seconds} s (TEST_SECONDS_MAX). \
+         Those that hang are named above as \"running for over 60 seconds\"."
+    );
+    std::process::exit(101);
+}
