@@ -1,6 +1,7 @@
 """Runs every example of docs/getting-started.md as it stands there, except that free ports replace 8848 to 8850.
 
-The packages are those that `tests/suites/sdk/run` has locked and built, in the same folder. All servers listen on loopback.
+The packages are those that `tests/suites/sdk/run` has locked and built, in the same folder.
+All servers listen on loopback.
 """
 
 import argparse

@@ -1,4 +1,4 @@
-"""Controls nacos-sdk-python 2.x and 3.x (asyncio, gRPC) by the line protocol of tests/suites/sdk (see README.md there)."""
+"""Controls nacos-sdk-python 2.x and 3.x (asyncio, gRPC) by the line protocol of tests/suites/sdk."""
 
 import asyncio
 import json
