@@ -90,14 +90,29 @@ async fn run(settings: Settings) -> ExitCode {
             Ok(server) => server,
             Err(error) => return refuse(with_causes(error.as_ref())),
         };
-        let failure = tokio::select! {
-            () = asked_to_stop(&mut terminate, &mut interrupt) => None,
-            failure = server.failed() => Some(failure),
-            seen = server.is_old_copy() => match server.become_suspect(seen).await {
+        let (mut failure, mut old_copy) = (None, None);
+        let must_repair = tokio::select! {
+            () = asked_to_stop(&mut terminate, &mut interrupt) => false,
+            reason = server.failed() => {
+                failure = Some(reason);
+                server.can_be_repaired().await
+            }
+            () = server.is_due_for_repair() => true,
+            seen = server.is_old_copy() => {
+                old_copy = Some(seen);
+                true
+            }
+        };
+        if must_repair {
+            let repaired = match old_copy {
+                Some(seen) => server.become_suspect(seen).await,
+                None => server.repair().await,
+            };
+            match repaired {
                 Ok(()) => continue,
                 Err(error) => return refuse(with_causes(error.as_ref())),
-            },
-        };
+            }
+        }
         tracing::info!("stopping");
         let in_order = server.stop().await;
         return match failure {

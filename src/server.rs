@@ -10,6 +10,7 @@ mod discovery;
 mod feature_level;
 mod folder;
 mod formation;
+mod free_room;
 mod gathering;
 mod health_checks;
 mod housekeeping;
@@ -25,19 +26,19 @@ mod ports;
 mod put_back;
 mod readdress;
 mod removal;
+mod repair;
 mod service_manager;
 mod starts;
 mod tuning;
 mod upkeep;
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
 use raft::Boot;
-use storage::{Folder, Opened};
+use storage::{Opened, Verifier};
 use tokio::sync::watch;
 
 use self::observers::Observers;
@@ -58,20 +59,17 @@ use engine::shutdown::Shutdown;
 /// A leader transfers leadership before it stops. Time limit for the new leader to be elected.
 const HAND_OVER_WITHIN: Duration = Duration::from_secs(3);
 
-/// Time limit for the lock on the data folder to be released after the server has stopped. Usually this takes
-/// milliseconds.
-const FOLDER_FREE_WITHIN: Duration = Duration::from_secs(10);
-
 /// A running server.
 #[derive(Debug)]
 pub struct Server {
     http_address: SocketAddr,
     grpc_address: SocketAddr,
     handle: Handle,
-    folder: PathBuf,
+    settings: Settings,
+    verifier: Verifier,
+    is_repair_due: watch::Receiver<bool>,
     old_copy: watch::Receiver<Option<Boot>>,
     removed: watch::Receiver<Option<Removal>>,
-    shutdown_timeout: Duration,
     /// Connections of clients, which are closed first.
     clients: Shutdown,
     /// The raft core, its threads, and housekeeping tasks.
@@ -107,13 +105,11 @@ impl Server {
         let (ports, listener) = Ports::open(&mut settings).await?;
         let token = ClusterToken::of_node(&settings.cluster, ports.certificates.own());
         let (folder, listener) = folder::form(&settings, &token, listener, tuning.feature_level).await?;
-        let opened = folder::open(folder, &settings).await?;
+        let (opened, state, reader) = folder::load(folder, &settings, tuning.feature_level).await?;
         let (identity, committed) = (opened.identity, opened.recovered.hard_state.commit);
 
         let (clients, node, network) = (Shutdown::new(), Shutdown::new(), Shutdown::new());
-        let connections = PeerConnections::new(&settings, token, &opened, &tuning, &network);
-        let tables = opened.tables.clone();
-        let (state, reader) = blocking(move || State::open_knowing(tables, tuning.feature_level)).await??;
+        let connections = PeerConnections::new(&settings, token, &opened, &tuning, &network)?;
         let observers = Observers::open(identity.id, &settings, &reader).await?;
         let door = connections.connect(&observers.discovery);
 
@@ -127,7 +123,7 @@ impl Server {
             connections.has_token(),
         );
         drop(node.spawn(core.run()));
-        let removed = upkeep::start(&settings, &connections, (&handle, &reader, &writer), &node);
+        let removed = upkeep::start(&settings, &connections, (&handle, &reader), &node);
         observers.start(&handle, &reader, &settings.naming, &node);
 
         let foundation = Foundation {
@@ -148,7 +144,7 @@ impl Server {
         let counters = Arc::clone(&services.operation.metrics.grpc);
         ports.certificates.follow(&clients);
         listener.serve(Some(door), gateway, counters, &clients, &network);
-        parts::start(&services, &foundation, committed).await?;
+        let is_repair_due = parts::start(&services, &foundation, committed).await?;
         let (http_address, grpc_address) = (ports.http_address, ports.grpc_address);
         ports.serve_http(&services, &clients);
         tracing::info!(http = %http_address, grpc = %grpc_address, node = identity.id.0, boot = identity.boot.0, "serving");
@@ -158,10 +154,11 @@ impl Server {
             http_address,
             grpc_address,
             handle,
-            folder: settings.storage.dir.clone(),
+            settings,
+            verifier: reader.verifier().clone(),
+            is_repair_due,
             old_copy: connections.peers.old_copy(),
             removed,
-            shutdown_timeout: settings.operation.shutdown_timeout,
             clients,
             node,
             network,
@@ -219,19 +216,53 @@ impl Server {
     /// # Errors
     /// The folder cannot be written. Other nodes still refuse this node as long as they remember its later start.
     pub async fn become_suspect(self, seen: Boot) -> anyhow::Result<()> {
-        let dir = self.folder.clone();
+        let settings = self.settings.clone();
         self.end().await;
-        let deadline = clock::now() + FOLDER_FREE_WITHIN;
-        loop {
-            let dir = dir.clone();
-            match blocking(move || Folder::open(dir)?.mark_old_copy(seen)).await? {
-                // The last task that uses the folder is about to release its lock.
-                Err(storage::OpenError::Locked { .. }) if clock::now() < deadline => {
-                    tokio::time::sleep(Duration::from_millis(20)).await;
-                }
-                done => return Ok(done?),
-            }
+        let folder = folder::take_again(&settings).await?;
+        Ok(blocking(move || folder.mark_old_copy(seen)).await??)
+    }
+
+    /// Completes when this member has a damaged table and the cluster can do without it, for [`Server::repair`].
+    pub async fn is_due_for_repair(&self) {
+        if self
+            .is_repair_due
+            .clone()
+            .wait_for(|is_due| *is_due)
+            .await
+            .is_err()
+        {
+            std::future::pending().await
         }
+    }
+
+    /// After [`Server::failed`]: whether a damaged table is the cause, and other voters can repair it.
+    pub async fn can_be_repaired(&self) -> bool {
+        let (status, verifier) = (self.handle.status(), self.verifier.clone());
+        if status.failure.is_none() {
+            return false;
+        }
+        // The only voter verifies too, so that its log names the damaged file.
+        let is_damaged = blocking(move || !verifier.confirm().damage().is_empty()).await;
+        is_damaged.unwrap_or(false)
+            && status
+                .raft
+                .configuration
+                .voters
+                .iter()
+                .any(|id| *id != status.identity.id)
+    }
+
+    /// Stops the server and moves its damaged database aside. After the next start it gets the content again.
+    ///
+    /// # Errors
+    /// The folder cannot be opened.
+    pub async fn repair(self) -> anyhow::Result<()> {
+        tracing::warn!("this node has a damaged table: it starts anew and repairs itself");
+        let settings = self.settings.clone();
+        self.end().await;
+        folder::open(folder::take_again(&settings).await?, &settings, true)
+            .await
+            .map(drop)
     }
 
     /// Stops the server: a leader transfers leadership, pending requests are answered, then the raft core and the
@@ -250,9 +281,10 @@ impl Server {
             node,
             network,
             discovery,
-            shutdown_timeout,
+            settings,
             ..
         } = self;
+        let shutdown_timeout = settings.operation.shutdown_timeout;
         let status = handle.status();
         if status.leads() && status.raft.configuration.voters.len() > 1 && status.failure.is_none() {
             match handle.transfer(None, clock::now() + HAND_OVER_WITHIN).await {
@@ -305,7 +337,7 @@ fn core_parts(
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> anyhow::Result<T> {
     tokio::task::spawn_blocking(work)
         .await
-        .context("a thread panicked while the server was starting")
+        .context("a thread of the server panicked")
 }
 
 fn random_seed() -> u64 {

@@ -186,7 +186,8 @@ impl Core {
         (self.is_voter() || self.was_voter())
             && self.suspicion.is_none()
             && !self.is_installing()
-            && self.space != Space::Critical
+            // The only voter must lead even then, because reads need a leader.
+            && (self.space != Space::Critical || self.configuration().has_quorum(|id| id == self.id()))
             && self.term.0 < PLAUSIBLE_MAX
     }
 
@@ -470,8 +471,8 @@ impl Core {
 
     // --- compaction ---------------------------------------------------------------------------
 
-    /// Removes entries up to `limit`, except for those kept for members that may still need them. While the log is short it
-    /// keeps its first entry, so that a new member or a damaged state can be restored from the log alone.
+    /// Removes entries up to `limit`, except for those kept for members that may still need them. While the log is short and
+    /// the volume has room, it keeps its first entry, so that a new member or a damaged state can be restored from the log alone.
     ///
     /// If the checksum of the last removed entry is not in memory, it is read from disk first, since the next entry's
     /// checksum depends on it.
@@ -481,11 +482,10 @@ impl Core {
             return;
         }
         let retained = self.config.retained_bytes_max;
-        let cut = if self.log.base().id.index > Index(0) {
+        let cut = if self.log.base().id.index > Index(0) || self.space != Space::Ample {
             let needed_by_none = limit.min(self.everywhere);
             self.log.cut_before(limit, retained).max(needed_by_none)
         } else {
-            // After a restart the size of the log is not known, and `retained` is assumed.
             self.log.cut_before(limit, retained + retained / 4)
         };
         if cut <= self.log.base().id.index {

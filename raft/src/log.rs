@@ -41,7 +41,7 @@ pub(crate) struct Log {
 
 impl Log {
     /// The log found on disk, all of it durable. `retained_bytes` is the maximum size that an earlier run has kept, and
-    /// serves as an estimate for the size of these entries.
+    /// serves as an estimate if the size of these entries is not known.
     pub(crate) fn new(recovered: &Recovered, retained_bytes: usize) -> Log {
         let base = recovered.base;
         let last = recovered.last;
@@ -70,7 +70,10 @@ impl Log {
             "runs must ascend"
         );
         let mut sizes = SizeMarks::new(base.id.index, retained_bytes);
-        sizes.assume(last.index, retained_bytes);
+        for (index, bytes) in &recovered.sizes {
+            sizes.reach(*index, *bytes);
+        }
+        sizes.reach(last.index, retained_bytes as u64);
         Log {
             base,
             runs,
@@ -371,10 +374,10 @@ impl SizeMarks {
         }
     }
 
-    /// Adds the entries up to `last` that were found on disk, with `bytes` as their estimated total size.
-    fn assume(&mut self, last: Index, bytes: usize) {
+    /// Adds entries that were found on disk: the log has `bytes` up to `last`.
+    fn reach(&mut self, last: Index, bytes: u64) {
         if self.marks.back().is_some_and(|mark| mark.0 < last) {
-            self.total += bytes as u64;
+            self.total = self.total.max(bytes);
             self.marks.push_back((last, self.total));
         }
     }

@@ -25,6 +25,9 @@ pub struct Recovered {
     pub base: LogBase,
     /// First index and term of each run of entries with the same term, ascending; empty for an empty log.
     pub terms: Vec<(Index, Term)>,
+    /// Size of the log after its base up to some entries, ascending, by [`crate::Entry::size_bytes`]. The last entry is
+    /// among them. If this is empty, the log is assumed to be as large as it may be.
+    pub sizes: Vec<(Index, u64)>,
     /// Last entry; equal to the base for an empty log.
     pub last: EntryId,
     /// Checksum of the last entry.

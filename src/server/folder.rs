@@ -1,14 +1,23 @@
 //! The data folder at the start: it becomes part of a cluster, and is opened.
 
+use std::sync::Arc;
+use std::time::Duration;
+
 use raft::NodeId;
-use storage::{Folder, Opened};
+use storage::{Folder, Opened, Verdict};
 
 use super::formation::{self, FOUNDER_LISTENS, FormationPlan};
 use super::gathering::{self, Anteroom, Gathered};
 use super::{aside, blocking};
+use domain::state::{Reader, State};
+use engine::clock;
 use engine::cluster::ClusterToken;
 use engine::listener::Listener;
 use engine::settings::Settings;
+
+/// Time limit for the lock on the data folder to be released after the server has stopped. Usually this takes
+/// milliseconds.
+const FREE_WITHIN: Duration = Duration::from_secs(10);
 
 /// Initialises the data folder as part of a cluster. Returns the listener, which a founding node uses in the meantime.
 pub(super) async fn form(
@@ -90,11 +99,46 @@ async fn listen_as_founder(
     }
 }
 
-/// Opens the folder, and logs what was found in it.
-pub(super) async fn open(folder: Folder, settings: &Settings) -> anyhow::Result<Opened> {
+/// Opens the folder and loads its state. A member replaces a state that is too damaged to be loaded.
+pub(super) async fn load(
+    folder: Folder,
+    settings: &Settings,
+    level: u32,
+) -> anyhow::Result<(Opened, State, Arc<Reader>)> {
+    let (mut opened, mut is_replaced) = (open(folder, settings, false).await?, false);
+    loop {
+        let (tables, verifier) = (opened.tables.clone(), opened.tables.verifier().clone());
+        let error = match blocking(move || State::open_knowing(tables, level)).await? {
+            Ok((state, reader)) => return Ok((opened, state, reader)),
+            Err(domain::state::OpenError::Storage(error)) if !error.is_of_system() && !is_replaced => error,
+            Err(error) => return Err(error.into()),
+        };
+        let Verdict { state: damage, .. } = blocking(move || verifier.confirm()).await?;
+        anyhow::ensure!(!damage.is_empty(), error);
+        drop(opened);
+        (opened, is_replaced) = (open(take_again(settings).await?, settings, true).await?, true);
+    }
+}
+
+/// Locks the folder of a server that this process has just stopped.
+pub(super) async fn take_again(settings: &Settings) -> anyhow::Result<Folder> {
+    let deadline = clock::now() + FREE_WITHIN;
+    loop {
+        let dir = settings.storage.dir.clone();
+        match blocking(move || Folder::open(dir)).await? {
+            // The last task that uses the folder is about to release its lock.
+            Err(storage::OpenError::Locked { .. }) if clock::now() < deadline => {}
+            taken => return Ok(taken?),
+        }
+    }
+}
+
+/// Opens the folder, and logs what was found in it. See [`storage::Options::repairs_state`].
+pub(super) async fn open(folder: Folder, settings: &Settings, repairs_state: bool) -> anyhow::Result<Opened> {
     let options = storage::Options {
         node_id: Some(NodeId(settings.cluster.node_id)),
         reserve_bytes: settings.storage.disk_reserve_bytes,
+        repairs_state,
         ..storage::Options::default()
     };
     let opened = blocking(move || folder.start(options)).await??;

@@ -11,7 +11,7 @@ use raft::Index;
 
 use crate::service::failure_log::FailureLog;
 use domain::model::{Endpoint, ServiceKey};
-use domain::state::{Command, NAMING_BATCH_MAX, NamingCommand, Outcome, ReadError, Reader};
+use domain::state::{Command, NamingCommand, Outcome, ReadError, Reader};
 use engine::clock;
 use engine::consensus::Handle;
 use engine::discovery::{Discovery, Readiness};
@@ -22,6 +22,8 @@ const CHECK_EVERY: Duration = Duration::from_secs(10);
 const KEPT_MS: u64 = 60_000;
 /// Time limit for a removal to be applied. After it, the next check tries again.
 const SWEEP_WITHIN: Duration = Duration::from_secs(10);
+/// Number of services, and of instances, in one command. Each service costs the applier three scans, and writes wait meanwhile.
+const SWEPT_MAX: usize = 64;
 /// Number of lookups in the registry while its lock is held.
 const LOOKED_UP: usize = 256;
 
@@ -128,9 +130,9 @@ fn find(
 async fn propose(handle: &Handle, empty: EmptyServices, gone: GoneInstances, failures: &FailureLog) {
     let (mut empty, mut gone) = (empty.into_iter().peekable(), gone.into_iter().peekable());
     while empty.peek().is_some() || gone.peek().is_some() {
-        let overrides = gone.by_ref().take(NAMING_BATCH_MAX);
+        let overrides = gone.by_ref().take(SWEPT_MAX);
         let command = Command::Naming(NamingCommand::Sweep {
-            services: empty.by_ref().take(NAMING_BATCH_MAX).collect(),
+            services: empty.by_ref().take(SWEPT_MAX).collect(),
             overrides: overrides
                 .map(|((service, endpoint), index)| (service, endpoint, index))
                 .collect(),

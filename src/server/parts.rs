@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use raft::Index;
 use tokio::net::UdpSocket;
+use tokio::sync::watch;
 
 use super::observers::Observers;
 use super::peer_connections::PeerConnections;
 use super::ports::Ports;
-use super::{Tuning, access, backups, local_commands};
+use super::{Tuning, access, backups, free_room, local_commands, repair};
 use crate::service::access::Access;
 use crate::service::access::company::CompanyLogins;
 use crate::service::ai::AiRegistry;
@@ -197,12 +198,12 @@ fn subscribers(from: &Foundation<'_>, shared: &Shared, registry: &Arc<ServiceReg
 }
 
 /// Starts the tasks of the services. They end when clients must leave. `committed` is the index that this node knew to be
-/// committed at its start.
+/// committed at its start. The result becomes true when this node must repair itself.
 pub(super) async fn start(
     services: &Arc<Services>,
     from: &Foundation<'_>,
     committed: Index,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<watch::Receiver<bool>> {
     let udp = UdpSocket::bind((from.ports.http_address.ip(), 0)).await?;
     let (settings, stopping) = (from.settings, from.stopping);
     let cluster = Arc::clone(&services.cluster);
@@ -242,7 +243,20 @@ pub(super) async fn start(
     stopping.spawn_while_running(async move { cluster.compare_states().await });
     let cluster = Arc::clone(&services.cluster);
     stopping.spawn_while_running(async move { cluster.keep_trends().await });
-    Ok(())
+    let (cluster, handle, reader) = (&services.cluster, from.handle, from.reader);
+    stopping.spawn_while_running(free_room::run(
+        Arc::clone(cluster),
+        handle.clone(),
+        Arc::clone(reader),
+    ));
+    let (due, is_repair_due) = watch::channel(false);
+    stopping.spawn_while_running(repair::watch(
+        Arc::clone(cluster),
+        handle.clone(),
+        Arc::clone(reader),
+        due,
+    ));
+    Ok(is_repair_due)
 }
 
 fn start_webhooks(services: &Services, from: &Foundation<'_>) {

@@ -35,7 +35,7 @@ impl PeerConnections {
         opened: &Opened,
         tuning: &Tuning,
         network: &Shutdown,
-    ) -> PeerConnections {
+    ) -> Result<PeerConnections, storage::StorageError> {
         let identity = &opened.identity;
         let local = Local::new(Identity {
             cluster_id: Some(opened.cluster_id),
@@ -49,11 +49,11 @@ impl PeerConnections {
         });
         let peers = Peers::new(local.clone());
         let folder = settings.storage.dir.clone();
-        let starts = starts::load(&folder);
+        let starts = starts::load(&folder)?;
         let credentials = Credentials::new(token, Kind::Member, (*local.get()).clone());
         let credentials = credentials.with_starts(starts.clone());
         let transport = Transport::new(credentials.clone(), peers.clone(), network.clone());
-        PeerConnections {
+        Ok(PeerConnections {
             peers,
             transport,
             credentials,
@@ -61,7 +61,7 @@ impl PeerConnections {
             starts,
             folder,
             network: network.clone(),
-        }
+        })
     }
 
     /// Connects the registry with those of other nodes. Returns what answers other nodes on the gRPC port.

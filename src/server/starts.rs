@@ -1,8 +1,8 @@
 //! Stores the newest known start of each member in the file `starts` of the data folder. Without it, members that
 //! restart at the same time could not detect one that comes back with an older copy of its data folder.
 //!
-//! The file has one line for each member: node, incarnation, boot number, process number. If it is missing or cannot be
-//! read, only this protection is lost.
+//! The file has one line for each member: node, incarnation, boot number, process number. If it is missing or
+//! damaged, only this protection is lost.
 
 use std::path::{Path, PathBuf};
 
@@ -12,9 +12,14 @@ use super::blocking;
 use engine::cluster::{Start, Starts};
 
 /// Loads the starts stored by the previous run.
-pub(super) fn load(folder: &Path) -> Starts {
-    let text = std::fs::read_to_string(path(folder)).unwrap_or_default();
-    Starts::new(text.lines().filter_map(parse).collect())
+pub(super) fn load(folder: &Path) -> Result<Starts, storage::StorageError> {
+    let bytes = storage::read_whole_file(&path(folder))?.unwrap_or_default();
+    Ok(Starts::new(
+        String::from_utf8_lossy(&bytes)
+            .lines()
+            .filter_map(parse)
+            .collect(),
+    ))
 }
 
 /// Writes the file after each change. Ends with its task.
@@ -77,8 +82,8 @@ mod tests {
             assert_eq!(parse(bad), None, "{bad}");
         }
         let folder = tempfile::tempdir().expect("a folder");
-        assert!(load(folder.path()).list().is_empty());
+        assert!(load(folder.path()).expect("read").list().is_empty());
         std::fs::write(path(folder.path()), format!("{}torn", line(&start))).expect("a file");
-        assert_eq!(load(folder.path()).list(), [start]);
+        assert_eq!(load(folder.path()).expect("read").list(), [start]);
     }
 }

@@ -11,13 +11,12 @@ use domain::state::Reader;
 use engine::consensus::Handle;
 use engine::settings::Settings;
 use engine::shutdown::Shutdown;
-use storage::WriterMetrics;
 
 /// Starts the tasks. They end with `node`. Returns the removal of this node from the cluster, if it happens.
 pub(super) fn start(
     settings: &Settings,
     connections: &PeerConnections,
-    (handle, reader, writer): (&Handle, &Arc<Reader>, &Arc<WriterMetrics>),
+    (handle, reader): (&Handle, &Arc<Reader>),
     node: &Shutdown,
 ) -> watch::Receiver<Option<Removal>> {
     let (removal, removed) = watch::channel(None);
@@ -43,11 +42,7 @@ pub(super) fn start(
         Arc::clone(reader),
         settings.access.audit_days,
     ));
-    node.spawn_while_running(housekeeping::free_room(
-        handle.clone(),
-        Arc::clone(reader),
-        Arc::clone(writer),
-    ));
+    node.spawn_while_running(housekeeping::cut_log(handle.clone()));
     node.spawn_while_running(put_back::put_back(handle.clone(), Arc::clone(reader)));
     node.spawn_while_running(feature_level::raise(
         handle.clone(),

@@ -105,6 +105,16 @@ impl Services {
         page.count(&names::LOG_BYTES, &[], log.bytes.load(Relaxed));
         page.count(&names::LOG_MARKS, &[], log.mark_writes.load(Relaxed));
         page.count(&names::DISK_FREE, &[], log.free_bytes.load(Relaxed));
+        let verdict = self.configs.state.verifier().verdict();
+        page.count(&names::TABLES_DAMAGED, &[], verdict.damage().len() as u64);
+        let since_1970 = verdict
+            .verified_at
+            .and_then(|at| at.duration_since(std::time::UNIX_EPOCH).ok());
+        page.count(
+            &names::TABLES_VERIFIED,
+            &[],
+            since_1970.map_or(0, |time| time.as_secs()),
+        );
     }
 }
 

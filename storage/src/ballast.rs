@@ -1,75 +1,79 @@
-//! A file that reserves a little disk space while there is plenty, and is deleted when other programs have filled the
+//! A file that reserves a little disk space while there is plenty, and gives it up when other programs have filled the
 //! volume.
 //!
 //! Large writes are not started without enough free space. But a vote must be written even on a full disk, and a start
-//! writes the end of the log again. Both need a few KiB.
+//! writes the end of the log again. Both need a few KiB. The file shrinks only just before such a write, and only by a
+//! slice, because the other program may take whatever becomes free.
 
 use std::fs::{self, File};
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use raft::Space;
 use rustix::fs::{FallocateFlags, fallocate};
 
-/// Size of the file in bytes.
+/// Size of the file on a volume with enough space.
 const BALLAST_BYTES: u64 = 4 << 20;
+
+/// Space that is given up beyond the size of a write, for the blocks of the file system itself.
+const SLICE_BYTES: u64 = 64 << 10;
 
 /// The file and its state.
 pub(crate) struct Ballast {
     path: PathBuf,
-    is_there: bool,
+    bytes: u64,
     /// Set if the file system cannot reserve space without writing. There is no file then.
     is_impossible: bool,
 }
 
 impl Ballast {
-    /// Opens the file of an earlier run. If the space is needed for the start, it is freed at once.
-    pub(crate) fn open(path: PathBuf, free_bytes: u64) -> Ballast {
-        let mut ballast = Ballast {
-            is_there: path.exists(),
+    /// Opens the file of an earlier run, if there is one.
+    pub(crate) fn open(path: PathBuf) -> Ballast {
+        Ballast {
+            bytes: fs::metadata(&path).map_or(0, |metadata| metadata.len()),
             path,
             is_impossible: false,
-        };
-        ballast.give(free_bytes);
-        ballast
+        }
     }
 
-    /// Creates or deletes the file according to the free space. To be called after each check of the volume.
-    pub(crate) fn adjust(&mut self, free_bytes: u64, level: Space) {
-        self.give(free_bytes);
-        if self.is_there || self.is_impossible || level != Space::Ample {
+    /// Gives the file its full size. To be called while the volume has enough space.
+    pub(crate) fn fill(&mut self) {
+        if self.bytes >= BALLAST_BYTES || self.is_impossible {
             return;
         }
-        match allocate(&self.path) {
-            Ok(()) => self.is_there = true,
+        let allocate = |file| Ok(fallocate(file, FallocateFlags::empty(), 0, BALLAST_BYTES)?);
+        match self.file().and_then(allocate) {
+            Ok(()) => self.bytes = BALLAST_BYTES,
             Err(error) => {
-                self.is_impossible = true;
+                self.is_impossible = !crate::space::is_full(&error);
                 tracing::debug!(path = %self.path.display(), %error, "no disk space can be reserved");
             }
         }
     }
 
-    fn give(&mut self, free_bytes: u64) {
-        if !self.is_there || free_bytes >= BALLAST_BYTES {
-            return;
+    /// Makes room for a write of this size, if the volume lacks it and the file has enough. Returns whether there is room.
+    pub(crate) fn make_room(&mut self, free_bytes: u64, write_bytes: u64) -> bool {
+        if free_bytes >= write_bytes + SLICE_BYTES / 2 {
+            return true;
         }
-        match fs::remove_file(&self.path) {
-            Ok(()) => self.is_there = false,
+        let Some(rest) = self.bytes.checked_sub(write_bytes + SLICE_BYTES - free_bytes) else {
+            return false;
+        };
+        match self.file().and_then(|file| file.set_len(rest)) {
+            Ok(()) => self.bytes = rest,
             Err(error) => {
-                tracing::warn!(path = %self.path.display(), %error, "the file that reserves disk space cannot be deleted");
+                tracing::warn!(path = %self.path.display(), %error, "the file that reserves disk space cannot be cut");
             }
         }
+        self.bytes == rest
     }
-}
 
-fn allocate(path: &Path) -> io::Result<()> {
-    let file = File::create(path)?;
-    let allocated = fallocate(&file, FallocateFlags::empty(), 0, BALLAST_BYTES);
-    allocated.map_err(|error| {
-        // An empty file reserves nothing and is harmless, so errors are ignored.
-        let _ = fs::remove_file(path);
-        error.into()
-    })
+    fn file(&self) -> io::Result<File> {
+        File::options()
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(&self.path)
+    }
 }
 
 #[cfg(test)]
@@ -77,23 +81,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn room_is_taken_while_there_is_plenty_and_given_when_there_is_none() {
+    fn room_is_given_in_slices_and_taken_again() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("ballast");
-        let mut ballast = Ballast::open(path.clone(), 1 << 30);
-        ballast.adjust(1 << 30, Space::Low);
-        assert!(!path.exists());
-        ballast.adjust(1 << 30, Space::Ample);
+        let size = || path.metadata().unwrap().len();
+        let mut ballast = Ballast::open(path.clone());
+        assert!(!ballast.make_room(0, 100));
+        ballast.fill();
         if ballast.is_impossible {
             return;
         }
-        assert_eq!(path.metadata().unwrap().len(), BALLAST_BYTES);
-        ballast.adjust(BALLAST_BYTES, Space::Critical);
-        assert!(path.exists());
-        ballast.adjust(BALLAST_BYTES - 1, Space::Critical);
-        assert!(!path.exists());
-        ballast.adjust(1 << 30, Space::Ample);
-        drop(Ballast::open(path.clone(), 0));
-        assert!(!path.exists());
+        assert!(ballast.make_room(1 << 20, 100));
+        assert!(
+            !ballast.make_room(0, BALLAST_BYTES),
+            "this write would not fit anyway"
+        );
+        assert_eq!(size(), BALLAST_BYTES);
+        assert!(ballast.make_room(0, 100));
+        assert_eq!(size(), BALLAST_BYTES - SLICE_BYTES - 100);
+        let mut ballast = Ballast::open(path.clone());
+        ballast.fill();
+        assert_eq!(size(), BALLAST_BYTES);
     }
 }

@@ -13,7 +13,7 @@ pub struct DatabaseError(fjall::Error);
 
 impl DatabaseError {
     /// The error of the operating system that caused it.
-    fn cause(&self) -> Option<&io::Error> {
+    pub(crate) fn cause(&self) -> Option<&io::Error> {
         let mut cause: Option<&(dyn Error + 'static)> = Some(&self.0);
         while let Some(error) = cause {
             if let Some(error) = error.downcast_ref() {
@@ -29,13 +29,17 @@ impl DatabaseError {
         match self.cause() {
             Some(cause) => step_for(cause),
             None if self.lacks_files() => RAISE_FILES,
-            None => CHECK_DISK,
+            None => "run `rnacos recover inspect` while the node is stopped, and check the disk",
         }
+    }
+
+    pub(crate) fn is_poisoned(&self) -> bool {
+        matches!(self.0, fjall::Error::Poisoned)
     }
 
     /// After a failure in one of its threads, fjall only tells that there was one. If files are used up, that is why.
     fn lacks_files(&self) -> bool {
-        matches!(self.0, fjall::Error::Poisoned) && no_file_is_free()
+        self.is_poisoned() && no_file_is_free()
     }
 }
 
@@ -51,7 +55,10 @@ impl fmt::Display for DatabaseError {
             (Some(cause), _) => cause.fmt(f),
             (None, fjall::Error::Poisoned) if self.lacks_files() => f.write_str("no file is free"),
             (None, fjall::Error::Poisoned) => f.write_str("an earlier write failed"),
-            (None, error) => error.fmt(f),
+            (None, fjall::Error::Storage(lsm_tree::Error::ChecksumMismatch { .. })) => {
+                f.write_str("a block of a table does not match its checksum")
+            }
+            (None, error) => write!(f, "a file cannot be understood ({error:?})"),
         }
     }
 }
@@ -70,7 +77,8 @@ pub(crate) fn step_for(error: &io::Error) -> &'static str {
         Some(Errno::DQUOT) => "raise the disk quota of the server's user",
         Some(Errno::NOSPC) => "free space on the volume",
         Some(Errno::ACCESS | Errno::PERM | Errno::ROFS) => {
-            "check the rights of the data folder, and that its volume is not read-only"
+            "check that all files of the data folder belong to the server's user (`chown -R`), and that its volume is not \
+             read-only"
         }
         _ => CHECK_DISK,
     }

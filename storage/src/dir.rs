@@ -13,6 +13,7 @@ use raft::{Incarnation, NodeId};
 use crate::ClusterId;
 use crate::error::{OpenError, StorageError};
 use crate::fault::{Faults, Point};
+use crate::journal::Database;
 use crate::space::is_full;
 
 /// Newest version of the data folder's format that this version supports.
@@ -30,6 +31,19 @@ pub struct Paths {
 }
 
 impl Paths {
+    /// The folder of a database.
+    pub(crate) fn of(&self, database: Database) -> PathBuf {
+        match database {
+            Database::Wal => self.wal(),
+            Database::State => self.state(),
+        }
+    }
+
+    /// A copy of the usable part of a damaged log, while it is being written.
+    pub(crate) fn new_wal(&self) -> PathBuf {
+        self.root.join("wal.new")
+    }
+
     /// File that reserves space for a full disk.
     pub(crate) fn ballast(&self) -> PathBuf {
         self.root.join("ballast")
@@ -200,7 +214,7 @@ const OWN: [&str; 11] = [
 /// by its raft store, which has the files `index`, `log_N` and `snapshot_N` directly in the data folder. Hidden files
 /// and the `lost+found` of a volume are ignored.
 pub(crate) fn refuse_foreign(paths: &Paths) -> Result<(), OpenError> {
-    if paths.format().exists() || paths.mark().exists() {
+    if exists(&paths.format())? || exists(&paths.mark())? {
         return Ok(());
     }
     let listing = fs::read_dir(&paths.root);
@@ -272,7 +286,10 @@ impl Format {
         let mut field = |name: &str| lines.next()?.strip_prefix(name)?.strip_prefix(' ');
         let version = field("rnacos-format").and_then(|value| value.parse::<u32>().ok());
         let version = version.ok_or_else(|| damaged("it does not start with a version"))?;
-        if version > FORMAT_VERSION {
+        // If the checksum fits the known version, the digit of the version has changed on the disk.
+        let rest = text.split_once('\n').map_or("", |(_, rest)| rest);
+        let as_known = format!("rnacos-format {FORMAT_VERSION}\n{rest}");
+        if version > FORMAT_VERSION && Format::parse(&as_known, path, folder).is_err() {
             return Err(OpenError::NewerFormat {
                 folder: folder.to_owned(),
                 found: version,
@@ -291,7 +308,7 @@ impl Format {
             node_id: NodeId(node_id),
             incarnation: Incarnation(incarnation),
         };
-        if version == 0 || format.to_text() != text {
+        if version != FORMAT_VERSION || format.to_text() != text {
             return Err(damaged("its checksum does not fit"));
         }
         Ok(format)
@@ -328,8 +345,11 @@ pub(crate) fn replace_file(path: &Path, bytes: &[u8], faults: &Faults) -> Result
     let tmp = PathBuf::from(tmp);
     let error = |source| StorageError::file("cannot write", path, source);
     let mut file = File::create(&tmp).map_err(error)?;
-    file.write_all(bytes).map_err(error)?;
-    file.sync_all().map_err(error)?;
+    if let Err(source) = file.write_all(bytes).and_then(|()| file.sync_all()) {
+        // On a full volume the unfinished file would keep the last free space. If it stays, the next attempt replaces it.
+        drop(fs::remove_file(&tmp));
+        return Err(error(source));
+    }
     faults.at(Point::FileRename).map_err(error)?;
     fs::rename(&tmp, path).map_err(error)?;
     faults.at(Point::FileRenamed).map_err(error)?;
@@ -348,6 +368,7 @@ pub(crate) fn sync_folder(folder: &Path) -> Result<(), StorageError> {
 /// Creates `folder` with its missing parents and makes each new name durable. Otherwise a power failure could remove
 /// the whole folder, even though the files in it were synced. Other users cannot read the new folders.
 pub(crate) fn make_folder(folder: &Path) -> Result<(), StorageError> {
+    // If the folder cannot be examined, creating it fails and names the cause.
     if folder.is_dir() {
         return Ok(());
     }
@@ -394,7 +415,7 @@ pub(crate) fn aside_path(paths: &Paths, name: &str) -> Result<PathBuf, StorageEr
 
 /// Moves `path` into `aside/` and returns the new path; `None` if it does not exist.
 pub(crate) fn move_aside(paths: &Paths, path: &Path) -> Result<Option<PathBuf>, StorageError> {
-    if !path.exists() {
+    if !exists(path)? {
         return Ok(None);
     }
     let name = path
@@ -402,8 +423,59 @@ pub(crate) fn move_aside(paths: &Paths, path: &Path) -> Result<Option<PathBuf>, 
         .map(|name| name.to_string_lossy().into_owned())
         .unwrap_or_default();
     let target = aside_path(paths, &name)?;
-    fs::rename(path, &target).map_err(|source| StorageError::file("cannot move", path, source))?;
+    rename(path, &target)?;
     sync_folder(&paths.aside())?;
-    sync_folder(&paths.root)?;
+    sync_folder(path.parent().unwrap_or(&paths.root))?;
     Ok(Some(target))
+}
+
+pub(crate) fn rename(from: &Path, to: &Path) -> Result<(), StorageError> {
+    fs::rename(from, to).map_err(|source| StorageError::file("cannot move", from, source))
+}
+
+pub(crate) fn remove(file: &Path) -> Result<(), StorageError> {
+    fs::remove_file(file).map_err(|source| StorageError::file("cannot delete", file, source))
+}
+
+/// Unlike [`Path::exists`], this does not take a file that cannot be examined for a missing one.
+pub(crate) fn exists(path: &Path) -> Result<bool, StorageError> {
+    Ok(unless_missing(path, fs::symlink_metadata(path))?.is_some())
+}
+
+pub(crate) fn is_folder(path: &Path) -> Result<bool, StorageError> {
+    Ok(unless_missing(path, fs::metadata(path))?.is_some_and(|metadata| metadata.is_dir()))
+}
+
+/// The content of a file; `None` if it is missing.
+///
+/// # Errors
+/// Any other error of the operating system.
+pub fn read(file: &Path) -> Result<Option<Vec<u8>>, StorageError> {
+    unless_missing(file, fs::read(file))
+}
+
+/// The paths in a folder; none if it is missing.
+pub(crate) fn list(folder: &Path) -> Result<Vec<PathBuf>, StorageError> {
+    let paths = fs::read_dir(folder).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
+    Ok(unless_missing(folder, paths)?.unwrap_or_default())
+}
+
+fn unless_missing<T>(path: &Path, result: io::Result<T>) -> Result<Option<T>, StorageError> {
+    match result {
+        Ok(found) => Ok(Some(found)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(source) => Err(StorageError::file("cannot read", path, source)),
+    }
+}
+
+/// The number in a text, if it is written as fjall writes it.
+pub(crate) fn number(text: &str) -> Option<u64> {
+    text.parse()
+        .ok()
+        .filter(|number: &u64| number.to_string() == text)
+}
+
+/// The number that is the name of a file.
+pub(crate) fn file_number(path: &Path) -> Option<u64> {
+    number(path.file_name()?.to_str()?)
 }

@@ -1,21 +1,21 @@
 //! Errors. Each text tells the operator what to do next.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use raft::{Boot, Index, NodeId, Term};
 
 use crate::cause::{self, DatabaseError};
 use crate::codec::CodecError;
-use crate::space::NoRoom;
+use crate::space::{NoRoom, is_full};
 
-/// A failed write, sync or read of an open store. Failed writes and syncs are final: it is unknown what is on disk, and
-/// a later successful sync proves nothing, because the kernel has marked the pages as clean.
+/// A failed write, sync or read of an open store. Unless the volume is full, failed writes and syncs are final: it is
+/// unknown what is on disk, and a later successful sync proves nothing, because the kernel has marked the pages as clean.
 #[derive(Debug, thiserror::Error)]
 pub enum StorageError {
-    /// The log could not be written or synced.
+    /// The log could not be read, written or synced.
     #[error(
-        "the log in {folder} could not be written: {source}; \
+        "the log in {folder} failed: {source}; \
              {}, then restart: what was acknowledged is checked again at the start",
         .source.step()
     )]
@@ -29,7 +29,7 @@ pub enum StorageError {
     /// The state tables could not be read, written or synced.
     #[error(
         "the state tables in {folder} failed: {source}; \
-             {}, then restart: the log brings back what is missing",
+             {}, then restart",
         .source.step()
     )]
     State {
@@ -105,10 +105,7 @@ pub enum OpenError {
         pid: String,
     },
     /// The folder cannot be created, read or written.
-    #[error(
-        "{what} {path}: {source}; \
-             check that the folder exists, belongs to this user and is not on a read-only volume"
-    )]
+    #[error("{what} {path}: {source}; {}", cause::step_for(.source))]
     Io {
         /// What was being done.
         what: &'static str,
@@ -121,8 +118,8 @@ pub enum OpenError {
     /// The folder contains data of r-nacos.
     #[error(
         "{folder} holds data of r-nacos ({file}); it was left untouched; \
-             set RNACOS_DATA_DIR to an empty folder and bring the configs over as docs/operations.md says \
-             (\"Moving from r-nacos or Nacos\")"
+             set RNACOS_DATA_DIR to an empty folder, start the server, and run `rnacos import r-nacos {folder}` \
+             (docs/migration.md)"
     )]
     ForeignFolder {
         /// The folder.
@@ -133,8 +130,8 @@ pub enum OpenError {
     /// The folder contains files of another program.
     #[error(
         "{folder} holds files that are not of this server ({files}); they were left untouched; \
-             set RNACOS_DATA_DIR to an empty folder. If they are the data of another registry, see \
-             \"Moving from r-nacos or Nacos\" in docs/operations.md"
+             set RNACOS_DATA_DIR to an empty folder. The data of Nacos are read with `rnacos import nacos URL` or \
+             `rnacos import mysql` (docs/migration.md)"
     )]
     NotEmpty {
         /// The folder.
@@ -228,12 +225,11 @@ pub enum OpenError {
         /// What was found.
         what: String,
     },
-    /// There is a FORMAT file but no readable mark, so it is unknown for whom this node has voted.
+    /// There is a FORMAT file but no readable mark, and no other voter could confirm that the log is whole.
     #[error(
-        "both slots of the mark file in {folder} are unreadable: what this node voted for and \
-             acknowledged is lost; if it is a member of a cluster, remove it there, move the folder \
-             away and start it anew with RNACOS_RAFT_JOIN_ADDR; if it is alone, run \
-             `rnacos recover accept-loss`"
+        "the mark file in {folder} is missing or damaged, so it is not known whether the log has lost its end; \
+             nothing was changed; this node is the only voter: run `rnacos recover accept-loss` to go on with the log \
+             as it is"
     )]
     MarkLost {
         /// The folder.
@@ -270,6 +266,33 @@ pub enum OpenError {
         /// The boot at which the node became suspect, which is recorded in the mark.
         since: Boot,
     },
+    /// The only voter of a cluster cannot use its log or its state. No other node could restore them.
+    #[error(
+        "this node is the only voter, and its data are damaged: {reason}; nothing was deleted; if you have a good copy \
+             of these files, put it back; otherwise run `rnacos recover inspect`, then restore a backup, or run \
+             `rnacos recover accept-loss` to go on with what is readable"
+    )]
+    LoneDamaged {
+        /// What was found.
+        reason: String,
+    },
+    /// Rows are damaged without which the rest would be wrong or unsafe.
+    #[error(
+        "the damage reaches table {table} of the state, whose rows cannot be given up (docs/storage-format.md); the state \
+             was not changed: put back a good copy of the damaged file, or restore a backup"
+    )]
+    NoSalvage {
+        /// Number of the table.
+        table: u8,
+    },
+    /// `aside/` has nothing to put back under this name.
+    #[error("{folder} holds no {what}; `rnacos recover inspect` lists what it holds")]
+    NotAside {
+        /// `aside/`.
+        folder: PathBuf,
+        /// What was looked for.
+        what: String,
+    },
     /// An error of the store while it was being opened.
     #[error(transparent)]
     Storage(#[from] StorageError),
@@ -304,6 +327,46 @@ pub enum ReadError {
 }
 
 impl StorageError {
+    /// True if a write has failed for lack of space, on the volume or within a disk quota.
+    pub fn is_full(&self) -> bool {
+        match self {
+            StorageError::Wal { source, .. } | StorageError::State { source, .. } => {
+                source.cause().is_some_and(is_full)
+            }
+            StorageError::File { source, .. } => is_full(source),
+            _ => false,
+        }
+    }
+
+    /// True if the operating system has refused a call. Errors that libraries make of wrong content have no number.
+    pub fn is_of_system(&self) -> bool {
+        let cause = match self {
+            StorageError::Wal { source, .. } | StorageError::State { source, .. } => source.cause(),
+            StorageError::File { source, .. } => Some(source),
+            _ => None,
+        };
+        cause.is_some_and(|cause| cause.raw_os_error().is_some())
+    }
+
+    /// True if a full volume may be the cause. fjall does not tell why its worker has failed.
+    pub(crate) fn may_be_full(&self) -> bool {
+        self.is_full() || matches!(self, StorageError::Wal { source, .. } if source.is_poisoned())
+    }
+
+    pub(crate) fn wal(folder: &Path, source: fjall::Error) -> StorageError {
+        StorageError::Wal {
+            folder: folder.to_owned(),
+            source: source.into(),
+        }
+    }
+
+    pub(crate) fn state(folder: &Path, source: fjall::Error) -> StorageError {
+        StorageError::State {
+            folder: folder.to_owned(),
+            source: source.into(),
+        }
+    }
+
     pub(crate) fn file(what: &'static str, path: impl Into<PathBuf>, source: io::Error) -> StorageError {
         StorageError::File {
             what,

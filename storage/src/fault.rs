@@ -21,6 +21,8 @@ pub enum Point {
     MarkSynced,
     /// Collected rows of the state are about to be written to a table file.
     StateCommit,
+    /// The rows of a run are in table files that are not part of the state yet.
+    StateWritten,
     /// The rows and their applied point are in a synced table file.
     StateStored,
     /// The state tables are about to be synced.

@@ -19,7 +19,7 @@ pub enum Finding {
         reason: &'static str,
         /// Offset at which the journal was truncated.
         offset: u64,
-        /// Copy of the removed part.
+        /// Copy of the removed part. The file does not exist if the volume was full.
         copy: PathBuf,
     },
     /// Data that had been synced are lost.
@@ -48,9 +48,20 @@ pub enum Finding {
     /// One slot of the mark could not be read. The other one was used.
     #[error("one slot of the mark was unreadable (a torn write); it is written anew")]
     MarkSlot,
-    /// The FORMAT file was missing and was written again.
-    #[error("the FORMAT file was missing; it is written anew from the mark")]
+    /// The FORMAT file was missing or damaged and was written again.
+    #[error("the FORMAT file was missing or damaged; it is written anew from the mark")]
     FormatRestored,
+    /// A file without data of its own was missing or damaged.
+    #[error("{0} was missing or damaged; it is written anew")]
+    Rewritten(PathBuf),
+    /// A file of another program lay within a database.
+    #[error("{path} is not a file of this server; it was moved to {moved}")]
+    Stray {
+        /// Its previous path.
+        path: PathBuf,
+        /// Its new path.
+        moved: PathBuf,
+    },
     /// A snapshot file cannot be used.
     #[error("the snapshot {0} is damaged and not used; it was moved aside")]
     SnapshotDamaged(PathBuf),
@@ -66,12 +77,22 @@ pub enum Finding {
         moved: PathBuf,
     },
     /// The log could not be used and was moved aside.
-    #[error("the log cannot be opened ({reason}); it was moved to {moved}")]
+    #[error("the log cannot be used as it is ({reason}); it was moved to {moved}")]
     LogMoved {
         /// The reason.
         reason: String,
         /// Its new path.
         moved: PathBuf,
+    },
+    /// Rows in a damaged block of the state were given up.
+    #[error("{table}: the rows from {from} to {to} were unreadable and are lost")]
+    RowsLost {
+        /// What the table holds.
+        table: &'static str,
+        /// The key at which the loss begins.
+        from: String,
+        /// The key at which it ends.
+        to: String,
     },
     /// The log was restarted after this index.
     #[error("the log starts anew after {0}")]

@@ -21,7 +21,7 @@ use crate::log::{Wal, WalChange, base_of};
 use crate::mark::{Mark, MarkFile, Slots};
 use crate::open::{self, Mode};
 use crate::space::{Room, statvfs};
-use crate::table::Tables;
+use crate::table::{Context, Tables};
 use crate::{ClusterId, Opened, Options, codec, membership};
 
 /// Initial contents of a folder.
@@ -46,6 +46,7 @@ pub struct Folder {
     pub(crate) paths: Paths,
     pub(crate) lock: Arc<Lock>,
     pub(crate) faults: Faults,
+    /// `None` if the file is missing, or is damaged beside a mark that replaces it.
     pub(crate) format: Option<Format>,
     pub(crate) slots: Slots,
 }
@@ -109,7 +110,7 @@ impl Folder {
     }
 
     fn locked(paths: Paths, lock: Lock, faults: Faults) -> Result<Folder, OpenError> {
-        if paths.restoring().exists() {
+        if dir::exists(&paths.restoring())? {
             return Err(OpenError::RestoreUnfinished { folder: paths.root });
         }
         Folder::read(paths, lock, faults)
@@ -117,8 +118,12 @@ impl Folder {
 
     /// Determines from its files to whom the folder belongs.
     pub(crate) fn read(paths: Paths, lock: Lock, faults: Faults) -> Result<Folder, OpenError> {
-        let format = Format::load(&paths)?;
         let slots = Slots::read(&paths.mark())?;
+        let has_started = matches!(slots, Slots::Read { mark, .. } if mark.boot.0 > 0);
+        let format = match Format::load(&paths) {
+            Err(OpenError::FormatDamaged { .. }) if has_started => None,
+            loaded => loaded?,
+        };
         Ok(Folder {
             paths,
             lock: Arc::new(lock),
@@ -217,7 +222,7 @@ impl Folder {
         self.make_wal(beginning)?;
         self.fault(Point::FormationWal)?;
         let room = Arc::new(Room::new(statvfs(&self.paths.root), None));
-        let tables = Tables::open(&self.paths.state(), &room, &self.faults, &self.lock)?;
+        let tables = Tables::open(&self.context(room))?;
         if let Some(tables) = tables {
             fill(&tables)?;
         }
@@ -289,17 +294,27 @@ impl Folder {
         }
     }
 
+    /// What the tables of this folder need.
+    pub(crate) fn context(&self, room: Arc<Room>) -> Context {
+        Context {
+            paths: self.paths.clone(),
+            room,
+            faults: self.faults.clone(),
+            lock: Arc::clone(&self.lock),
+        }
+    }
+
     /// Creates the log. It always contains a hard state and a base, so if one of them is missing later, the log is
     /// damaged.
     fn make_wal(&self, beginning: &Beginning) -> Result<(), StorageError> {
-        let wal = Wal::open(&self.paths.wal(), &self.lock)?;
+        let wal = Wal::open(&self.paths.wal(), &self.lock, false)?;
         let EntryId { term, index: commit } = beginning.last().id;
         let hard_state = HardState {
             term,
             vote: None,
             commit,
         };
-        wal.commit(WalChange {
+        wal.commit(&WalChange {
             entries: beginning.first.clone().into_iter().collect(),
             removed: Vec::new(),
             hard: Some(HardRecord {
@@ -353,10 +368,10 @@ fn founding_entry(configuration: &Configuration) -> Entry {
 /// Describes the data in the folder that an interrupted creation does not explain.
 pub(crate) fn data_in(paths: &Paths) -> Result<Option<String>, StorageError> {
     for (folder, name) in [(paths.wal(), "wal"), (paths.state(), "state")] {
-        if has_tables(&folder) {
+        if has_tables(&folder)? {
             return Ok(Some(format!("{name}/ has table files")));
         }
-        for journal in journals_in(&folder)? {
+        for (_, journal) in journal::journals(&folder)? {
             let content = journal::read_content(&journal)?;
             let mut more = false;
             let scan = journal::scan_items(&content, &mut |item| {
@@ -368,7 +383,7 @@ pub(crate) fn data_in(paths: &Paths) -> Result<Option<String>, StorageError> {
             }
         }
     }
-    let snapshots = std::fs::read_dir(paths.snapshots()).is_ok_and(|mut files| files.next().is_some());
+    let snapshots = !dir::list(&paths.snapshots())?.is_empty();
     Ok(snapshots.then(|| "snapshots/ has files".to_owned()))
 }
 
@@ -383,31 +398,13 @@ fn is_formation_item(item: &journal::Item<'_>) -> bool {
     }
 }
 
-fn journals_in(folder: &Path) -> Result<Vec<std::path::PathBuf>, StorageError> {
-    let Ok(entries) = std::fs::read_dir(folder) else {
-        return Ok(Vec::new());
-    };
-    let mut journals = Vec::new();
-    for entry in entries {
-        let path = entry
-            .map_err(|source| StorageError::file("cannot read", folder, source))?
-            .path();
-        if path.extension().is_some_and(|extension| extension == "jnl") {
-            journals.push(path);
+/// Returns whether any keyspace except fjall's own (number 0) has a table file.
+pub(crate) fn has_tables(database: &Path) -> Result<bool, StorageError> {
+    for keyspace in dir::list(&database.join("keyspaces"))? {
+        let is_ours = dir::file_number(&keyspace).is_some_and(|number| number > 0);
+        if is_ours && dir::is_folder(&keyspace)? && !dir::list(&keyspace.join("tables"))?.is_empty() {
+            return Ok(true);
         }
     }
-    Ok(journals)
-}
-
-/// Returns whether any keyspace except fjall's own (number 0) has a table file.
-fn has_tables(database: &Path) -> bool {
-    let Ok(keyspaces) = std::fs::read_dir(database.join("keyspaces")) else {
-        return false;
-    };
-    keyspaces
-        .flatten()
-        .filter(|keyspace| keyspace.file_name() != "0")
-        .any(|keyspace| {
-            std::fs::read_dir(keyspace.path().join("tables")).is_ok_and(|mut tables| tables.next().is_some())
-        })
+    Ok(false)
 }

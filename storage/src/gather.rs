@@ -38,6 +38,13 @@ const ALL: usize = usize::MAX;
 /// A key and its new value; `None` for a removed row.
 pub(crate) type RowChange = (Bytes, Option<Bytes>);
 
+/// Complete keys from `start` on and below `end`. With an end, they are all in the table of `start`.
+#[derive(Clone, Debug)]
+pub(crate) struct KeyRange {
+    pub(crate) start: Bytes,
+    pub(crate) end: Option<Bytes>,
+}
+
 /// Rows written by consecutive commits.
 #[derive(Debug, Default)]
 pub(crate) struct Gather {
@@ -137,10 +144,10 @@ impl Rows {
         Some(self.rows[number].value(&self.values))
     }
 
-    /// The changes of those keys of a scanned table that begin with `prefix`, among the first `count` rows.
-    fn with_prefix(&self, keys: &BTreeSet<Bytes>, prefix: &[u8], count: usize) -> Vec<RowChange> {
-        keys.range::<[u8], _>((Bound::Included(prefix), Bound::Unbounded))
-            .take_while(|key| key.starts_with(prefix))
+    /// The changes of those keys of a scanned table that lie in a range, among the first `count` rows.
+    fn in_range(&self, keys: &BTreeSet<Bytes>, start: &[u8], end: &[u8], count: usize) -> Vec<RowChange> {
+        keys.range::<[u8], _>((Bound::Included(start), Bound::Unbounded))
+            .take_while(|key| key.as_ref() < end)
             .filter_map(|key| Some((key.clone(), self.get(key, count)?)))
             .collect()
     }
@@ -185,9 +192,20 @@ impl Gather {
         self.read().get(key, ALL)
     }
 
-    /// The changes of keys that begin with `prefix`, ascending. An empty prefix returns all.
-    pub(crate) fn with_prefix(&self, prefix: &[u8]) -> Vec<RowChange> {
-        self.with_prefix_among(prefix, ALL)
+    /// The changes of the keys in a range, ascending.
+    pub(crate) fn in_range(&self, range: &KeyRange) -> Vec<RowChange> {
+        self.in_range_among(range, ALL)
+    }
+
+    /// Up to `most` keys, chosen at random, and the number of all keys.
+    pub(crate) fn sample(&self, most: usize) -> (Vec<Bytes>, usize) {
+        let rows = self.read();
+        let key = |number: &usize| Bytes::copy_from_slice(rows.rows[*number].key(&rows.keys));
+        // The hash is secret, so the order of the table has nothing to do with the keys.
+        (
+            rows.newest.iter().take(most).map(key).collect(),
+            rows.newest.len(),
+        )
     }
 
     /// All changes, ascending.
@@ -195,13 +213,13 @@ impl Gather {
         self.all_among(ALL)
     }
 
-    fn with_prefix_among(&self, prefix: &[u8], count: usize) -> Vec<RowChange> {
-        let Some(&table) = prefix.first() else {
-            return self.all_among(count).collect();
+    fn in_range_among(&self, KeyRange { start, end }: &KeyRange, count: usize) -> Vec<RowChange> {
+        let (Some(&table), Some(end)) = (start.first(), end) else {
+            return self.all_among(count).filter(|(key, _)| key >= start).collect();
         };
         let rows = self.read();
         if let Some(keys) = rows.ordered.get(&table) {
-            return rows.with_prefix(keys, prefix, count);
+            return rows.in_range(keys, start, end, count);
         }
         drop(rows);
         let mut rows = self.write();
@@ -210,7 +228,7 @@ impl Gather {
             .map(|row| row.key(&rows.keys))
             .filter(|key| key[0] == table);
         let keys: BTreeSet<Bytes> = of_table.map(Bytes::copy_from_slice).collect();
-        let found = rows.with_prefix(&keys, prefix, count);
+        let found = rows.in_range(&keys, start, end, count);
         rows.ordered.insert(table, keys);
         found
     }
@@ -270,9 +288,9 @@ impl GatherView {
         self.bytes
     }
 
-    /// As [`Gather::with_prefix`].
-    pub(crate) fn with_prefix(&self, prefix: &[u8]) -> Vec<RowChange> {
-        self.gather.with_prefix_among(prefix, self.count)
+    /// As [`Gather::in_range`].
+    pub(crate) fn in_range(&self, range: &KeyRange) -> Vec<RowChange> {
+        self.gather.in_range_among(range, self.count)
     }
 }
 
@@ -297,6 +315,13 @@ mod tests {
 
     fn key(table: u8, number: u8) -> Bytes {
         Bytes::copy_from_slice(&[table, number])
+    }
+
+    fn range(start: u8, end: Option<u8>) -> KeyRange {
+        KeyRange {
+            start: vec![start].into(),
+            end: end.map(|end| vec![end].into()),
+        }
     }
 
     /// Views, scans and lookups after random changes agree with a plain map of each moment.
@@ -332,9 +357,17 @@ mod tests {
                 }
                 for (view, was) in &views {
                     let all: Vec<_> = was.clone().into_iter().collect();
-                    assert_eq!(view.with_prefix(&[]), all, "seed {seed}, commit {commit}");
+                    assert_eq!(
+                        view.in_range(&range(1, None)),
+                        all,
+                        "seed {seed}, commit {commit}"
+                    );
                     let table: Vec<_> = all.into_iter().filter(|(key, _)| key[0] == 2).collect();
-                    assert_eq!(view.with_prefix(&[2]), table, "seed {seed}, commit {commit}");
+                    assert_eq!(
+                        view.in_range(&range(2, Some(3))),
+                        table,
+                        "seed {seed}, commit {commit}"
+                    );
                     let probe = key(1, next(12) as u8);
                     assert_eq!(view.get(&probe), was.get(&probe).cloned(), "seed {seed}");
                 }

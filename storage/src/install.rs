@@ -28,8 +28,8 @@ impl Tables {
         if self.applied() == point && !unfinished {
             return Ok(point);
         }
-        file.verify()?;
         self.check_install(file.meta().size_bytes)?;
+        file.verify()?;
         self.sync()?;
         let store = self.store();
         store.fault(Point::InstallBegun)?;
@@ -42,7 +42,11 @@ impl Tables {
             next_there: None,
             is_over: false,
         };
-        store.write_run(point, marker.into_iter().chain(difference))?;
+        store.write_run(
+            point,
+            file.meta().size_bytes,
+            marker.into_iter().chain(difference),
+        )?;
         store.installed(point);
         store.fault(Point::InstallDone)?;
         Ok(point)
@@ -56,10 +60,10 @@ impl Tables {
         self.store().room.check_snapshot(size_bytes)
     }
 
-    /// The log position of a snapshot whose installation was interrupted. Earlier versions replaced the rows in many
+    /// The log position of a snapshot whose installation was interrupted. Version 0.1 replaced the rows in many
     /// steps and marked the tables during that time.
     pub(crate) fn installing(&self) -> Result<Option<LogBase>, StorageError> {
-        let value = self.store().data.get(INSTALLING_KEY);
+        let value = self.store().tree.keyspace.get(INSTALLING_KEY);
         let Some(value) = value.map_err(|source| self.store().error(source))? else {
             return Ok(None);
         };
@@ -149,12 +153,12 @@ mod journaled {
 
         fn write_rows(&self, rows: Vec<RowChange>) -> Result<(), StorageError> {
             let store = self.store();
-            let mut batch = fjall::OwnedWriteBatch::with_capacity(store.db.clone(), rows.len())
+            let mut batch = fjall::OwnedWriteBatch::with_capacity(store.tree.db.clone(), rows.len())
                 .durability(Some(PersistMode::Buffer));
             for (key, value) in rows {
                 match value {
-                    Some(value) => batch.insert(&store.data, key, value),
-                    None => batch.remove(&store.data, key),
+                    Some(value) => batch.insert(&store.tree.keyspace, key, value),
+                    None => batch.remove(&store.tree.keyspace, key),
                 }
             }
             batch.commit().map_err(|source| store.error(source))

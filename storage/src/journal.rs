@@ -24,7 +24,7 @@
 //! journal, and the rest is restored from the log. Older journals were synced, so a bad batch in them is damage, and so
 //! is a wrong order of intact batches.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
@@ -109,26 +109,24 @@ pub fn scan(bytes: &[u8]) -> Scan {
 
 /// Like [`scan`]. Calls `on_item` with the operations of every intact batch before the first bad one.
 pub fn scan_items<'a>(bytes: &'a [u8], on_item: &mut dyn FnMut(Item<'a>)) -> Scan {
-    let mut scan = Scan::default();
-    let mut position = 0;
+    scan_on(Scan::default(), bytes, on_item)
+}
+
+/// Continues a scan with the bytes that follow its intact batches.
+fn scan_on<'a>(mut scan: Scan, bytes: &'a [u8], on_item: &mut dyn FnMut(Item<'a>)) -> Scan {
+    let (start, mut position) = (scan.valid_bytes, 0);
     loop {
         let rest = bytes.get(position..).unwrap_or_default();
         let content = content_length(rest);
         if content == 0 {
             return scan;
         }
-        let last = scan.sequences.map(|(_, last)| last);
-        match parse_batch(rest, last) {
+        match parse_batch(rest, scan.last_sequence()) {
             Ok(batch) => {
                 let items = rest.get(batch.items.clone()).unwrap_or_default();
                 walk_items(items, on_item);
                 position += batch.length;
-                scan.batches += 1;
-                scan.valid_bytes = position as u64;
-                scan.sequences = Some((
-                    scan.sequences.map_or(batch.sequence, |(first, _)| first),
-                    batch.sequence,
-                ));
+                scan.add(&batch);
             }
             Err(reason) => {
                 let content = rest
@@ -139,11 +137,52 @@ pub fn scan_items<'a>(bytes: &'a [u8], on_item: &mut dyn FnMut(Item<'a>)) -> Sca
                     reason,
                     batches_after: batches_in(rest.get(..content).unwrap_or_default()),
                     is_out_of_order: parse_batch(rest, None).is_ok(),
-                    ends_at: (position + content) as u64,
+                    ends_at: start + (position + content) as u64,
                 });
                 return scan;
             }
         }
+    }
+}
+
+/// Scans a journal file. Only one batch is in memory at a time, or everything from the first bad one on.
+fn scan_file(path: &Path) -> Result<Scan, StorageError> {
+    let error = |source| StorageError::file("cannot read", path, source);
+    let file = File::open(path).map_err(error)?;
+    let (mut scan, mut rest) = (Scan::default(), Vec::new());
+    let mut take = |bytes: &[u8], position: u64| {
+        append_content(&mut rest, bytes, position - scan.valid_bytes);
+        let mut used = 0;
+        while let Ok(batch) = parse_batch(rest.get(used..).unwrap_or_default(), scan.last_sequence()) {
+            used += batch.length;
+            scan.add(&batch);
+        }
+        rest.drain(..used);
+        Ok(())
+    };
+    for_each_piece(&file, &mut take).map_err(error)?;
+    Ok(scan_on(scan, &rest, &mut |_| {}))
+}
+
+impl Scan {
+    fn last_sequence(&self) -> Option<u64> {
+        self.sequences.map(|(_, last)| last)
+    }
+
+    fn add(&mut self, batch: &ParsedBatch) {
+        self.batches += 1;
+        self.valid_bytes += batch.length as u64;
+        let first = self.sequences.map_or(batch.sequence, |(first, _)| first);
+        self.sequences = Some((first, batch.sequence));
+    }
+}
+
+/// Appends a piece of a file that begins at `position` of `content`, without the zeros at its end.
+fn append_content(content: &mut Vec<u8>, bytes: &[u8], position: u64) {
+    if let Some(last) = bytes.iter().rposition(|byte| *byte != 0) {
+        // Does not truncate: the position is within the file, whose contents fit into memory.
+        content.resize(position as usize, 0);
+        content.extend_from_slice(bytes.get(..=last).unwrap_or_default());
     }
 }
 
@@ -321,11 +360,7 @@ pub(crate) fn read_content(path: &Path) -> Result<Vec<u8>, StorageError> {
     let file = File::open(path).map_err(error)?;
     let mut content = Vec::new();
     let mut keep = |bytes: &[u8], position: u64| {
-        if let Some(last) = bytes.iter().rposition(|byte| *byte != 0) {
-            // Does not truncate: the position is within the file, whose contents fit into memory.
-            content.resize(position as usize, 0);
-            content.extend_from_slice(bytes.get(..=last).unwrap_or_default());
-        }
+        append_content(&mut content, bytes, position);
         Ok(())
     };
     for_each_piece(&file, &mut keep).map_err(error)?;
@@ -438,12 +473,14 @@ impl FolderScan {
 /// A folder or file that cannot be read.
 pub fn scan_folder(folder: &Path, database: Database) -> Result<FolderScan, StorageError> {
     let mut result = FolderScan::default();
-    let journals = journals(folder, &mut result)?;
+    let journals = journals(folder)?;
+    if journals.is_empty() && database == Database::Wal {
+        result.missing.push("no journal is there".to_owned());
+    }
     let newest = journals.last().map(|(number, _)| *number);
     let mut before: Option<(u64, Option<u64>)> = None;
     for (number, path) in journals {
-        let content = read_content(&path)?;
-        let mut scan = scan(&content);
+        let mut scan = scan_file(&path)?;
         if let Some((number_before, sequence_before)) = before {
             if number != number_before + 1 {
                 result.missing.push(format!(
@@ -453,7 +490,7 @@ pub fn scan_folder(folder: &Path, database: Database) -> Result<FolderScan, Stor
             if let (Some(last), Some((first, _))) = (sequence_before, scan.sequences)
                 && !is_next_sequence(first, Some(last))
             {
-                let ends_at = content.len() as u64;
+                let ends_at = scan.bad.as_ref().map_or(scan.valid_bytes, |bad| bad.ends_at);
                 // These batches are intact, so they were written completely and are not torn.
                 let batches_after = scan.batches;
                 let reason = "its sequence numbers do not follow those of the journal before";
@@ -485,39 +522,22 @@ pub fn scan_folder(folder: &Path, database: Database) -> Result<FolderScan, Stor
                 result.damaged.push(cut)
             }
         }
-        let sequence = scan
-            .sequences
-            .map(|(_, last)| last)
-            .or(before.and_then(|(_, last)| last));
+        let sequence = scan.last_sequence().or(before.and_then(|(_, last)| last));
         before = Some((number, sequence));
     }
     Ok(result)
 }
 
+/// The number in the name of a journal; `None` for any other file.
+pub(crate) fn number(path: &Path) -> Option<u64> {
+    dir::number(path.file_name()?.to_str()?.strip_suffix(".jnl")?)
+}
+
 /// The journals by number, ascending.
-fn journals(folder: &Path, result: &mut FolderScan) -> Result<Vec<(u64, PathBuf)>, StorageError> {
-    let error = |source| StorageError::file("cannot read", folder, source);
-    let mut journals = Vec::new();
-    for entry in fs::read_dir(folder).map_err(error)? {
-        let path = entry.map_err(error)?.path();
-        if path.extension().is_none_or(|extension| extension != "jnl") {
-            continue;
-        }
-        let number = path
-            .file_stem()
-            .and_then(|stem| stem.to_str())
-            .and_then(|stem| stem.parse().ok());
-        match number {
-            Some(number) => journals.push((number, path)),
-            None => result
-                .missing
-                .push(format!("{} is not the name of a journal", path.display())),
-        }
-    }
+pub(crate) fn journals(folder: &Path) -> Result<Vec<(u64, PathBuf)>, StorageError> {
+    let numbered = |path: PathBuf| Some((number(&path)?, path));
+    let mut journals: Vec<_> = dir::list(folder)?.into_iter().filter_map(numbered).collect();
     journals.sort();
-    if journals.is_empty() {
-        result.missing.push("no journal is there".to_owned());
-    }
     Ok(journals)
 }
 
@@ -528,7 +548,7 @@ fn journals(folder: &Path, result: &mut FolderScan) -> Result<Vec<(u64, PathBuf)
 /// Writing them again marks the pages as dirty, so that the sync reports whether they reach the disk. Older journals
 /// need no such treatment, because they were synced before the next one was created.
 pub(crate) fn write_again(folder: &Path, faults: &Faults) -> Result<(), StorageError> {
-    let Some((_, path)) = journals(folder, &mut FolderScan::default())?.pop() else {
+    let Some((_, path)) = journals(folder)?.pop() else {
         return Ok(());
     };
     let error = |source| StorageError::file("cannot write", &path, source);
@@ -560,19 +580,26 @@ pub(crate) fn apply_cut(
     let journal = cut.path.file_name().unwrap_or_default().to_string_lossy();
     let from = if whole { 0 } else { cut.offset as usize };
     let end = (cut.ends_at as usize).min(content.len());
-    let copy = dir::aside_path(paths, &format!("{database}-{journal}-from-{from}"))?;
-    dir::replace_file(
-        &copy,
-        content.get(from..end).unwrap_or_default(),
-        &Faults::default(),
-    )?;
+    let name = format!("{database}-{journal}-from-{from}");
+    let copied = dir::aside_path(paths, &name).and_then(|copy| {
+        dir::write_whole_file(&copy, content.get(from..end).unwrap_or_default())?;
+        Ok(copy)
+    });
+    let copy = match copied {
+        // A write that was never acknowledged is not worth a node that cannot start on its full volume.
+        Err(error) if error.is_full() && !whole => paths.aside().join(name),
+        copied => copied?,
+    };
+    truncate(cut, faults)?;
+    Ok(copy)
+}
+
+/// Truncates a journal, and syncs the file and the folder.
+pub(crate) fn truncate(cut: &Cut, faults: &Faults) -> Result<(), StorageError> {
     let error = |source| StorageError::file("cannot cut", &cut.path, source);
     faults.at(Point::JournalCut).map_err(error)?;
     let file = File::options().write(true).open(&cut.path).map_err(error)?;
     file.set_len(cut.offset).map_err(error)?;
     file.sync_all().map_err(error)?;
-    if let Some(folder) = cut.path.parent() {
-        dir::sync_folder(folder)?;
-    }
-    Ok(copy)
+    cut.path.parent().map_or(Ok(()), dir::sync_folder)
 }

@@ -11,10 +11,11 @@
 //! | `snapshots/` | the newest snapshot | before the file gets its final name |
 //! | `naming` | upper limit of the stamps that the registry has used | replaced as a whole, synced |
 //! | `instances` | records that this node wrote last in its registry | never synced, may be lost |
-//! | `ballast` | 4 MiB without content, released when the volume is full | never synced |
+//! | `ballast` | 4 MiB without content, released in slices when the volume is full | never synced |
 //! | `starts` | newest boot of each member, to recognise an older copy of a folder | replaced as a whole |
 //! | `errand`, `errand.answer` | request of a command on this machine, and its answer | removed when read |
 //! | `restoring` | exists while a backup is being restored | until the restore has ended |
+//! | `wal.new`, `leftover-*` | work of a start that is under way | removed when it ends |
 //! | `aside/` | files that could not be used; the server never deletes them | – |
 //!
 //! All functions block; this crate uses no async runtime. States of a data folder:
@@ -35,7 +36,9 @@
 //!   is always reported.
 //! * Known limit: the log above the mark (at most one second or 8 MiB) may be damaged on the disk after it was reported
 //!   as complete. If that happens to the last batch, it looks the same as a batch that was never complete.
-//! * A failed write or sync is final: the process writes nothing more.
+//! * A start deletes no data. An error of the operating system ends it, and is never taken for damage.
+//! * A write that fails because the volume is full is repeated when there is room. Any other failed write or sync is
+//!   final: the process writes nothing more.
 //!
 //! `docs/storage-format.md` describes the formats byte by byte.
 
@@ -50,6 +53,7 @@ mod ballast;
 mod cause;
 mod changes;
 pub mod codec;
+mod database;
 mod dir;
 mod error;
 pub mod fault;
@@ -59,9 +63,9 @@ mod frames;
 mod gather;
 mod hard_state;
 mod install;
+mod internals;
 pub mod journal;
 mod log;
-mod manifest;
 pub mod mark;
 mod membership;
 mod merge;
@@ -76,6 +80,7 @@ mod space;
 mod steady;
 mod store;
 mod table;
+mod verify;
 mod watermark;
 mod writer;
 
@@ -83,7 +88,7 @@ use std::fmt;
 use std::str::FromStr;
 
 pub use cause::DatabaseError;
-pub use dir::{FORMAT_VERSION, Format, Paths, write_whole_file};
+pub use dir::{FORMAT_VERSION, Format, Paths, read as read_whole_file, write_whole_file};
 pub use error::{OpenError, ReadError, StorageError};
 pub use finding::Finding;
 pub use folder::{Folder, Stage};
@@ -95,6 +100,7 @@ pub use snapshot::{SnapshotFile, Snapshots};
 pub use space::{NoRoom, RESERVE_BYTES, SpaceProbe, Volume, statvfs};
 pub use steady::SteadyFile;
 pub use table::{KEY_BYTES_MAX, Rows, Table, Tables, TablesBatch, TablesView};
+pub use verify::{Verdict, Verifier};
 pub use watermark::{Watermark, WatermarkFile};
 pub use writer::{Completion, LogWriter, SnapshotRefusal, WriterHandle};
 
@@ -126,6 +132,9 @@ pub struct Options {
     pub reserve_bytes: Option<u64>,
     /// Measures the free disk space. The default is [`statvfs`] of the data folder.
     pub space_probe: Option<SpaceProbe>,
+    /// Verify all tables of the state, and replace them if one is damaged. Without this, tables that can be opened are
+    /// only replaced if the log can rebuild them.
+    pub repairs_state: bool,
 }
 
 /// An open data folder, in one part for each owner. The folder stays locked until all parts are dropped.

@@ -48,8 +48,8 @@ pub(crate) fn store(
 }
 
 /// Reads the file. `None` if it is missing or damaged, which is acceptable for a copy.
-pub(crate) fn load(path: &Path) -> Option<Memberships> {
-    decode_file(&std::fs::read(path).ok()?)
+pub(crate) fn load(path: &Path) -> Result<Option<Memberships>, StorageError> {
+    Ok(dir::read(path)?.and_then(|bytes| decode_file(&bytes)))
 }
 
 fn encode_file(memberships: &[(Index, Configuration)]) -> Vec<u8> {

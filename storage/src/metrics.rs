@@ -73,6 +73,10 @@ pub struct WriterMetrics {
     pub free_bytes: AtomicU64,
     /// Bytes that must be freed until writes are accepted again; 0 if they are accepted.
     pub missing_bytes: AtomicU64,
+    /// While space is low: size of the rows that must be removed, because merges alone do not make enough room.
+    pub excess_bytes: AtomicU64,
+    /// The last log entry that `excess_bytes` takes into account; 0 until it is known. Read this first.
+    pub excess_index: AtomicU64,
     /// 1 after a failed write or sync.
     pub failed: AtomicU64,
     /// Last synced index.
@@ -93,6 +97,8 @@ impl WriterMetrics {
             mark_writes: AtomicU64::new(0),
             free_bytes: AtomicU64::new(0),
             missing_bytes: AtomicU64::new(0),
+            excess_bytes: AtomicU64::new(0),
+            excess_index: AtomicU64::new(0),
             failed: AtomicU64::new(0),
             durable_index: AtomicU64::new(0),
             first_index: AtomicU64::new(0),

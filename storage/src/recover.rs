@@ -1,83 +1,48 @@
-//! Repair of damaged data folders by the operator: `rnacos recover inspect | accept-loss | force-single`. The functions
-//! work on the folder of a stopped node and return a report. The caller must ask for confirmation before.
+//! Repair of damaged data folders by the operator: `rnacos recover inspect | accept-loss | put-back | force-single`. The
+//! functions work on the folder of a stopped node and return a report. The caller must ask for confirmation before.
+
+mod inspect;
+mod put_back;
+mod salvage;
 
 use std::fmt;
 use std::path::Path;
 
-use raft::{Boot, Configuration, Entry, EntryId, EntryKind, HardState, Index, Member, NodeId};
+use raft::{Boot, Configuration, Entry, EntryId, EntryKind, HardState, Index, Member};
 
 use crate::dir::{self, FORMAT_VERSION, Format};
 use crate::error::OpenError;
 use crate::folder::Folder;
 use crate::hard_state::HardRecord;
-use crate::journal::{self, Database, FolderScan};
 use crate::log::{WalChange, base_of};
 use crate::mark::{Mark, Slots};
-use crate::membership::{self, Memberships};
 use crate::open::{self, Mode};
-use crate::{ClusterId, Finding, Opened, Options, Paths};
+use crate::{ClusterId, Finding, Opened, Options, Paths, Table, membership};
+pub use inspect::{Inspection, inspect};
+pub use put_back::{PutBack, put_back};
 
-/// Result of [`inspect`]. Its text says what would be lost.
-#[derive(Clone, Debug)]
-pub struct Inspection {
-    /// Contents of the FORMAT file, if it is readable.
-    pub format: Option<Format>,
-    /// Contents of the mark file.
-    pub slots: Slots,
-    /// Journals of the log.
-    pub log: FolderScan,
-    /// Journals of the state tables.
-    pub state: FolderScan,
-    /// Highest index in the readable journals of the log. Table files are not considered.
-    pub journal_last: Option<Index>,
-    /// The members according to the copy beside the log.
-    pub members: Vec<Member>,
-    /// Whether this node is the only voter.
-    pub lone: bool,
-}
-
-/// Inspects a folder. Changes nothing except its lock.
+/// Returns whether the folder can be started with all acknowledged data readable, so that there is no loss to accept. Opens
+/// the folder like a start, including its repairs.
 ///
 /// # Errors
-/// The folder is in use, unreadable, or belongs to a newer version.
-pub fn inspect(dir: impl AsRef<Path>) -> Result<Inspection, OpenError> {
-    let folder = Folder::open_to_look(dir)?;
-    let paths = &folder.paths;
-    let scan = |path: &Path, database| -> Result<FolderScan, OpenError> {
-        if !path.is_dir() {
-            let missing = vec!["the folder is missing".to_owned()];
-            return Ok(FolderScan {
-                missing,
-                ..FolderScan::default()
-            });
-        }
-        Ok(journal::scan_folder(path, database)?)
-    };
-    let log = scan(&paths.wal(), Database::Wal)?;
-    let state = scan(&paths.state(), Database::State)?;
-    let memberships = membership::load(&paths.members()).unwrap_or_default();
-    let node = folder.identity().map_or(NodeId(0), |(node, _, _)| node);
-    Ok(Inspection {
-        format: folder.format,
-        slots: folder.slots,
-        log,
-        state,
-        journal_last: last_in_journals(paths)?,
-        members: newest(&memberships)
-            .map(|it| it.members.values().cloned().collect())
-            .unwrap_or_default(),
-        lone: membership::is_lone(&memberships, node),
-    })
-}
-
-/// Returns whether the folder can be started without any loss of acknowledged data, so that there is no loss to accept.
-/// Opens the folder like a start, including the repairs after a crash.
-pub fn is_whole(dir: impl AsRef<Path>) -> bool {
+/// An error of the operating system, which says nothing about the data.
+pub fn is_whole(dir: impl AsRef<Path>) -> Result<bool, OpenError> {
     let opened = Folder::open(dir).and_then(|folder| match folder.stage()? {
         crate::Stage::Formed => folder.start(Options::default()).map(Some),
         _ => Ok(None),
     });
-    matches!(opened, Ok(Some(opened)) if opened.recovered.suspicion.is_none())
+    match opened {
+        Ok(Some(opened)) => Ok(opened.recovered.suspicion.is_none() && !has_lasting_damage(&opened)),
+        Err(OpenError::Storage(error)) if error.is_of_system() => Err(error.into()),
+        Err(error @ (OpenError::Io { .. } | OpenError::Locked { .. })) => Err(error),
+        Ok(None) | Err(_) => Ok(false),
+    }
+}
+
+/// Whether a state table is damaged, and no other voter can repair it.
+fn has_lasting_damage(opened: &Opened) -> bool {
+    membership::is_lone(&opened.recovered.configurations, opened.identity.id)
+        && !opened.tables.verifier().confirm().state.is_empty()
 }
 
 /// Result of [`accept_loss`] or [`force_single`].
@@ -98,15 +63,28 @@ pub struct Recovery {
 /// Accepts the loss of the missing data: truncates damaged journals and clears the suspicion. For the only node of a
 /// cluster, or for a member of a cluster in which too few nodes are without suspicion.
 ///
+/// If the only voter has a damaged state table, the readable rows become a new state. Only rows of the tables in `may_lose`
+/// are given up for this; each has a name for the report.
+///
 /// # Errors
-/// The folder is in use or belongs to a newer version; or the mark is lost and the node is a member of a larger
-/// cluster. In the latter case it does not know for whom it has voted, so it must be removed from the cluster and join
-/// again with an empty folder.
-pub fn accept_loss(dir: impl AsRef<Path>) -> Result<Recovery, OpenError> {
-    if let Some(report) = free_unknown_data(dir.as_ref())? {
+/// The folder is in use or belongs to a newer version, or rows of another table are unreadable.
+pub fn accept_loss(dir: impl AsRef<Path>, may_lose: &[(Table, &'static str)]) -> Result<Recovery, OpenError> {
+    let dir = dir.as_ref();
+    if let Some(report) = free_unknown_data(dir)? {
         return Ok(report);
     }
-    let (opened, synced_before) = repair(dir)?;
+    let (mut opened, synced_before) = repair(dir)?;
+    if has_lasting_damage(&opened) {
+        let mut findings = std::mem::take(&mut opened.findings);
+        findings.extend(salvage::make_snapshot(&opened, may_lose)?);
+        drop(opened);
+        let options = Options {
+            repairs_state: true,
+            ..Options::default()
+        };
+        opened = open::open(Folder::open(dir)?, options, Mode::AcceptLoss)?;
+        opened.findings.splice(..0, findings);
+    }
     Ok(report(&opened, synced_before))
 }
 
@@ -227,7 +205,7 @@ fn write_forced(
     };
     state.mark.write_both(mark)?;
     state.memberships.push((entry.id.index, configuration));
-    state.wal.commit(WalChange {
+    state.wal.commit(&WalChange {
         entries: vec![entry],
         hard: Some(HardRecord {
             hard_state,
@@ -275,29 +253,6 @@ fn report(opened: &Opened, synced_before: Option<Index>) -> Recovery {
     }
 }
 
-fn newest(memberships: &Memberships) -> Option<&Configuration> {
-    memberships.last().map(|(_, configuration)| configuration)
-}
-
-fn last_in_journals(paths: &Paths) -> Result<Option<Index>, OpenError> {
-    let Ok(entries) = std::fs::read_dir(paths.wal()) else {
-        return Ok(None);
-    };
-    let mut last = None;
-    for path in entries.flatten().map(|entry| entry.path()) {
-        if path.extension().is_none_or(|extension| extension != "jnl") {
-            continue;
-        }
-        let content = journal::read_content(&path)?;
-        journal::scan_items(&content, &mut |item| {
-            if let (Ok(key), false) = (<[u8; 8]>::try_from(item.key), item.removed) {
-                last = last.max(Some(Index(u64::from_be_bytes(key))));
-            }
-        });
-    }
-    Ok(last)
-}
-
 impl fmt::Display for Recovery {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for finding in &self.findings {
@@ -316,82 +271,4 @@ impl fmt::Display for Recovery {
             self.last.index, self.last.term, self.applied
         )
     }
-}
-
-impl fmt::Display for Inspection {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.format {
-            Some(format) => writeln!(
-                f,
-                "folder: format {}, node {}, cluster {}",
-                format.version, format.node_id, format.cluster_id
-            )?,
-            None => writeln!(f, "folder: the FORMAT file is missing")?,
-        }
-        match &self.slots {
-            Slots::Missing => writeln!(f, "mark: missing; votes and acknowledgements are forgotten")?,
-            Slots::Lost => {
-                writeln!(
-                    f,
-                    "mark: both slots unreadable; votes and acknowledgements are forgotten"
-                )?;
-            }
-            Slots::Read { mark, one_bad, .. } => fmt_mark(f, mark, *one_bad)?,
-        }
-        let members: Vec<String> = self
-            .members
-            .iter()
-            .map(|member| format!("{} ({})", member.id, member.address))
-            .collect();
-        writeln!(
-            f,
-            "members: {}{}",
-            members.join(", "),
-            if self.lone {
-                "; this node is the only voter"
-            } else {
-                ""
-            }
-        )?;
-        if let Some(last) = self.journal_last {
-            writeln!(f, "log: its journals hold entries up to {last}")?;
-        }
-        fmt_scan(f, "log", &self.log)?;
-        fmt_scan(f, "state", &self.state)
-    }
-}
-
-fn fmt_mark(f: &mut fmt::Formatter<'_>, mark: &Mark, one_bad: bool) -> fmt::Result {
-    write!(
-        f,
-        "mark: boot {}, term {}, synced up to entry {} of term {}",
-        mark.boot, mark.term, mark.synced.id.index, mark.synced.id.term
-    )?;
-    if let Some(since) = mark.suspicion {
-        write!(
-            f,
-            "; SUSPECT since boot {since}: what was acknowledged may be missing"
-        )?;
-    }
-    writeln!(f, "{}", if one_bad { "; one slot is unreadable" } else { "" })
-}
-
-fn fmt_scan(f: &mut fmt::Formatter<'_>, name: &str, scan: &FolderScan) -> fmt::Result {
-    writeln!(f, "{name}: {} intact batches in its journals", scan.batches)?;
-    for cut in &scan.torn {
-        let bytes = cut.ends_at.saturating_sub(cut.offset);
-        writeln!(
-            f,
-            "{name}: {} ends in an unfinished write of {bytes} bytes; it is cut at the next start",
-            cut.path.display()
-        )?;
-    }
-    if scan.is_damaged() {
-        writeln!(
-            f,
-            "{name}: DAMAGED: {}; everything behind the damage would be lost",
-            scan.describe()
-        )?;
-    }
-    Ok(())
 }

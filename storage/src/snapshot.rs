@@ -4,7 +4,7 @@
 //! name is complete. It consists of a header, blocks that are chained by crc32, and a trailer (see
 //! docs/storage-format.md). Its name contains the crc32 of the whole file.
 //!
-//! Only the newest snapshot is kept. A transfer keeps its file open, so it can continue after the file was deleted.
+//! Only the newest snapshot is kept, and only while the log continues from it. A transfer of any other one starts again.
 
 mod stream;
 
@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use raft::{ChunkWrite, Configuration, LogBase, SnapshotMeta};
+use raft::{ChunkWrite, Configuration, Index, LogBase, SnapshotMeta};
 
 use crate::dir;
 use crate::error::StorageError;
@@ -37,8 +37,12 @@ const LOOK_BYTES: u64 = 16 << 20;
 /// Size of a row in a snapshot besides key and value.
 const ROW_OVERHEAD_BYTES: usize = 8;
 
-/// Maximum number of snapshots kept open for transfers.
-const OPEN_MAX: usize = 4;
+/// Names of the files that are being written.
+const MAKING: &str = "making.tmp";
+const RECEIVING: &str = "receiving.tmp";
+
+/// Takes the complete key and the value of a row.
+pub(crate) type PutRow<'a> = dyn FnMut(&[u8], &[u8]) -> Result<(), StorageError> + 'a;
 
 /// The snapshots of a folder. Clones share them.
 #[derive(Clone)]
@@ -54,8 +58,8 @@ struct Inner {
 #[derive(Default)]
 struct State {
     latest: Option<SnapshotFile>,
-    /// Files being transferred, newest first. They were verified when they were opened.
-    open: Vec<SnapshotFile>,
+    /// The snapshot that was verified for a transfer.
+    verified: Option<SnapshotMeta>,
 }
 
 impl Snapshots {
@@ -74,7 +78,7 @@ impl Snapshots {
             let path = entry.map_err(error)?.path();
             match path.extension().and_then(|extension| extension.to_str()) {
                 // An unfinished file, which is useless.
-                Some("tmp") => fs::remove_file(&path).map_err(error)?,
+                Some("tmp") if path.ends_with(MAKING) || path.ends_with(RECEIVING) => dir::remove(&path)?,
                 Some("snapshot") => match SnapshotFile::open(&path) {
                     Ok(file) => files.push(file),
                     Err(StorageError::SnapshotDamaged { .. }) => damaged.push(path),
@@ -91,7 +95,7 @@ impl Snapshots {
         }
         let state = State {
             latest,
-            open: Vec::new(),
+            verified: None,
         };
         let inner = Inner {
             folder: folder.to_owned(),
@@ -136,8 +140,21 @@ impl Snapshots {
             return Ok(meta);
         }
         self.find_room(view)?;
-        let tmp = self.0.folder.join("making.tmp");
-        let made = self.write(&tmp, view, configuration);
+        self.make_of(point, configuration, |put| {
+            let mut rows = view.rows_from_first_table();
+            rows.try_for_each(|row| row.and_then(|(key, value)| put(&key, &value)))
+        })
+    }
+
+    /// Writes a snapshot with the rows that `fill` gives to its argument: ascending, and with complete keys.
+    pub(crate) fn make_of<E: From<StorageError>>(
+        &self,
+        point: LogBase,
+        configuration: &Configuration,
+        fill: impl FnOnce(&mut PutRow<'_>) -> Result<(), E>,
+    ) -> Result<SnapshotMeta, E> {
+        let tmp = self.0.folder.join(MAKING);
+        let made = self.write(&tmp, point, configuration, fill);
         if made.is_err() {
             remove_unfinished(&tmp);
         }
@@ -167,29 +184,28 @@ impl Snapshots {
         self.0.room.check_snapshot(needed_bytes)
     }
 
-    fn write(
+    fn write<E: From<StorageError>>(
         &self,
         tmp: &Path,
-        view: &TablesView,
+        point: LogBase,
         configuration: &Configuration,
-    ) -> Result<SnapshotMeta, StorageError> {
-        let point = view.applied();
+        fill: impl FnOnce(&mut PutRow<'_>) -> Result<(), E>,
+    ) -> Result<SnapshotMeta, E> {
         let error = |source| StorageError::file("cannot write", tmp, source);
         self.fault(Point::SnapshotWrite)?;
         let out = SteadyFile::new(File::create(tmp).map_err(error)?);
         let out = BufWriter::with_capacity(BLOCK_BYTES, out);
         let mut writer = SnapshotWriter::new(out, point, configuration).map_err(error)?;
         let mut unlooked_bytes = 0;
-        for row in view.rows_from_first_table() {
-            let (key, value) = row?;
+        fill(&mut |key, value| {
             unlooked_bytes += (key.len() + value.len()) as u64;
             if unlooked_bytes >= LOOK_BYTES {
                 // Other parts of the server write to the disk as well.
                 self.0.room.check_snapshot(LOOK_BYTES)?;
                 unlooked_bytes = 0;
             }
-            writer.row(&key, &value).map_err(error)?;
-        }
+            writer.row(key, value).map_err(error)
+        })?;
         let (out, size_bytes, file_checksum) = writer.finish().map_err(error)?;
         let out = out.into_inner().map_err(|failed| error(failed.into_error()))?;
         let file = out.into_file();
@@ -228,28 +244,30 @@ impl Snapshots {
     }
 
     fn open_for_transfer(&self, meta: &SnapshotMeta) -> Result<Option<SnapshotFile>, StorageError> {
-        let (known, file) = {
-            let state = self.state();
-            let open = state.open.iter().find(|file| file.meta == *meta).cloned();
-            (open, state.latest.clone().filter(|file| file.meta == *meta))
+        let Some(file) = self.file(meta) else {
+            return Ok(None);
         };
-        if known.is_some() {
-            return Ok(known);
+        if self.state().verified.as_ref() == Some(meta) {
+            return Ok(Some(file));
         }
-        let Some(file) = file else { return Ok(None) };
-        match file.verify() {
-            Ok(()) => {
-                let mut state = self.state();
-                state.open.insert(0, file.clone());
-                state.open.truncate(OPEN_MAX);
-                Ok(Some(file))
-            }
-            Err(StorageError::SnapshotDamaged { path, reason }) => {
-                tracing::error!(path = %path.display(), reason, "a snapshot file is damaged; a new one is made");
-                self.state().latest = None;
-                Ok(None)
-            }
-            Err(error) => Err(error),
+        if !file.is_intact()? {
+            tracing::error!(path = %file.path.display(), "a snapshot file is damaged; a new one is made");
+            self.remove_if(|latest| latest == meta);
+            return Ok(None);
+        }
+        self.state().verified = Some(meta.clone());
+        Ok(Some(file))
+    }
+
+    /// Deletes the snapshot if the log begins later, after `base`. Neither a member nor a start can use it then.
+    pub(crate) fn remove_before(&self, base: Index) {
+        self.remove_if(|latest| latest.last.index < base);
+    }
+
+    fn remove_if(&self, is_useless: impl FnOnce(&SnapshotMeta) -> bool) {
+        let useless = self.state().latest.take_if(|latest| is_useless(&latest.meta));
+        if let Some(useless) = useless {
+            remove_unfinished(&useless.path);
         }
     }
 
@@ -272,11 +290,11 @@ impl Snapshots {
                 .room
                 .check_snapshot(chunk.meta.size_bytes.saturating_mul(2))?;
             *receiver = Some(Receiver::create(
-                &self.0.folder.join("receiving.tmp"),
+                &self.0.folder.join(RECEIVING),
                 chunk.meta.clone(),
             )?);
         }
-        let path = self.0.folder.join("receiving.tmp");
+        let path = self.0.folder.join(RECEIVING);
         let Some(active) = receiver.as_mut().filter(|active| active.meta == chunk.meta) else {
             return Err(StorageError::SnapshotDamaged {
                 path,
@@ -551,6 +569,14 @@ impl SnapshotFile {
             });
         }
         Ok(())
+    }
+
+    /// Like [`SnapshotFile::verify`], but damage is no error.
+    pub(crate) fn is_intact(&self) -> Result<bool, StorageError> {
+        match self.verify() {
+            Err(StorageError::SnapshotDamaged { .. }) => Ok(false),
+            verified => verified.map(|()| true),
+        }
     }
 
     /// The rows, ascending. Each block is verified before its rows are given out.

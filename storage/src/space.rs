@@ -4,12 +4,13 @@
 //! so there must always be enough for one. If the remaining free space is below the reserve, the core refuses
 //! proposals, and followers neither append nor acknowledge entries. Below a quarter of the reserve, nothing is
 //! accepted. A level ends when the free space reaches 1.25 times its threshold, so that it does not change back and
-//! forth. If a write nevertheless fails for lack of space, it is treated like any other failed write.
+//! forth. Another program can still fill the volume between a check and a write. The write is then repeated later.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 use raft::Space;
 
@@ -18,6 +19,9 @@ pub const RESERVE_BYTES: u64 = 512 << 20;
 
 /// For volumes smaller than this, the default reserve is a tenth of their size.
 const SMALL_VOLUME_BYTES: u64 = 5 << 30;
+
+/// For this long after a write has filled the volume, other failed writes are taken to have the same cause.
+const FULL_FOR: Duration = Duration::from_secs(10);
 
 /// Size of a volume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,6 +70,8 @@ pub(crate) struct Room {
     is_short: AtomicBool,
     /// Free bytes when the volume was last checked; 0 before.
     free_bytes: AtomicU64,
+    /// When a write last failed for lack of space.
+    full_at: Mutex<Option<Instant>>,
 }
 
 /// Space that merges need before they free any.
@@ -113,9 +119,15 @@ impl Merges {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Look {
     free_bytes: u64,
-    /// Free bytes minus the size written by the next merge.
-    spare_bytes: u64,
+    /// Size written by the next merge, and by what is still in memory.
+    needed_bytes: u64,
     reserve_bytes: u64,
+}
+
+impl Look {
+    fn spare_bytes(self) -> u64 {
+        self.free_bytes.saturating_sub(self.needed_bytes)
+    }
 }
 
 impl Room {
@@ -126,6 +138,7 @@ impl Room {
             merges: Mutex::default(),
             is_short: AtomicBool::new(false),
             free_bytes: AtomicU64::new(0),
+            full_at: Mutex::new(None),
         }
     }
 
@@ -145,7 +158,7 @@ impl Room {
 
     /// Checks whether there is space for a snapshot, or for the rows it contains, besides the next merge.
     pub(crate) fn check_snapshot(&self, bytes: u64) -> Result<(), NoRoom> {
-        self.check(bytes, |look, _| (look.spare_bytes, look.reserve_bytes / 2))
+        self.check(bytes, |look, _| (look.spare_bytes(), look.reserve_bytes / 2))
     }
 
     /// If the free space cannot be determined, nothing is refused. The write will then report the problem with the
@@ -164,6 +177,17 @@ impl Room {
             needed_bytes,
             free_bytes: free_bytes.saturating_sub(kept_bytes),
         })
+    }
+
+    /// A write has failed for lack of space. Its files will be deleted, and the volume then no longer looks full.
+    pub(crate) fn note_full(&self) {
+        *self.full_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+    }
+
+    /// Whether a lack of space explains why a write of this size has failed.
+    pub(crate) fn explains_failure(&self, bytes: u64) -> bool {
+        let full_at = *self.full_at.lock().unwrap_or_else(PoisonError::into_inner);
+        full_at.is_some_and(|at| at.elapsed() < FULL_FOR) || self.is_short() || self.check_run(bytes).is_err()
     }
 
     pub(crate) fn is_merging(&self) -> bool {
@@ -217,7 +241,7 @@ impl Room {
         let due_bytes = merges.due_bytes.saturating_sub(merges.written_bytes(free_bytes));
         Some(Look {
             free_bytes,
-            spare_bytes: free_bytes.saturating_sub(due_bytes.saturating_add(pending_bytes)),
+            needed_bytes: due_bytes.saturating_add(pending_bytes),
             reserve_bytes: self.reserve(volume),
         })
     }
@@ -250,6 +274,16 @@ pub struct NoRoom {
     pub free_bytes: u64,
 }
 
+impl NoRoom {
+    /// Nothing can be written at present.
+    pub(crate) fn at_all(needed_bytes: u64) -> NoRoom {
+        NoRoom {
+            needed_bytes,
+            free_bytes: 0,
+        }
+    }
+}
+
 /// Determines the level. It is kept, because leaving a level needs more free space than entering it.
 pub(crate) struct SpaceWatch {
     room: Arc<Room>,
@@ -264,7 +298,7 @@ impl SpaceWatch {
             level: Space::Ample,
             seen: Look {
                 free_bytes: 0,
-                spare_bytes: 0,
+                needed_bytes: 0,
                 reserve_bytes: 0,
             },
         }
@@ -294,19 +328,39 @@ impl SpaceWatch {
         if self.level == Space::Ample {
             return 0;
         }
-        lift(self.seen.reserve_bytes).saturating_sub(self.seen.spare_bytes)
+        let wanted_bytes = lift(self.seen.reserve_bytes).saturating_add(self.seen.needed_bytes);
+        wanted_bytes.saturating_sub(self.seen.free_bytes)
+    }
+
+    /// Size of the rows that must be removed so that writes are accepted after the next merge. `live_bytes` of the
+    /// `tables_bytes` survive a merge. A removed row counts twice: it frees its space, and no merge needs space for it.
+    pub(crate) fn excess_bytes(&self, tables_bytes: u64, live_bytes: u64) -> u64 {
+        let Look {
+            free_bytes,
+            needed_bytes,
+            reserve_bytes,
+        } = self.seen;
+        let free_after = (free_bytes + tables_bytes).saturating_sub(live_bytes);
+        let needed_after = needed_bytes
+            .saturating_sub(tables_bytes)
+            .saturating_add(live_bytes);
+        let missing_after = lift(reserve_bytes)
+            .saturating_add(needed_after)
+            .saturating_sub(free_after);
+        let missing_for_merge = (live_bytes + reserve_bytes / 2).saturating_sub(free_bytes);
+        missing_after.div_ceil(2).max(missing_for_merge)
     }
 
     /// Free space below which writes are refused: the reserve plus the size written by the next merge.
     pub(crate) fn wanted_bytes(&self) -> u64 {
-        self.seen.reserve_bytes + (self.seen.free_bytes - self.seen.spare_bytes)
+        self.seen.reserve_bytes.saturating_add(self.seen.needed_bytes)
     }
 }
 
 /// The level after `level`. It only becomes critical when the volume is really almost full. At the low level there is
 /// still space for a merge, and deletions must be accepted.
 fn next_level(level: Space, seen: Look) -> Space {
-    let (free, spare, reserve) = (seen.free_bytes, seen.spare_bytes, seen.reserve_bytes);
+    let (free, spare, reserve) = (seen.free_bytes, seen.spare_bytes(), seen.reserve_bytes);
     let quarter = reserve / 4;
     match level {
         _ if free < quarter => Space::Critical,
@@ -327,7 +381,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn r23_levels_fall_at_the_reserve_and_lift_a_quarter_above() {
+    fn levels_fall_at_the_reserve_and_lift_a_quarter_above() {
         let steps = [
             (1_000, Space::Ample),
             (999, Space::Low),
@@ -359,7 +413,7 @@ mod tests {
     fn look(free_bytes: u64, spare_bytes: u64) -> Look {
         Look {
             free_bytes,
-            spare_bytes,
+            needed_bytes: free_bytes - spare_bytes,
             reserve_bytes: 1_000,
         }
     }
@@ -371,6 +425,21 @@ mod tests {
         assert_eq!(next_level(Space::Ample, look(50_000, 0)), Space::Low);
         assert_eq!(next_level(Space::Low, look(50_000, 1_250)), Space::Ample);
         assert_eq!(next_level(Space::Ample, look(249, 0)), Space::Critical);
+    }
+
+    #[test]
+    fn only_rows_that_no_merge_can_remove_are_in_excess() {
+        let room = Room::new(statvfs(Path::new(".")), None);
+        let mut watch = SpaceWatch::new(Arc::new(room));
+        watch.seen = look(2_900, 900);
+        assert_eq!(watch.excess_bytes(2_000, 300), 0, "the merge alone makes room");
+        assert_eq!(watch.excess_bytes(2_000, 2_000), 175);
+        watch.seen.free_bytes = 600;
+        assert_eq!(
+            watch.excess_bytes(2_000, 2_000),
+            1_900,
+            "the merge itself must fit"
+        );
     }
 
     /// Bytes already written by a merge are no longer free and must not be subtracted twice.
@@ -389,7 +458,7 @@ mod tests {
         let mut watch = SpaceWatch::new(Arc::clone(&room));
         let spare = |watch: &mut SpaceWatch| {
             assert_eq!(watch.look(0), None);
-            watch.seen.spare_bytes
+            watch.seen.spare_bytes()
         };
         assert_eq!(spare(&mut watch), 4_000);
         room.merging(6_000, || {

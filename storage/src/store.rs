@@ -19,38 +19,41 @@
 //! 1. *Readers look at the buffers first and take fjall's snapshot afterwards*, and a buffer is dropped only after its
 //!    run is visible. Otherwise a row that is being stored could be missing in both places.
 //! 2. *fjall's memtable must be empty when a run is added.* fjall reads the memtable first, so older rows in it would
-//!    hide those of the run. Only earlier versions of the server wrote rows through the journal and the memtable. If
-//!    fjall has recovered such rows, they are flushed before the next run ([`Store::flush`]).
+//!    hide those of the run. Only version 0.1 wrote rows through the journal and the memtable. If fjall has recovered
+//!    such rows, it writes them into a table together with the next run.
 //! 3. *A single thread writes the runs, oldest buffer first.* Otherwise older rows could replace newer ones. There are
 //!    at most two buffers. While one is being stored, the other may grow to 64 MiB, because a large merge can keep the
 //!    disk busy for seconds. From 16 MiB on, commits are slowed down; at 64 MiB the next one waits, except in case 4. On
 //!    a small volume it waits earlier.
-//! 4. *A run is only started if there is enough disk space*, because a failed write is final. Until then its rows stay
-//!    in memory and in the log. Commits do not wait, because the entries still to be applied may free space. Memory
-//!    stays limited, because the raft core accepts no new entries without disk space.
+//! 4. *A run is only started if there is enough disk space.* Until then its rows stay in memory and in the log. Commits
+//!    do not wait, because the entries still to be applied may free space. Memory stays limited, because the raft core
+//!    accepts no new entries meanwhile. If the volume fills during a run, its files are deleted and it waits likewise.
+//!    Any other failed write is final.
 //!
-//! fjall's own background threads are switched off for this database, for the reason given in `merge.rs`. This module
-//! flushes memtables, and `merge.rs` merges runs.
+//! fjall's own background threads are switched off for this database, for the reason given in `merge.rs`.
 
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
-use fjall::{AbstractTree, Database, Keyspace, PersistMode};
-use raft::LogBase;
+use fjall::Snapshot;
+use raft::{Index, LogBase};
 
 use crate::changes::Changes;
+use crate::database;
 use crate::dir::Lock;
 use crate::error::StorageError;
 use crate::fault::{Faults, Point};
-use crate::gather::{Gather, GatherView, RowChange};
+use crate::gather::{Gather, GatherView, KeyRange, RowChange};
+use crate::internals::{self, RUNS_LISTED_MAX, Tree};
 use crate::log::REST_BYTES_MIN;
-use crate::merge::{MergeSignal, Stuck};
+use crate::merge::{GARBAGE_BYTES_MIN, Live, Stuck};
 use crate::space::{NoRoom, Room};
-use crate::table::{APPLIED_KEY, encode_applied};
+use crate::table::{APPLIED_KEY, Context, encode_applied};
+use crate::verify::Verifier;
 
 /// Size at which a gather is stored. It determines the memory, the number of entries applied again after a crash, and how
 /// often runs are merged. Rows that change several times within it are stored once.
@@ -70,8 +73,19 @@ const SLOW_BYTES_PER_S: f64 = 4e6;
 /// meanwhile. So deletions can continue, and history rows that are removed in this time are never written to disk.
 const SHORT_FACTOR: usize = 32;
 
-/// A node is busy for this long after a gather has become full. That takes some 150 publishes of 1 KiB a second.
-const BUSY_FOR: Duration = Duration::from_secs(30);
+/// Number of runs at which the next one waits if they cannot be merged. It leaves a margin to [`RUNS_LISTED_MAX`].
+const RUNS_STUCK_MAX: usize = 200;
+
+/// Number of further runs that are stored if their removals make the merge fit.
+const RUNS_FREEING_MAX: usize = 40;
+
+/// Number of keys of a run that are looked up to estimate the size of the rows that it replaces: under load, and on a
+/// quiet node.
+const SAMPLES_BUSY: usize = 32;
+const SAMPLES_QUIET: usize = 2_048;
+
+/// Pause after a run has filled the volume.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// Interval at which a waiting thread checks again.
 const POLL: Duration = Duration::from_millis(2);
@@ -81,19 +95,18 @@ const POLL_ROOM: Duration = Duration::from_millis(50);
 
 /// The database of the state, and the rows still to be stored in it.
 pub(crate) struct Store {
-    pub(crate) db: Database,
-    pub(crate) data: Keyspace,
+    pub(crate) tree: Tree,
     pub(crate) folder: PathBuf,
     pub(crate) faults: Faults,
     layers: Mutex<Layers>,
-    /// Notified when a gather was sealed or stored, or when the threads must end.
+    /// Notified when a gather was sealed or stored, when there may be something to merge, or when the threads must end.
     changed: Condvar,
-    /// Whether the rows recovered from the journal were written to a table file and synced.
-    flushed: AtomicBool,
+    /// Held while a run is written. No merge begins meanwhile, so the tables of a failed run can be told from all others.
+    writing_run: Mutex<()>,
     pub(crate) room: Arc<Room>,
-    pub(crate) merges: MergeSignal,
-    /// Set if there is not enough disk space for the next merge.
-    stuck_merge: Mutex<Option<Stuck>>,
+    pub(crate) verifier: Verifier,
+    /// Estimated size of the stored rows that this process has removed or replaced since everything was last merged.
+    pub(crate) garbage_bytes: AtomicU64,
     /// Keeps the folder locked as long as it can be written to.
     _lock: Arc<Lock>,
 }
@@ -114,10 +127,18 @@ struct Layers {
     durable: LogBase,
     /// Set if there is not enough disk space for the sealed gather.
     held: Option<NoRoom>,
-    /// Whether the next gather should start with a small capacity, because the node is idle.
-    resting: bool,
-    /// When the last gather became full; `None` if the node was idle since.
-    full_at: Option<Instant>,
+    /// False from a full gather until the next pause.
+    is_quiet: bool,
+    /// Set when a pause has begun, until the thread has decided whether the gather is worth a run.
+    must_rest: bool,
+    /// Set if there is a new run, or space has become low.
+    has_merge_work: bool,
+    /// Set if there is not enough disk space for the next merge.
+    stuck: Option<Stuck>,
+    /// The newest measurement while space was low.
+    live: Option<Live>,
+    /// Lowest number of the tables that a failed run or merge may have left.
+    unfinished_from: Option<u64>,
     failure: Option<Failure>,
     closing: bool,
 }
@@ -148,12 +169,12 @@ impl Layered {
         (self.gathering.bytes() + older) as u64
     }
 
-    /// Collected changes of keys that begin with `prefix`, ascending. An empty prefix returns all.
-    pub(crate) fn with_prefix(&self, prefix: &[u8]) -> Vec<RowChange> {
+    /// Collected changes of the keys in a range, ascending.
+    pub(crate) fn in_range(&self, range: &KeyRange) -> Vec<RowChange> {
         let older = self.storing.as_ref();
         crate::gather::merged(
-            self.gathering.with_prefix(prefix),
-            older.map_or_else(Vec::new, |gather| gather.with_prefix(prefix)),
+            self.gathering.in_range(range),
+            older.map_or_else(Vec::new, |gather| gather.in_range(range)),
         )
     }
 }
@@ -174,8 +195,6 @@ impl Stored {
         stored.store.count_due();
         stored.spawn("state-writer", Store::store_gathers)?;
         stored.spawn("state-merger", Store::merge_runs)?;
-        // Merges runs left by the previous process.
-        stored.store.merges.wake();
         Ok(stored)
     }
 
@@ -200,7 +219,6 @@ impl Drop for Stored {
     fn drop(&mut self) {
         self.store.layers().closing = true;
         self.store.changed.notify_all();
-        self.store.merges.close();
         for thread in self.threads.drain(..) {
             // Panics are caught in the thread and reported as failures.
             let _ = thread.join();
@@ -209,47 +227,46 @@ impl Drop for Stored {
 }
 
 impl Store {
-    pub(crate) fn new(
-        (db, data): (Database, Keyspace),
-        folder: PathBuf,
-        applied: LogBase,
-        room: Arc<Room>,
-        faults: Faults,
-        lock: Arc<Lock>,
-    ) -> Store {
+    pub(crate) fn new(tree: Tree, applied: LogBase, context: &Context) -> Store {
+        // Rows that fjall has recovered from its journal count as not stored, so that the first sync writes them into a
+        // table. After a failed sync of the previous process, syncing the journal would prove nothing.
+        let has_journal_rows = internals::memtables_bytes(&tree.db) > 0;
         Store {
-            db,
-            data,
-            folder,
-            faults,
+            tree,
+            folder: context.paths.state(),
+            faults: context.faults.clone(),
             layers: Mutex::new(Layers {
                 applied,
                 gathering: Arc::default(),
                 gathered_bytes: 0,
                 storing: None,
-                stored: applied,
+                stored: if has_journal_rows {
+                    LogBase::default()
+                } else {
+                    applied
+                },
                 durable: LogBase::default(),
                 held: None,
-                resting: false,
-                full_at: None,
+                is_quiet: true,
+                must_rest: false,
+                has_merge_work: false,
+                stuck: None,
+                live: None,
+                unfinished_from: None,
                 failure: None,
                 closing: false,
             }),
             changed: Condvar::new(),
-            flushed: AtomicBool::new(false),
-            room,
-            merges: MergeSignal::default(),
-            stuck_merge: Mutex::new(None),
-            _lock: lock,
+            writing_run: Mutex::new(()),
+            room: Arc::clone(&context.room),
+            verifier: Verifier::new(context.paths.clone()),
+            garbage_bytes: AtomicU64::new(0),
+            _lock: Arc::clone(&context.lock),
         }
     }
 
     fn layers(&self) -> MutexGuard<'_, Layers> {
         self.layers.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(crate) fn stuck_merge(&self) -> MutexGuard<'_, Option<Stuck>> {
-        self.stuck_merge.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn wait<'a>(&self, layers: MutexGuard<'a, Layers>) -> MutexGuard<'a, Layers> {
@@ -266,9 +283,13 @@ impl Store {
         self.layers().durable
     }
 
-    /// A consistent view of the collected rows with their applied point. The matching snapshot of fjall must be taken
-    /// *afterwards*. `look` does so, before anything else can be committed.
-    pub(crate) fn layered<T>(&self, look: impl FnOnce() -> T) -> (Layered, T) {
+    /// The last log entry whose rows are stored.
+    pub(crate) fn stored_index(&self) -> Index {
+        self.layers().stored.id.index
+    }
+
+    /// A consistent view of the collected rows with their applied point, and of the stored ones.
+    pub(crate) fn view(&self) -> (Layered, Snapshot) {
         let layers = self.layers();
         let gathered = Layered {
             gathering: layers.gathering.view(),
@@ -277,8 +298,7 @@ impl Store {
         };
         // A run may be completed at the same time, but its rows are still in `storing`. A later run cannot be
         // completed, because sealing its gather needs this lock.
-        let looked = look();
-        (gathered, looked)
+        (gathered, self.tree.snapshot())
     }
 
     /// The collected change of a key at this moment.
@@ -317,7 +337,7 @@ impl Store {
         layers.gathered_bytes = layers.gathering.put(changes);
         layers.applied = point;
         if layers.gathered_bytes >= GATHER_BYTES && layers.storing.is_none() {
-            layers.full_at = Some(Instant::now());
+            layers.is_quiet = false;
             layers.seal();
             self.changed.notify_all();
         }
@@ -348,13 +368,11 @@ impl Store {
     /// [`StorageError::NoRoom`] is not final. The rows are in the log, and are stored when there is enough space.
     pub(crate) fn sync(&self) -> Result<LogBase, StorageError> {
         self.fault(Point::StateSync)?;
-        self.sync_journal()?;
         let mut layers = self.layers();
         let target = layers.applied;
         loop {
             layers.check()?;
             if layers.stored.id.index >= target.id.index {
-                // Older rows came from table files or were flushed above.
                 layers.durable = layers.stored;
                 return Ok(target);
             }
@@ -369,53 +387,29 @@ impl Store {
         }
     }
 
-    /// Makes rows in fjall's journal durable.
-    ///
-    /// After the database was opened, the first call also writes the rows recovered from the journal into a table file.
-    /// If the previous process had ended after a failed sync, the kernel would treat the journal's pages as clean, and
-    /// syncing them would prove nothing.
-    pub(crate) fn sync_journal(&self) -> Result<(), StorageError> {
-        if !self.flushed.load(Ordering::Acquire) {
-            self.flush()?;
-            self.flushed.store(true, Ordering::Release);
-        }
-        self.db
-            .persist(PersistMode::SyncAll)
-            .map_err(|source| self.error(source))
-    }
-
     /// Called after an installation, when everything is durable up to `point` and no rows are collected.
     pub(crate) fn installed(&self, point: LogBase) {
         let mut layers = self.layers();
         assert!(layers.storing.is_none(), "a store during an install");
         (layers.applied, layers.stored, layers.durable) = (point, point, point);
         drop(layers);
-        self.count_due();
-        self.merges.wake();
+        self.wake_merges();
     }
 
-    /// Frees memory when the node is idle, and starts the merge that has waited for that. Does not wait.
-    pub(crate) fn rest(&self) -> Result<(), StorageError> {
-        self.seal_from(REST_BYTES_MIN)?;
-        if self.layers().full_at.take().is_some() {
-            self.merges.wake();
-        }
-        Ok(())
-    }
-
-    /// How much longer the node counts as busy if no further gather becomes full. `None` if it is not busy.
-    pub(crate) fn busy_for(&self) -> Option<Duration> {
-        BUSY_FOR.checked_sub(self.layers().full_at?.elapsed())
+    /// Frees memory and the space of removed rows when the node is idle. Does not wait.
+    pub(crate) fn rest(&self) {
+        let mut layers = self.layers();
+        (layers.is_quiet, layers.must_rest) = (true, true);
+        self.changed.notify_all();
     }
 
     /// Stores the collected rows when disk space is low, so that merging them can free the space of removed rows. Does
     /// not wait.
     pub(crate) fn free_room(&self) -> Result<(), StorageError> {
         // Runs that cannot be merged would only pile up.
-        if self.stuck_merge().is_none() {
+        if self.layers().stuck.is_none() && !self.verifier.is_state_damaged() {
             self.seal_from(1)?;
         }
-        self.merges.wake();
         Ok(())
     }
 
@@ -423,11 +417,63 @@ impl Store {
         let mut layers = self.layers();
         layers.check()?;
         if layers.storing.is_none() && layers.gathered_bytes as u64 >= bytes_min {
-            layers.resting = true;
+            layers.is_quiet = true;
             layers.seal();
             self.changed.notify_all();
         }
         Ok(())
+    }
+
+    /// True while a run cannot be stored.
+    pub(crate) fn is_held(&self) -> bool {
+        self.layers().held.is_some()
+    }
+
+    pub(crate) fn is_quiet(&self) -> bool {
+        self.layers().is_quiet
+    }
+
+    pub(crate) fn is_closing(&self) -> bool {
+        self.layers().closing
+    }
+
+    /// Returns whether the merge was stuck before.
+    pub(crate) fn set_stuck(&self, stuck: Option<Stuck>) -> bool {
+        std::mem::replace(&mut self.layers().stuck, stuck).is_some()
+    }
+
+    pub(crate) fn set_live(&self, live: Live) {
+        self.layers().live = Some(live);
+    }
+
+    /// The size of the live rows; `None` until it was measured since space became low.
+    pub(crate) fn live(&self) -> Option<Live> {
+        let mut layers = self.layers();
+        layers.live = layers.live.filter(|_| self.room.is_short());
+        layers.live
+    }
+
+    fn wake_merges(&self) {
+        self.count_due();
+        self.layers().has_merge_work = true;
+        self.changed.notify_all();
+    }
+
+    /// Waits until there may be something to merge, or for this time. Returns false when the thread must end.
+    pub(crate) fn await_merge_work(&self, timeout: Duration) -> bool {
+        let idle = |layers: &mut Layers| !layers.has_merge_work && !layers.closing;
+        let waited = self.changed.wait_timeout_while(self.layers(), timeout, idle);
+        let mut layers = waited.unwrap_or_else(PoisonError::into_inner).0;
+        layers.has_merge_work = false;
+        !layers.closing
+    }
+
+    /// Waits for this time, or until the threads must end.
+    pub(crate) fn pause(&self, time: Duration) {
+        drop(
+            self.changed
+                .wait_timeout_while(self.layers(), time, |layers| !layers.closing),
+        );
     }
 
     /// Size of the collected rows that will be written to a table.
@@ -459,119 +505,194 @@ impl Store {
     fn store_gathers(&self) -> Result<(), StorageError> {
         loop {
             let mut layers = self.layers();
-            while layers.storing.is_none() && !layers.closing {
+            while layers.storing.is_none() && !layers.must_rest && !layers.closing {
                 layers = self.wait(layers);
             }
-            let Some((gather, point)) = layers.storing.clone().filter(|_| !layers.closing) else {
-                return Ok(());
-            };
-            drop(layers);
-            if !self.wait_for_room(&gather)? {
+            if layers.closing {
                 return Ok(());
             }
-            self.store(&gather, point)?;
-            self.room.wrote(gather.bytes() as u64);
-            // Cleared last: nothing else may write to fjall while a gather is being stored, and an installation waits
-            // until this is `None`.
-            let mut layers = self.layers();
-            layers.storing = None;
-            (layers.stored, layers.durable) = (point, point);
+            let Some((gather, point)) = layers.storing.clone() else {
+                layers.must_rest = false;
+                let gathering = Arc::clone(&layers.gathering);
+                drop(layers);
+                let frees_space = self.replaced_bytes(&gathering) >= GARBAGE_BYTES_MIN;
+                if !self.verifier.is_state_damaged() {
+                    self.seal_from(if frees_space { 1 } else { REST_BYTES_MIN })?;
+                }
+                continue;
+            };
             drop(layers);
-            self.changed.notify_all();
-            self.count_due();
-            self.merges.wake();
+            if self.wait_for_room(&gather) {
+                self.store(&gather, point)?;
+            }
         }
     }
 
     /// Waits until a run of this gather can be written. Returns false if the thread must end before.
-    fn wait_for_room(&self, gather: &Gather) -> Result<bool, StorageError> {
+    fn wait_for_room(&self, gather: &Gather) -> bool {
+        let bytes = gather.bytes() as u64;
         loop {
-            let runs = self.data.tree.l0_run_count();
-            let stuck = *self.stuck_merge();
-            let must_merge = runs > self.runs_waiting_max() && stuck.is_none();
-            let listed = stuck.map_or(Ok(()), |stuck| stuck.check_runs(runs));
-            let room = listed.and_then(|()| self.room.check_run(gather.bytes() as u64));
+            let (levels, is_damaged) = (self.tree.levels(), self.verifier.is_state_damaged());
+            let mut room = self.room.check_run(bytes);
             if room.is_err() && self.room.is_merging() {
                 // The end of the merge will free space.
                 std::thread::sleep(POLL);
                 continue;
             }
             let mut layers = self.layers();
-            if layers.closing {
-                return Ok(false);
+            if layers.closing || layers.failure.is_some() {
+                drop(layers);
+                self.pause(POLL_ROOM);
+                return false;
             }
-            if let Err(no_room) = room
-                && layers.held.is_none()
-            {
-                tracing::warn!(
-                    folder = %self.folder.display(),
-                    "applied writes cannot be stored and stay in memory and in the log: {no_room}"
-                );
+            let removals_help = layers.stuck.is_some_and(|stuck| stuck.removals_help);
+            let can_merge = layers.stuck.is_none() && !is_damaged;
+            if !can_merge && levels.runs >= RUNS_STUCK_MAX + usize::from(removals_help) * RUNS_FREEING_MAX {
+                room = Err(layers.stuck.map_or(NoRoom::at_all(bytes), |stuck| stuck.no_room));
             }
-            let was_held = std::mem::replace(&mut layers.held, room.err()).is_some();
-            if was_held != room.is_err() {
-                self.changed.notify_all();
-            }
+            // When disk space is low, each run is merged before the next one is written. Otherwise the runs could use up
+            // the space for their merge.
+            let must_merge = can_merge && (levels.is_overdue() || (self.room.is_short() && levels.runs > 0));
+            let must_wait = must_merge || layers.unfinished_from.is_some();
+            self.hold(&mut layers, room.err());
             drop(layers);
-            if room.is_ok() && !must_merge {
-                return Ok(true);
+            if room.is_ok() && !must_wait {
+                return true;
             }
-            self.check_database()?;
             std::thread::sleep(if room.is_ok() { POLL } else { POLL_ROOM });
         }
     }
 
-    /// Writes the rows and the applied point as one run.
-    fn store(&self, gather: &Gather, point: LogBase) -> Result<(), StorageError> {
-        self.fault(Point::StateCommit)?;
-        self.check_database()?;
-        self.flush()?;
-        self.flushed.store(true, Ordering::Release);
-        self.write_run(point, gather.all().map(Ok))?;
-        self.fault(Point::StateStored)
+    /// Records whether the sealed gather must wait for disk space.
+    fn hold(&self, layers: &mut Layers, no_room: Option<NoRoom>) {
+        let was_held = std::mem::replace(&mut layers.held, no_room).is_some();
+        if was_held == no_room.is_some() {
+            return;
+        }
+        self.changed.notify_all();
+        if let Some(no_room) = no_room {
+            let why = match self.verifier.is_state_damaged() {
+                true => "damaged tables cannot be merged".to_owned(),
+                false => no_room.to_string(),
+            };
+            tracing::warn!(
+                folder = %self.folder.display(),
+                "applied writes cannot be stored and stay in memory and in the log: {why}"
+            );
+        }
     }
 
-    /// Atomically applies these ascending changes and sets the applied point to `point`. They are durable when this
-    /// returns.
+    /// Writes the rows and the applied point as one run. If the volume fills meanwhile, the gather stays sealed.
+    fn store(&self, gather: &Gather, point: LogBase) -> Result<(), StorageError> {
+        self.fault(Point::StateCommit)?;
+        let (bytes, replaced_bytes) = (gather.bytes() as u64, self.replaced_bytes(gather));
+        match self.write_run(point, bytes, gather.all().map(Ok)) {
+            Err(StorageError::NoRoom(no_room)) => {
+                self.hold(&mut self.layers(), Some(no_room));
+                self.pause(RETRY_AFTER);
+                return Ok(());
+            }
+            written => written?,
+        }
+        self.fault(Point::StateStored)?;
+        self.room.wrote(bytes);
+        self.garbage_bytes.fetch_add(replaced_bytes, Relaxed);
+        // Cleared last: nothing else may write to fjall while a gather is being stored, and an installation waits until
+        // this is `None`.
+        let mut layers = self.layers();
+        layers.storing = None;
+        (layers.stored, layers.durable) = (point, point);
+        drop(layers);
+        self.wake_merges();
+        Ok(())
+    }
+
+    /// Estimates the size of the stored rows that a gather removes or replaces, from a sample of its keys.
+    fn replaced_bytes(&self, gather: &Gather) -> u64 {
+        let (keys, count) = gather.sample(if self.is_quiet() {
+            SAMPLES_QUIET
+        } else {
+            SAMPLES_BUSY
+        });
+        let stored_bytes = |key: &Bytes| match self.tree.keyspace.size_of(key) {
+            Ok(size) => size.map_or(0, |size| u64::from(size) + key.len() as u64),
+            Err(_) => {
+                // The estimate can do without this row. The verifier finds out what is wrong, and reports it.
+                self.verifier.hurry();
+                0
+            }
+        };
+        keys.iter().map(stored_bytes).sum::<u64>() * count as u64 / keys.len().max(1) as u64
+    }
+
+    /// Atomically applies these ascending changes of about `bytes`, and sets the applied point to `point`. They are
+    /// durable when this returns. After [`StorageError::NoRoom`] nothing has changed.
     pub(crate) fn write_run(
         &self,
         point: LogBase,
+        bytes: u64,
         changes: impl Iterator<Item = Result<RowChange, StorageError>>,
     ) -> Result<(), StorageError> {
+        let _writing = self.writing_run.lock().unwrap_or_else(PoisonError::into_inner);
+        // Rows from the journal become a run as well.
+        if self.tree.levels().runs + 2 > RUNS_LISTED_MAX || self.layers().unfinished_from.is_some() {
+            return Err(NoRoom::at_all(bytes).into());
+        }
         let error = |source| self.error(source);
-        let mut run = self.data.start_ingestion().map_err(error)?;
-        // Written first, because it belongs to table 0 and keys must ascend.
-        run.write(APPLIED_KEY, encode_applied(point)).map_err(error)?;
-        for change in changes {
-            let (key, value) = change?;
-            match value {
-                Some(value) => run.write(key, value),
-                None => run.write_tombstone(key),
+        self.write_tables(bytes, || {
+            let mut run = self.tree.keyspace.start_ingestion().map_err(error)?;
+            // Written first, because it belongs to table 0 and keys must ascend.
+            run.write(APPLIED_KEY, encode_applied(point)).map_err(error)?;
+            for change in changes {
+                let (key, value) = change?;
+                match value {
+                    Some(value) => run.write(key, value),
+                    None => run.write_tombstone(key),
+                }
+                .map_err(error)?;
             }
-            .map_err(error)?;
-        }
-        run.finish().map_err(error)
+            self.fault(Point::StateWritten)?;
+            run.finish().map_err(error)
+        })
     }
 
-    /// Writes the memtable, with rows from the journal of an earlier version, into a table file.
-    fn flush(&self) -> Result<(), StorageError> {
-        let tree = &self.data.tree;
-        if tree.active_memtable().size() == 0 && tree.sealed_memtable_count() == 0 {
+    /// Carries out a run or a merge of about `bytes`. If it fails, its files are left to [`Store::remove_unfinished`], and a
+    /// full volume becomes [`StorageError::NoRoom`].
+    pub(crate) fn write_tables(
+        &self,
+        bytes: u64,
+        write: impl FnOnce() -> Result<(), StorageError>,
+    ) -> Result<(), StorageError> {
+        let first = self.tree.next_table_number();
+        let Err(error) = write() else { return Ok(()) };
+        let mut layers = self.layers();
+        layers.unfinished_from = Some(first.min(layers.unfinished_from.unwrap_or(first)));
+        drop(layers);
+        self.wake_merges();
+        if !error.is_full() {
+            return Err(error);
+        }
+        self.room.note_full();
+        Err(NoRoom::at_all(bytes).into())
+    }
+
+    /// Waits for the run that is being written, and deletes what failed runs and merges have left. Only for the merging
+    /// thread, before each merge.
+    pub(crate) fn remove_unfinished(&self) -> Result<(), StorageError> {
+        let _writing = self.writing_run.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(first) = self.layers().unfinished_from else {
             return Ok(());
-        }
-        let lock = tree.get_flush_lock();
-        tree.rotate_memtable();
-        let flushed = tree.flush(&lock, 0);
-        flushed
-            .map_err(|source| self.error(fjall::Error::Storage(source)))
-            .map(drop)
+        };
+        database::remove_unfinished(&self.tree, first)?;
+        self.layers().unfinished_from = None;
+        Ok(())
     }
 
-    /// Returns an error if a failed write has poisoned the database.
-    fn check_database(&self) -> Result<(), StorageError> {
-        self.db
-            .persist(PersistMode::Buffer)
-            .map_err(|source| self.error(source))
+    /// Makes rows in fjall's journal durable.
+    #[cfg(any(debug_assertions, feature = "fault"))]
+    pub(crate) fn sync_journal(&self) -> Result<(), StorageError> {
+        let synced = self.tree.db.persist(fjall::PersistMode::SyncAll);
+        synced.map_err(|source| self.error(source))
     }
 
     pub(crate) fn fault(&self, point: Point) -> Result<(), StorageError> {
@@ -580,11 +701,13 @@ impl Store {
             .map_err(|source| StorageError::file("cannot write", &self.folder, source))
     }
 
+    /// The error for a failed read or write. Unless the volume is full, the verifier looks for damage.
     pub(crate) fn error(&self, source: fjall::Error) -> StorageError {
-        StorageError::State {
-            folder: self.folder.clone(),
-            source: source.into(),
+        let error = StorageError::state(&self.folder, source);
+        if !error.is_full() {
+            self.verifier.hurry();
         }
+        error
     }
 }
 
@@ -594,7 +717,7 @@ impl Layers {
         assert!(self.storing.is_none(), "two gathers at once");
         // After an idle time the memory is freed. Under load the next gather gets its capacity at once, so that it need
         // not grow step by step.
-        let next = if std::mem::take(&mut self.resting) {
+        let next = if self.is_quiet {
             Gather::default()
         } else {
             self.gathering.next()

@@ -5,42 +5,40 @@
 //! The log is the durable copy, and rows lost in a crash are restored by applying it again. Before the log is cut,
 //! [`Tables::sync`] makes the rows durable.
 
+use std::ops::{Bound, Range};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::{BufMut, Bytes, BytesMut};
-use fjall::compaction::Leveled;
-use fjall::config::BlockSizePolicy;
+use fjall::config::{BlockSizePolicy, PartitioningPolicy};
 use fjall::{KeyspaceCreateOptions, Readable};
 use raft::LogBase;
 
 use crate::changes::Changes;
 use crate::codec::Fields;
-use crate::dir::Lock;
+use crate::dir::{self, Lock, Paths};
 use crate::error::StorageError;
 use crate::fault::Faults;
-use crate::gather::RowChange;
+use crate::gather::{KeyRange, RowChange};
 use crate::hard_state::{put_base, seal, take_base, unseal};
-use crate::log::open_database;
+use crate::internals::Tree;
 use crate::space::Room;
 use crate::store::{Layered, Store, Stored};
+use crate::verify::Verifier;
+use crate::{database, journal};
 
-/// Size at which a memtable is flushed. Only earlier versions have filled memtables.
-const MEMTABLE_BYTES: u64 = 8 << 20;
-
-/// Time limit for removing the journals of an earlier version. After it, a later start will remove them.
+/// Time limit for removing the journals of version 0.1. After it, a later start will remove them.
 const JOURNALS_MAX: Duration = Duration::from_secs(10);
-
-/// Number of stored runs from which on they may be merged. With more runs there are fewer merges, but reading history
-/// and details has to search each run.
-pub(crate) const RUNS_MAX: u8 = 12;
 
 /// Size of a block in a table. Rows are mostly written and scanned at the start, and are seldom read individually.
 const BLOCK_BYTES: u32 = 16 << 10;
 
-/// Size of the block cache. Frequently used rows are kept in memory by the state machine itself.
-pub(crate) const CACHE_BYTES: u64 = 4 << 20;
+/// Size of the block cache for each core, and its bounds. Frequently used rows are kept in memory by the state machine
+/// itself. But fjall splits the cache into four parts for each core, and each part must hold some blocks.
+const CACHE_BYTES_PER_CORE: u64 = 1 << 20;
+const CACHE_BYTES_MIN: u64 = 4 << 20;
+const CACHE_BYTES_MAX: u64 = 64 << 20;
 
 /// Maximum length of a row's key. fjall's limit is 65,535 including the table's byte.
 pub const KEY_BYTES_MAX: usize = 60_000;
@@ -55,6 +53,14 @@ const OWN: Table = Table(0);
 pub(crate) const APPLIED_KEY: [u8; 2] = [0, b'a'];
 pub(crate) const INSTALLING_KEY: [u8; 2] = [0, b'i'];
 
+/// What the tables share with the rest of an open folder.
+pub(crate) struct Context {
+    pub(crate) paths: Paths,
+    pub(crate) room: Arc<Room>,
+    pub(crate) faults: Faults,
+    pub(crate) lock: Arc<Lock>,
+}
+
 /// The state tables. Clones share them. When the last clone is dropped, rows that are not stored yet are left to the
 /// log. So call [`Tables::sync`] before a planned end.
 #[derive(Clone)]
@@ -64,24 +70,22 @@ impl Tables {
     /// Opens or creates the tables. The scanner must have checked the folder before.
     ///
     /// `Ok(None)` if the record of the applied point is damaged.
-    pub(crate) fn open(
-        folder: &Path,
-        room: &Arc<Room>,
-        faults: &Faults,
-        lock: &Arc<Lock>,
-    ) -> Result<Option<Tables>, StorageError> {
-        let error = |source: fjall::Error| StorageError::State {
-            folder: folder.to_owned(),
-            source: source.into(),
-        };
-        remove_journals(folder).map_err(error)?;
-        let db = open_database(folder, CACHE_BYTES, 0).map_err(error)?;
+    pub(crate) fn open(context: &Context) -> Result<Option<Tables>, StorageError> {
+        let folder = context.paths.state();
+        let error = |source| StorageError::state(&folder, source);
+        let journals = dir::list(&folder)?
+            .into_iter()
+            .filter_map(|path| journal::number(&path));
+        if journals.count() > 1 {
+            remove_journals(&folder).map_err(error)?;
+        }
+        let db = database::open(&folder, cache_bytes(), false).map_err(error)?;
+        // A filter or index in one piece can be too large for the cache. Each lookup would then read all of it.
         let options = || {
-            let leveled = Leveled::default().with_l0_threshold(RUNS_MAX);
             KeyspaceCreateOptions::default()
-                .max_memtable_size(MEMTABLE_BYTES)
                 .data_block_size_policy(BlockSizePolicy::all(BLOCK_BYTES))
-                .compaction_strategy(Arc::new(leveled))
+                .filter_block_partitioning_policy(PartitioningPolicy::all(true))
+                .index_block_partitioning_policy(PartitioningPolicy::all(true))
         };
         let data = db.keyspace("data", options).map_err(error)?;
         let applied = match data.get(APPLIED_KEY).map_err(error)? {
@@ -93,14 +97,7 @@ impl Tables {
             None if data.get(INSTALLING_KEY).map_err(error)?.is_some() => LogBase::default(),
             None => return Ok(None),
         };
-        let store = Store::new(
-            (db, data),
-            folder.to_owned(),
-            applied,
-            Arc::clone(room),
-            faults.clone(),
-            lock.clone(),
-        );
+        let store = Store::new(Tree::new(db, data), applied, context);
         Ok(Some(Tables(Arc::new(Stored::start(store)?))))
     }
 
@@ -128,7 +125,7 @@ impl Tables {
         if let Some(gathered) = self.store().gathered(&key) {
             return Ok(gathered);
         }
-        let value = self.store().data.get(key);
+        let value = self.store().tree.keyspace.get(key);
         Ok(value
             .map_err(|source| self.store().error(source))?
             .map(Bytes::from))
@@ -151,7 +148,7 @@ impl Tables {
     /// A consistent view of the rows and their applied point. Keep it only as long as needed, because it prevents
     /// replaced rows from being freed in memory and on disk.
     pub fn view(&self) -> TablesView {
-        let (gathered, stored) = self.store().layered(|| self.store().db.snapshot());
+        let (gathered, stored) = self.store().view();
         TablesView {
             tables: self.clone(),
             gathered,
@@ -162,34 +159,19 @@ impl Tables {
     /// Makes all rows up to the applied point durable and returns that point.
     ///
     /// # Errors
-    /// A failed write or sync, which is final.
+    /// [`StorageError::NoRoom`], after which the rows are stored later. Any other failed write or sync is final.
     pub fn sync(&self) -> Result<LogBase, StorageError> {
         self.store().sync()
     }
 
-    /// Frees memory and disk space when the node is idle. Does not wait.
-    pub(crate) fn rest(&self) -> Result<(), StorageError> {
-        self.store().rest()
-    }
-
-    /// Stores and merges removed rows to free their space when the disk is nearly full. Does not wait.
-    pub(crate) fn free_room(&self) -> Result<(), StorageError> {
-        self.store().free_room()
-    }
-
-    /// Size of the rows in memory that will be written to tables.
-    pub(crate) fn pending_bytes(&self) -> u64 {
-        self.store().pending_bytes()
-    }
-
     /// Size of the tables on disk.
     pub fn size_bytes(&self) -> u64 {
-        self.store().tables_bytes()
+        self.store().tree.levels().all_bytes()
     }
 
-    /// Returns an error if storing rows has failed.
-    pub(crate) fn check(&self) -> Result<(), StorageError> {
-        self.store().check()
+    /// The verification of these tables and of the log.
+    pub fn verifier(&self) -> &Verifier {
+        &self.store().verifier
     }
 }
 
@@ -263,16 +245,27 @@ impl TablesView {
             return Ok(gathered);
         }
         let store = self.tables.store();
-        let value = self.stored.get(&store.data, key);
+        let value = self.stored.get(&store.tree.keyspace, key);
         Ok(value.map_err(|source| store.error(source))?.map(Bytes::from))
     }
 
     /// As [`Tables::scan`].
     pub fn scan(&self, table: Table, prefix: &[u8]) -> Rows {
-        let prefix = row_key(table, prefix);
-        let gathered = self.gathered.with_prefix(&prefix);
-        let stored = self.stored.prefix(&self.tables.store().data, prefix);
-        self.rows(gathered, stored, 1)
+        let start = row_key(table, prefix);
+        let end = match fjall::util::prefix_to_range(&start).1 {
+            Bound::Excluded(end) => Some(end.into()),
+            _ => None,
+        };
+        self.rows(&KeyRange { start, end }, 1)
+    }
+
+    /// Like [`TablesView::scan`], for the keys in a range.
+    pub fn scan_range(&self, table: Table, keys: Range<&[u8]>) -> Rows {
+        let (start, end) = (
+            row_key(table, keys.start),
+            Some(row_key(table, keys.end.max(keys.start))),
+        );
+        self.rows(&KeyRange { start, end }, 1)
     }
 
     /// Upper limit for the size of all rows. Includes removed and replaced ones.
@@ -282,15 +275,18 @@ impl TablesView {
 
     /// All rows of all tables except this crate's own, with complete keys.
     pub(crate) fn rows_from_first_table(&self) -> Rows {
-        let stored = self.stored.range(&self.tables.store().data, [OWN.0 + 1]..);
-        // Collected batches never contain rows of table 0.
-        self.rows(self.gathered.with_prefix(&[]), stored, 0)
+        let start = row_key(Table(OWN.0 + 1), &[]);
+        self.rows(&KeyRange { start, end: None }, 0)
     }
 
-    fn rows(&self, gathered: Vec<RowChange>, stored: fjall::Iter, strip: usize) -> Rows {
+    fn rows(&self, range: &KeyRange, strip: usize) -> Rows {
+        let end = range.end.clone().map_or(Bound::Unbounded, Bound::Excluded);
+        let bounds = (Bound::Included(range.start.clone()), end);
         Rows {
-            gathered: gathered.into_iter().peekable(),
-            stored,
+            gathered: self.gathered.in_range(range).into_iter().peekable(),
+            stored: self
+                .stored
+                .range::<Bytes, _>(&self.tables.store().tree.keyspace, bounds),
             next_stored: None,
             tables: self.tables.clone(),
             strip,
@@ -310,7 +306,7 @@ pub struct Rows {
 
 impl Rows {
     /// Reads the next stored row, unless one is already waiting.
-    fn look(&mut self) -> Result<(), StorageError> {
+    fn read_ahead(&mut self) -> Result<(), StorageError> {
         if self.next_stored.is_none()
             && let Some(item) = self.stored.next()
         {
@@ -324,7 +320,7 @@ impl Rows {
 
     fn next_row(&mut self) -> Result<Option<(Bytes, Bytes)>, StorageError> {
         loop {
-            self.look()?;
+            self.read_ahead()?;
             let Some((changed, _)) = self.gathered.peek() else {
                 return Ok(self.next_stored.take());
             };
@@ -349,32 +345,25 @@ impl Iterator for Rows {
     }
 }
 
-/// Removes journals left by earlier versions, which wrote rows through fjall's journal. Only a worker of fjall can
-/// remove them, after their rows are in table files. After that, this database needs no worker.
+fn cache_bytes() -> u64 {
+    let cores = std::thread::available_parallelism().map_or(1, |cores| cores.get().next_power_of_two());
+    (cores as u64 * CACHE_BYTES_PER_CORE).clamp(CACHE_BYTES_MIN, CACHE_BYTES_MAX)
+}
+
+/// Removes journals left by version 0.1, which wrote rows through fjall's journal. Only a worker of fjall can remove
+/// them, after their rows are in table files. After that, this database needs no worker.
 fn remove_journals(folder: &Path) -> fjall::Result<()> {
-    let is_journal = |entry: std::io::Result<std::fs::DirEntry>| {
-        entry.is_ok_and(|entry| {
-            entry
-                .path()
-                .extension()
-                .is_some_and(|extension| extension == "jnl")
-        })
-    };
-    let listing = std::fs::read_dir(folder);
-    if listing.map_or(0, |listing| listing.map(is_journal).filter(|is| *is).count()) < 2 {
-        return Ok(());
-    }
-    let db = open_database(folder, CACHE_BYTES, 1)?;
+    let db = database::open(folder, CACHE_BYTES_MIN, true)?;
     let data = db.keyspace("data", KeyspaceCreateOptions::default)?;
     // Written again without a change: fjall only flushes a memtable that is not empty, and only a flush removes
     // journals.
     if let Some(applied) = data.get(APPLIED_KEY)? {
         data.insert(APPLIED_KEY, applied)?;
     }
-    let begun = Instant::now();
-    while db.journal_count() > 1 && begun.elapsed() < JOURNALS_MAX {
-        db.persist(fjall::PersistMode::SyncAll)?;
-        data.rotate_memtable()?;
+    let (tree, begun) = (Tree::new(db, data), Instant::now());
+    while tree.db.journal_count() > 1 && begun.elapsed() < JOURNALS_MAX {
+        tree.db.persist(fjall::PersistMode::SyncAll)?;
+        tree.flush()?;
         std::thread::sleep(Duration::from_millis(2));
     }
     Ok(())

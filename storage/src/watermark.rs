@@ -47,15 +47,14 @@ impl WatermarkFile {
     ///
     /// # Errors
     /// The file cannot be read or is damaged.
-    pub fn load(&self) -> io::Result<Option<Watermark>> {
-        match std::fs::read(&self.0) {
-            Ok(bytes) => match decode(&bytes) {
-                Some(watermark) => Ok(Some(watermark)),
-                None => Err(io::Error::new(io::ErrorKind::InvalidData, "the file is damaged")),
-            },
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(error),
-        }
+    pub fn load(&self) -> Result<Option<Watermark>, StorageError> {
+        let damaged = || {
+            let source = io::Error::new(io::ErrorKind::InvalidData, "the file is damaged");
+            StorageError::file("cannot read", &self.0, source)
+        };
+        dir::read(&self.0)?
+            .map(|bytes| decode(&bytes).ok_or_else(damaged))
+            .transpose()
     }
 
     /// Atomically replaces and syncs the file. Blocks.

@@ -22,21 +22,27 @@
 //! short pause. After a longer pause the memtables are flushed. That frees their memory, and lets fjall delete old
 //! journals and tables.
 //!
-//! After the first failed write or sync nothing more is written or completed.
+//! A write that fails because the volume is full is repeated when there is room (`writer/room.rs`). After any other
+//! failed write or sync nothing more is written or completed.
 
-use std::collections::VecDeque;
+mod cleaner;
+mod fold;
+mod room;
+
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::sync::{Arc, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use raft::{
-    Body, Boot, ChunkWrite, Entry, EntryKind, HardState, Index, LogBase, Message, NodeId, Persist,
-    SnapshotMeta, Space, Token,
+    Body, Boot, ChunkWrite, Entry, HardState, Index, LogBase, Message, NodeId, Persist, SnapshotMeta, Space,
+    Token,
 };
 
+use self::cleaner::Cleaner;
+use self::fold::Fold;
 use crate::acknowledgements::without_repeats;
 use crate::ballast::Ballast;
 use crate::codec;
@@ -46,11 +52,12 @@ use crate::fault::{Faults, Point};
 use crate::hard_state::{BaseRecord, HardRecord};
 use crate::log::{Wal, WalChange, base_of};
 use crate::mark::{Mark, MarkFile};
-use crate::membership::{self, Memberships};
+use crate::membership::Memberships;
 use crate::metrics::WriterMetrics;
 use crate::snapshot::{self, Snapshots};
-use crate::space::{NoRoom, Room, SpaceWatch, is_full};
+use crate::space::{NoRoom, Room, SpaceWatch};
 use crate::table::Tables;
+use crate::verify::Verifying;
 
 /// Maximum size of the entries in one batch; the other queued writes wait for the next one. This limits the time of a
 /// sync and the memory of a batch. A single write that is larger still gets a batch of its own.
@@ -72,7 +79,7 @@ const IDLE: Duration = Duration::from_millis(100);
 /// and no disk can lose its whole reserve within this time.
 const SPACE_LOOK: Duration = Duration::from_millis(10);
 
-/// Length of a pause after which the memtables are flushed, once per pause.
+/// Length of a pause after which the memtables are flushed.
 const REST_AFTER: Duration = Duration::from_secs(10);
 
 /// Interval at which the thread checks the disk space and the state of fjall.
@@ -123,10 +130,9 @@ impl SnapshotRefusal {
             StorageError::NoRoom(no_room) => Ok(SnapshotRefusal::NoRoom(no_room)),
             // Something else has filled the volume since the last measurement. The incomplete file can be given up
             // without loss.
-            StorageError::File { source, .. } if is_full(&source) => Ok(SnapshotRefusal::NoRoom(NoRoom {
-                needed_bytes: chunk.meta.size_bytes - chunk.offset,
-                free_bytes: 0,
-            })),
+            error if error.is_full() => Ok(SnapshotRefusal::NoRoom(NoRoom::at_all(
+                chunk.meta.size_bytes - chunk.offset,
+            ))),
             error => Err(error),
         }
     }
@@ -182,10 +188,13 @@ impl LogWriter {
         // write is durable. A sender that had to wait here would delay heartbeats.
         let (submit, queue) = mpsc::channel();
         let metrics = self.state.metrics.clone();
+        let is_closing = Arc::new(AtomicBool::new(false));
+        let closes = Arc::clone(&is_closing);
         let thread = std::thread::Builder::new()
             .name("log-writer".into())
-            .spawn(move || run(self.state, &queue, Box::new(on_completion)))?;
+            .spawn(move || run(self.state, &queue, closes, Box::new(on_completion)))?;
         Ok(WriterHandle {
+            is_closing,
             submit: Some(submit),
             thread: Some(thread),
             metrics,
@@ -202,6 +211,8 @@ impl LogWriter {
 /// has written what is queued, raised the mark to the exact end of the log, and ended.
 pub struct WriterHandle {
     submit: Option<Sender<Persist>>,
+    /// Ends a wait for disk space.
+    is_closing: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
     metrics: Arc<WriterMetrics>,
 }
@@ -228,6 +239,7 @@ impl WriterHandle {
 
     fn finish(&mut self) {
         self.submit = None;
+        self.is_closing.store(true, Ordering::Relaxed);
         if let Some(thread) = self.thread.take() {
             // A panic has already been caught in the thread and reported as `Failed`.
             let _ = thread.join();
@@ -245,11 +257,16 @@ type OnCompletion = Box<dyn FnMut(Completion) + Send>;
 
 /// The thread's main function. A panic (a failed assertion) is reported like a failed write. Without a report the
 /// node would wait for this thread for ever.
-fn run(state: WriterState, queue: &Receiver<Persist>, on_completion: OnCompletion) {
+fn run(
+    state: WriterState,
+    queue: &Receiver<Persist>,
+    is_closing: Arc<AtomicBool>,
+    on_completion: OnCompletion,
+) {
     let on_completion = std::sync::Mutex::new(on_completion);
     let metrics = state.metrics.clone();
     let complete = |completion| (on_completion.lock().unwrap_or_else(PoisonError::into_inner))(completion);
-    let work = std::panic::AssertUnwindSafe(|| Writer::new(state).run(queue, &complete));
+    let work = std::panic::AssertUnwindSafe(|| Writer::new(state, is_closing, &complete)?.run(queue));
     let result = std::panic::catch_unwind(work).unwrap_or_else(|panic| {
         let text = panic.downcast_ref::<String>().cloned();
         let text = text.or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned()));
@@ -265,8 +282,11 @@ fn run(state: WriterState, queue: &Receiver<Persist>, on_completion: OnCompletio
     }
 }
 
-struct Writer {
+struct Writer<'a> {
     state: WriterState,
+    complete: &'a dyn Fn(Completion),
+    is_closing: Arc<AtomicBool>,
+    _verifying: Verifying,
     receiving: Option<snapshot::Receiver>,
     cleaner: Cleaner,
     /// Bytes written since the mark was last raised.
@@ -275,74 +295,78 @@ struct Writer {
     marked_at: Instant,
     /// Highest commit index that the core has reported. It is written together with the next batch, never alone.
     commit: Index,
-    /// When the last turn began; `None` if the memtables have been flushed since then.
-    busy_at: Option<Instant>,
+    /// When the last turn began.
+    busy_at: Instant,
+    /// Whether the tables were told of the present pause.
+    is_resting: bool,
     /// When the free disk space was last measured.
     looked_at: Instant,
     /// True if a batch was written after the last measurement of free disk space.
     must_look: bool,
 }
 
-impl Writer {
-    fn new(state: WriterState) -> Writer {
-        let commit = state.hard.commit;
-        let cleaner = Cleaner::start(state.wal.clone(), state.base.id.index);
-        Writer {
-            state,
+impl<'a> Writer<'a> {
+    fn new(
+        state: WriterState,
+        is_closing: Arc<AtomicBool>,
+        complete: &'a dyn Fn(Completion),
+    ) -> Result<Writer<'a>, StorageError> {
+        Ok(Writer {
+            complete,
+            is_closing,
+            _verifying: state.tables.verifier().start()?,
             receiving: None,
-            cleaner,
+            cleaner: Cleaner::start(state.wal.clone(), state.base.id.index).map_err(|source| {
+                StorageError::file("cannot start a thread for", &state.members_path, source)
+            })?,
             unmarked_bytes: 0,
             marked_at: Instant::now(),
-            commit,
-            busy_at: Some(Instant::now()),
+            commit: state.hard.commit,
+            busy_at: Instant::now(),
+            is_resting: false,
             looked_at: Instant::now(),
             must_look: true,
-        }
+            state,
+        })
     }
 
-    fn run(mut self, queue: &Receiver<Persist>, complete: &dyn Fn(Completion)) -> Result<(), StorageError> {
-        if !self.say_space(complete) {
-            complete(Completion::Space(self.state.space.level()));
+    fn run(mut self, queue: &Receiver<Persist>) -> Result<(), StorageError> {
+        if !self.say_space() {
+            (self.complete)(Completion::Space(self.state.space.level()));
         }
         self.publish();
         let mut watched_at = Instant::now();
         loop {
             let timeout = if self.is_marked() { WATCH } else { IDLE };
             match queue.recv_timeout(timeout) {
-                Ok(first) => self.turn(first, queue, complete)?,
+                Ok(first) => self.turn(first, queue)?,
                 Err(RecvTimeoutError::Timeout) => {
                     self.raise_mark()?;
                     if self.must_look {
-                        self.say_space(complete);
+                        self.say_space();
                     }
                 }
                 Err(RecvTimeoutError::Disconnected) => break,
             }
             if watched_at.elapsed() >= WATCH {
                 watched_at = Instant::now();
-                self.watch(complete)?;
+                self.watch()?;
             }
         }
         self.raise_mark()?;
-        self.cleaner.stop();
         Ok(())
     }
 
     /// Takes queued writes up to the limits, and commits them as one batch.
-    fn turn(
-        &mut self,
-        first: Persist,
-        queue: &Receiver<Persist>,
-        complete: &dyn Fn(Completion),
-    ) -> Result<(), StorageError> {
-        self.busy_at = Some(Instant::now());
+    fn turn(&mut self, first: Persist, queue: &Receiver<Persist>) -> Result<(), StorageError> {
+        (self.busy_at, self.is_resting) = (Instant::now(), false);
         if self.is_marked() {
             // The time until the mark is raised counts from the first write after it, not from the beginning of the
             // pause before.
             self.marked_at = Instant::now();
         }
         if self.looked_at.elapsed() >= SPACE_LOOK {
-            self.say_space(complete);
+            self.say_space();
         } else {
             self.must_look = true;
         }
@@ -351,7 +375,7 @@ impl Writer {
         let mut answers = Vec::new();
         let mut next = Some(first);
         while let Some(persist) = next {
-            self.add(persist, &mut fold, &mut answers, complete)?;
+            self.add(persist, &mut fold, &mut answers)?;
             next = if bytes < BATCH_BYTES_MAX && answers.len() < BATCH_PERSISTS_MAX {
                 queue
                     .try_recv()
@@ -369,7 +393,7 @@ impl Writer {
         if let Some((token, _)) = answers.last() {
             let token = *token;
             let then_send = without_repeats(answers.into_iter().flat_map(|(_, then_send)| then_send));
-            complete(Completion::Persisted { token, then_send });
+            (self.complete)(Completion::Persisted { token, then_send });
         }
         if self.unmarked_bytes >= MARK_LAG_BYTES || self.marked_at.elapsed() >= MARK_LAG {
             self.raise_mark()?;
@@ -382,7 +406,6 @@ impl Writer {
         persist: Persist,
         fold: &mut Fold,
         answers: &mut Vec<(Token, Vec<(NodeId, Message)>)>,
-        complete: &dyn Fn(Completion),
     ) -> Result<(), StorageError> {
         let mut persist = persist;
         if let Some(chunk) = &persist.chunk
@@ -394,7 +417,7 @@ impl Writer {
             persist
                 .then_send
                 .retain(|(_, message)| !answers_piece(message, &meta));
-            complete(Completion::SnapshotRefused { meta, reason });
+            (self.complete)(Completion::SnapshotRefused { meta, reason });
         }
         if let Some(hard) = &persist.hard_state {
             self.commit = self.commit.max(hard.commit);
@@ -460,7 +483,7 @@ impl Writer {
         };
         self.fault(Point::WalCommit)?;
         let started = Instant::now();
-        self.state.wal.commit(change)?;
+        self.commit_with_room(&change, bytes as u64)?;
         self.state.metrics.batch(count, bytes as u64, started.elapsed());
         // The bytes are counted twice: they are in the journal, and will soon be in a table as well.
         self.state.room.wrote(2 * bytes as u64);
@@ -469,8 +492,8 @@ impl Writer {
         self.state.hard = hard;
         self.state.base = base;
         self.state.last = last;
-        if let Some(memberships) = memberships {
-            membership::store(&self.state.members_path, &memberships, &self.state.faults)?;
+        if let Some(memberships) = memberships.filter(|changed| *changed != self.state.memberships) {
+            self.store_members_with_room(&memberships)?;
             self.state.memberships = memberships;
         }
         self.publish();
@@ -541,8 +564,8 @@ impl Writer {
     }
 
     /// Regular checks: free disk space, whether the data folder still exists, and whether another thread has failed.
-    fn watch(&mut self, complete: &dyn Fn(Completion)) -> Result<(), StorageError> {
-        self.say_space(complete);
+    fn watch(&mut self) -> Result<(), StorageError> {
+        self.say_space();
         if !self.state.lock.is_in_place() {
             return Err(StorageError::FolderGone {
                 folder: self.folder().to_owned(),
@@ -551,38 +574,23 @@ impl Writer {
         if let Some(error) = self.cleaner.failure() {
             return Err(error);
         }
-        if self.state.wal.is_poisoned() {
-            return Err(StorageError::Poisoned);
-        }
-        self.state.tables.check()?;
+        self.keep_log_open()?;
+        self.state.snapshots.remove_before(self.state.base.id.index);
+        let store = self.state.tables.store();
+        store.check()?;
         if self.state.space.level() != Space::Ample {
-            self.state.tables.free_room()?;
+            store.free_room()?;
         }
-        if self.busy_at.take_if(|at| at.elapsed() >= REST_AFTER).is_some() {
+        if self.busy_at.elapsed() < REST_AFTER {
+            return Ok(());
+        }
+        if !std::mem::replace(&mut self.is_resting, true) {
+            store.rest();
+        }
+        if self.has_room_to_flush() {
             self.state.wal.rest()?;
-            self.state.tables.rest()?;
         }
         Ok(())
-    }
-
-    /// Measures the free disk space, and reports its level if that has changed. Returns true after a report.
-    fn say_space(&mut self, complete: &dyn Fn(Completion)) -> bool {
-        (self.looked_at, self.must_look) = (Instant::now(), false);
-        // Rows are written twice: first as a run, then again when runs are merged.
-        let pending_bytes = self.state.wal.pending_bytes() + 2 * self.state.tables.pending_bytes();
-        let changed = self.state.space.look(pending_bytes);
-        let space = &self.state.space;
-        let metrics = &self.state.metrics;
-        metrics.free_bytes.store(space.free_bytes(), Ordering::Relaxed);
-        metrics
-            .missing_bytes
-            .store(space.missing_bytes(), Ordering::Relaxed);
-        self.state.ballast.adjust(space.free_bytes(), space.level());
-        if let Some(level) = changed {
-            log_space(self.folder(), space);
-            complete(Completion::Space(level));
-        }
-        changed.is_some()
     }
 
     fn folder(&self) -> &Path {
@@ -601,304 +609,14 @@ impl Writer {
     }
 
     fn fault(&self, point: Point) -> Result<(), StorageError> {
-        self.state.faults.at(point).map_err(|source| StorageError::Wal {
-            folder: Path::new("wal").to_owned(),
-            source: fjall::Error::Io(source).into(),
-        })
-    }
-}
-
-/// Logs which requests are refused for lack of disk space, and what to do.
-fn log_space(folder: &Path, space: &SpaceWatch) {
-    let (folder, free_bytes, needed_bytes) = (folder.display(), space.free_bytes(), space.wanted_bytes());
-    match space.level() {
-        Space::Ample => tracing::info!(
-            %folder,
-            free_bytes,
-            "the data volume has room again: writes are taken"
-        ),
-        Space::Low => tracing::warn!(
-            %folder,
-            free_bytes,
-            needed_bytes,
-            "the data volume is nearly full: writes are refused, reads and deletes go on; delete configs that are not \
-             needed, remove other files from the volume, or make it larger"
-        ),
-        Space::Critical => tracing::error!(
-            %folder,
-            free_bytes,
-            needed_bytes,
-            "the data volume is full: writes and deletes are refused, reads go on; remove other files from the volume, \
-             or make it larger"
-        ),
-    }
-}
-
-/// Several writes combined into one change of the log.
-struct Fold {
-    /// Entries to be written. They are contiguous and end at `last`.
-    entries: VecDeque<Entry>,
-    /// Durable entries from this index on are removed, or overwritten by `entries`.
-    removed_from: Option<Index>,
-    /// If set, the log starts anew after this snapshot.
-    reset_to: Option<LogBase>,
-    base: LogBase,
-    base_membership: Option<(Index, raft::Configuration)>,
-    last: LogBase,
-    hard: HardState,
-    /// Memberships after the change; `None` if they stay the same.
-    memberships: Option<Memberships>,
-    /// Whether a suspicion begins (`true`) or ends (`false`); `None` if neither.
-    is_suspect: Option<bool>,
-    /// True if more than term and vote is to be written.
-    changes_log: bool,
-}
-
-impl Fold {
-    fn new(state: &WriterState) -> Fold {
-        Fold {
-            entries: VecDeque::new(),
-            removed_from: None,
-            reset_to: None,
-            base: state.base,
-            base_membership: None,
-            last: state.last,
-            hard: state.hard,
-            memberships: None,
-            is_suspect: None,
-            changes_log: false,
-        }
-    }
-
-    /// Adds the fields of `persist` in the order in which they apply. Returns the messages to be sent afterwards.
-    fn add(&mut self, persist: Persist, state: &WriterState) -> Result<Vec<(NodeId, Message)>, StorageError> {
-        if let Some(meta) = &persist.reset_to {
-            self.reset(
-                LogBase {
-                    id: meta.last,
-                    checksum: meta.checksum,
-                },
-                meta.configuration.clone(),
-            );
-        }
-        if let Some(from) = persist.truncate_from {
-            self.truncate(from, state)?;
-        }
-        for entry in persist.entries {
-            self.append(entry, state);
-        }
-        if let Some(hard) = persist.hard_state {
-            assert!(hard.term >= self.hard.term, "the term goes back");
-            if hard.term == self.hard.term && self.hard.vote.is_some() {
-                assert!(hard.vote == self.hard.vote, "a second vote in term {}", hard.term);
-            }
-            self.hard = hard;
-        }
-        if let Some(base) = persist.compact_to {
-            self.compact(base, state)?;
-        }
-        if persist.raise_suspicion {
-            self.is_suspect = Some(true);
-        }
-        if persist.clear_suspicion {
-            self.is_suspect = Some(false);
-        }
-        Ok(persist.then_send)
-    }
-
-    fn reset(&mut self, base: LogBase, configuration: raft::Configuration) {
-        self.entries.clear();
-        self.removed_from = Some(base.id.index.next());
-        self.reset_to = Some(base);
-        self.base = base;
-        self.last = base;
-        self.base_membership = Some((base.id.index, configuration.clone()));
-        self.memberships = Some(vec![(base.id.index, configuration)]);
-        self.changes_log = true;
-    }
-
-    fn truncate(&mut self, from: Index, state: &WriterState) -> Result<(), StorageError> {
-        assert!(
-            from > self.base.id.index,
-            "truncation at {from} below the base {}",
-            self.base.id.index
-        );
-        if from > self.last.id.index {
-            return Ok(());
-        }
-        while self.entries.back().is_some_and(|entry| entry.id.index >= from) {
-            self.entries.pop_back();
-        }
-        let stays = from.prev();
-        self.last = match self.entries.back() {
-            Some(entry) => base_of(entry),
-            None if stays == self.base.id.index => self.base,
-            // The new entries are all removed, so the last remaining entry is in the durable log.
-            None => match state.wal.entry(stays)? {
-                Some(entry) => base_of(&entry),
-                None => panic!("entry {stays} is not in the log that is cut after it"),
-            },
-        };
-        if self.entries.is_empty() {
-            self.removed_from = Some(self.removed_from.map_or(from, |earlier| earlier.min(from)));
-        }
-        let memberships = self.memberships(state);
-        if memberships.last().is_some_and(|(index, _)| *index >= from) {
-            memberships.retain(|(index, _)| *index < from);
-        }
-        self.changes_log = true;
-        Ok(())
-    }
-
-    fn append(&mut self, entry: Entry, state: &WriterState) {
-        assert!(
-            entry.id.index == self.last.id.index.next(),
-            "entry {} after {}",
-            entry.id.index,
-            self.last.id.index
-        );
-        assert!(
-            entry.id.term >= self.last.id.term,
-            "entry {} of an older term",
-            entry.id.index
-        );
-        assert!(
-            entry.previous == self.last.checksum,
-            "entry {} is not linked",
-            entry.id.index
-        );
-        assert!(entry.is_intact(), "entry {} is not intact", entry.id.index);
-        if entry.kind == EntryKind::Configuration {
-            let Ok(configuration) = raft::Configuration::decode(&entry.payload) else {
-                panic!("entry {} holds an unreadable membership", entry.id.index)
-            };
-            self.memberships(state).push((entry.id.index, configuration));
-        }
-        self.last = base_of(&entry);
-        self.entries.push_back(entry);
-        self.changes_log = true;
-    }
-
-    fn compact(&mut self, base: LogBase, state: &WriterState) -> Result<(), StorageError> {
-        if base.id.index <= self.base.id.index {
-            return Ok(());
-        }
-        assert!(
-            base.id.index <= self.last.id.index,
-            "compaction beyond the end of the log"
-        );
-        if state.tables.durable().id.index < base.id.index {
-            // If the log were cut before the rows are durable, a power cut could lose rows that can no longer be
-            // restored from the log. The applier syncs them before it lets the log be cut, so this is normally not
-            // needed.
-            state.tables.sync()?;
-        }
-        let applied = state.tables.durable().id.index;
-        assert!(
-            applied >= base.id.index,
-            "the log is cut at {} above the rows at {applied}",
-            base.id.index
-        );
-        while self
-            .entries
-            .front()
-            .is_some_and(|entry| entry.id.index <= base.id.index)
-        {
-            self.entries.pop_front();
-        }
-        self.base = base;
-        let memberships = self.memberships(state);
-        let at = memberships.iter().rposition(|(index, _)| *index <= base.id.index);
-        let in_force = at.and_then(|at| memberships.get(at).cloned());
-        if let Some(at) = at.filter(|at| *at > 0) {
-            memberships.drain(..at);
-        }
-        self.base_membership = in_force;
-        self.changes_log = true;
-        Ok(())
-    }
-
-    fn memberships(&mut self, state: &WriterState) -> &mut Memberships {
-        self.memberships.get_or_insert_with(|| state.memberships.clone())
-    }
-
-    /// Indices of the durable log that are to be deleted and are not overwritten.
-    fn removed(&self, state: &WriterState) -> Vec<u64> {
-        let Some(from) = self.removed_from else {
-            return Vec::new();
-        };
-        let written = self.entries.front().map_or(0, |entry| entry.id.index.0)
-            ..self.entries.back().map_or(0, |entry| entry.id.index.0 + 1);
-        (from.0..=state.last.id.index.0)
-            .filter(|index| !written.contains(index))
-            .collect()
+        self.state
+            .faults
+            .at(point)
+            .map_err(|source| StorageError::wal(Path::new("wal"), source.into()))
     }
 }
 
 fn size_bytes(persist: &Persist) -> usize {
     persist.entries.iter().map(Entry::size_bytes).sum::<usize>()
         + persist.chunk.as_ref().map_or(0, |chunk| chunk.data.len())
-}
-
-/// Deletes tables of the log that contain only removed entries. This runs on another thread, because it waits for a
-/// running compaction, and the log writer must not.
-struct Cleaner {
-    submit: Option<Sender<Index>>,
-    thread: Option<JoinHandle<Result<(), StorageError>>>,
-}
-
-impl Cleaner {
-    fn start(wal: Wal, base: Index) -> Cleaner {
-        let (submit, queue) = mpsc::channel::<Index>();
-        let work = move || {
-            while let Ok(mut first) = queue.recv() {
-                while let Ok(newer) = queue.try_recv() {
-                    first = first.max(newer);
-                }
-                wal.drop_before(first)?;
-            }
-            Ok(())
-        };
-        let thread = std::thread::Builder::new()
-            .name("log-cleaner".into())
-            .spawn(work)
-            .ok();
-        let this = Cleaner {
-            submit: Some(submit),
-            thread,
-        };
-        if base.0 > 0 {
-            // Tables that the previous process did not delete, or that a recovery has restored.
-            this.clean_before(base.next());
-        }
-        this
-    }
-
-    fn clean_before(&self, first: Index) {
-        if let Some(submit) = &self.submit {
-            let _ = submit.send(first);
-        }
-    }
-
-    /// The error that has ended the thread early, if any.
-    fn failure(&mut self) -> Option<StorageError> {
-        let thread = self.thread.take_if(|thread| thread.is_finished())?;
-        match thread.join() {
-            Ok(result) => result.err(),
-            Err(_) => Some(StorageError::Panicked("the log cleaner panicked".into())),
-        }
-    }
-
-    fn stop(&mut self) {
-        self.submit = None;
-        if let Some(thread) = self.thread.take() {
-            let _ = thread.join();
-        }
-    }
-}
-
-impl Drop for Cleaner {
-    fn drop(&mut self) {
-        self.stop();
-    }
 }

@@ -170,7 +170,7 @@ fn live(node: &mut Node, camera: &Camera) {
 }
 
 #[test]
-fn r16_r44_a_crash_at_every_point_loses_nothing() {
+fn a_crash_at_every_point_loses_nothing() {
     let (dir, album) = (temp_dir(), temp_dir());
     form(dir.path(), &[1]);
     Node::open(dir.path()).close();
@@ -196,7 +196,7 @@ fn r16_r44_a_crash_at_every_point_loses_nothing() {
 }
 
 #[test]
-fn r20_a_power_cut_inside_a_batch_leaves_what_was_acknowledged() {
+fn a_power_cut_inside_a_batch_leaves_what_was_acknowledged() {
     let (dir, album) = (temp_dir(), temp_dir());
     form(dir.path(), &[1]);
     let camera = Camera::new(dir.path(), album.path());
@@ -258,7 +258,7 @@ fn torn_variants(before: &Image, after: &Image, scratch: &Path) -> usize {
 }
 
 #[test]
-fn r46_state_pages_arrive_in_any_order_and_the_log_brings_them_back() {
+fn state_pages_arrive_in_any_order_and_the_log_brings_them_back() {
     let dir = temp_dir();
     form(dir.path(), &[1]);
     let mut node = Node::open(dir.path());
@@ -301,7 +301,7 @@ fn r46_state_pages_arrive_in_any_order_and_the_log_brings_them_back() {
 }
 
 #[test]
-fn r22_a_failed_write_is_final_and_nothing_is_answered_after_it() {
+fn a_failed_write_is_final_and_nothing_is_answered_after_it() {
     let points = [
         Point::WalCommit,
         Point::WalCommitted,
@@ -353,7 +353,7 @@ fn r22_a_failed_write_is_final_and_nothing_is_answered_after_it() {
 }
 
 #[test]
-fn r47_forming_survives_a_crash_at_every_step() {
+fn forming_survives_a_crash_at_every_step() {
     let (dir, album) = (temp_dir(), temp_dir());
     let camera = Camera::new(dir.path(), album.path());
     form_with(dir.path(), &[1], camera.faults()).unwrap();
@@ -394,7 +394,7 @@ fn r47_forming_survives_a_crash_at_every_step() {
 }
 
 #[test]
-fn r52_entries_above_the_mark_are_written_again_before_anything_is_sent() {
+fn entries_above_the_mark_are_written_again_before_anything_is_sent() {
     let (dir, album) = (temp_dir(), temp_dir());
     form(dir.path(), &[1]);
     let camera = Camera::new(dir.path(), album.path());
@@ -422,7 +422,7 @@ fn r52_entries_above_the_mark_are_written_again_before_anything_is_sent() {
 /// What a failed sync left in the page cache must not become a hole before what is synced later. That
 /// the bytes stay the same is what every other test of this file sees.
 #[test]
-fn r52_the_newest_journal_is_written_again_before_anything_is_appended() {
+fn the_newest_journal_is_written_again_before_anything_is_appended() {
     let dir = temp_dir();
     form(dir.path(), &[1]);
     let mut node = Node::open(dir.path());
@@ -446,7 +446,7 @@ fn r52_the_newest_journal_is_written_again_before_anything_is_appended() {
 }
 
 #[test]
-fn r45_a_vote_is_in_log_and_mark_before_it_is_given() {
+fn a_vote_is_in_log_and_mark_before_it_is_given() {
     let (dir, album) = (temp_dir(), temp_dir());
     form(dir.path(), &[1, 2, 3]);
     let camera = Camera::new(dir.path(), album.path());

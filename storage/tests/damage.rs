@@ -117,7 +117,7 @@ fn outcome(dir: &Path) -> Outcome {
 
 /// Every kind of damage to a journal of `wal/`, below the mark.
 #[test]
-fn r21_every_row_of_the_damage_table_is_suspect() {
+fn every_row_of_the_damage_table_is_suspect() {
     let sample = sample(&[1, 2, 3], true);
     let [first, second, third, end] = sample.batches[..] else {
         panic!("three batches")
@@ -181,7 +181,7 @@ fn r21_every_row_of_the_damage_table_is_suspect() {
 /// The same, with the last batch acknowledged but above the mark: what lies before it is proven, damage
 /// in it looks like a write that was never acknowledged. This is the known limit.
 #[test]
-fn r20_a_torn_tail_above_the_mark_is_cut_and_the_known_limit_is_the_last_batch() {
+fn a_torn_tail_above_the_mark_is_cut_and_the_known_limit_is_the_last_batch() {
     let sample = sample(&[1, 2, 3], false);
     let [_, second, third, end] = sample.batches[..] else {
         panic!("three batches")
@@ -215,7 +215,7 @@ fn r20_a_torn_tail_above_the_mark_is_cut_and_the_known_limit_is_the_last_batch()
 /// same and prove that what lies before them was synced. Acknowledged, above the mark: must not pass for
 /// a torn write.
 #[test]
-fn r21_a_flipped_sequence_number_above_the_mark_is_never_taken_for_a_torn_tail() {
+fn a_flipped_sequence_number_above_the_mark_is_never_taken_for_a_torn_tail() {
     let sample = sample(&[1, 2, 3], false);
     for batch in &sample.batches[..3] {
         for bit in 0..64 {
@@ -233,7 +233,7 @@ fn r21_a_flipped_sequence_number_above_the_mark_is_never_taken_for_a_torn_tail()
 
 /// The same in the only batch of a new journal: an intact batch is no torn write.
 #[test]
-fn r21_an_intact_batch_out_of_order_after_a_rotation_is_damage() {
+fn an_intact_batch_out_of_order_after_a_rotation_is_damage() {
     let sample = sample(&[1, 2, 3], true);
     let bytes = content(&sample.dir.path().join("wal").join(&sample.journal));
     let [_, second, third, end] = sample.batches[..] else {
@@ -249,7 +249,7 @@ fn r21_an_intact_batch_out_of_order_after_a_rotation_is_damage() {
 
 /// Each bit of the journal, on the scanner alone: a change is found, or it changes nothing that is read.
 #[test]
-fn r21_every_flipped_bit_of_a_journal_is_found_by_the_scanner() {
+fn every_flipped_bit_of_a_journal_is_found_by_the_scanner() {
     let sample = sample(&[1, 2, 3], true);
     let bytes = content(&sample.dir.path().join("wal").join(&sample.journal));
     let whole = scan(&bytes);
@@ -291,7 +291,7 @@ fn r21_every_flipped_bit_of_a_journal_is_found_by_the_scanner() {
 
 /// A sample of the same flips through a whole open: entries are never lost or changed in silence.
 #[test]
-fn r21_flipped_bits_below_the_mark_never_pass_in_silence() {
+fn flipped_bits_below_the_mark_never_pass_in_silence() {
     let sample = sample(&[1, 2, 3], true);
     let length = content(&sample.dir.path().join("wal").join(&sample.journal)).len();
     for byte in (0..length).step_by(23) {
@@ -304,7 +304,7 @@ fn r21_flipped_bits_below_the_mark_never_pass_in_silence() {
 }
 
 #[test]
-fn r21_a_zeroed_sector_anywhere_below_the_mark_is_suspect() {
+fn a_zeroed_sector_anywhere_below_the_mark_is_suspect() {
     let sample = sample(&[1, 2, 3], true);
     let length = content(&sample.dir.path().join("wal").join(&sample.journal)).len();
     for sector in 0..length.div_ceil(512) {
@@ -317,7 +317,7 @@ fn r21_a_zeroed_sector_anywhere_below_the_mark_is_suspect() {
 }
 
 #[test]
-fn r51_suspicion_survives_restarts_until_a_leader_lifts_it() {
+fn suspicion_survives_restarts_until_a_leader_lifts_it() {
     let sample = sample(&[1, 2, 3], true);
     let dir = sample.damaged(|bytes| bytes.truncate(bytes.len() - 20));
     let since = open(dir.path()).unwrap().recovered.suspicion;
@@ -341,7 +341,7 @@ fn r51_suspicion_survives_restarts_until_a_leader_lifts_it() {
 
 /// What the storage cannot find the core may: it then makes this boot suspect.
 #[test]
-fn r53_a_suspicion_of_the_core_is_as_good_as_one_of_the_storage() {
+fn a_suspicion_of_the_core_is_as_good_as_one_of_the_storage() {
     let sample = sample(&[1, 2, 3], true);
     let mut node = Node::open(sample.dir.path());
     assert_eq!(node.recovered.suspicion, None);
@@ -365,7 +365,7 @@ fn r53_a_suspicion_of_the_core_is_as_good_as_one_of_the_storage() {
 /// What a suspect has lost again it must be refilled with again: the suspicion gets a new name, so that a
 /// leader that was about to lift the old one starts anew.
 #[test]
-fn r51_a_suspect_that_loses_more_is_suspect_anew() {
+fn a_suspect_that_loses_more_is_suspect_anew() {
     let sample = sample(&[1, 2, 3], true);
     let dir = sample.damaged(|bytes| bytes.truncate(bytes.len() - 20));
     let mut node = Node::open(dir.path());
@@ -384,7 +384,7 @@ fn r51_a_suspect_that_loses_more_is_suspect_anew() {
 }
 
 #[test]
-fn r51_a_rotten_slot_does_not_forget_a_suspicion() {
+fn a_rotten_slot_does_not_forget_a_suspicion() {
     let sample = sample(&[1, 2, 3], true);
     for slot in 0..2 {
         let dir = sample.damaged(|bytes| bytes.truncate(bytes.len() - 20));
@@ -397,7 +397,7 @@ fn r51_a_rotten_slot_does_not_forget_a_suspicion() {
 }
 
 #[test]
-fn r51_suspicion_is_in_the_mark_before_anything_is_cut() {
+fn suspicion_is_in_the_mark_before_anything_is_cut() {
     let sample = sample(&[1, 2, 3], true);
     let second = sample.batches[1];
     let dir = sample.damaged(|bytes| bytes[second + 60] ^= 1);
@@ -444,7 +444,7 @@ fn a_lone_suspect_is_refused_and_accept_loss_goes_on_without_what_is_missing() {
     let seen = storage::recover::inspect(dir.path()).unwrap();
     assert!(seen.lone);
     assert!(seen.to_string().contains("SUSPECT"), "{seen}");
-    let report = storage::recover::accept_loss(dir.path()).unwrap();
+    let report = storage::recover::accept_loss(dir.path(), &[]).unwrap();
     assert_eq!(
         (report.last.index, report.synced_before),
         (Index(9), Some(Index(13)))
@@ -528,11 +528,11 @@ fn a_lone_node_without_mark_and_log_goes_on_under_a_start_number_that_was_never_
     node.apply_to(2);
     node.tables.sync().unwrap();
     node.close();
-    assert!(storage::recover::is_whole(dir.path()));
+    assert!(storage::recover::is_whole(dir.path()).unwrap());
     std::fs::remove_file(dir.path().join("mark")).unwrap();
     std::fs::remove_dir_all(dir.path().join("wal")).unwrap();
-    assert!(!storage::recover::is_whole(dir.path()));
-    let report = storage::recover::accept_loss(dir.path()).unwrap();
+    assert!(!storage::recover::is_whole(dir.path()).unwrap());
+    let report = storage::recover::accept_loss(dir.path(), &[]).unwrap();
     assert!(report.boot > Boot(1_000_000), "{:?}", report.boot);
     let node = Node::open(dir.path());
     assert_eq!(node.recovered.applied, Index(2));
@@ -552,7 +552,7 @@ fn the_only_voter_stays_that_without_its_log() {
     storage::recover::force_single(dir.path(), storage::ClusterId(0xd2)).unwrap();
     std::fs::remove_file(dir.path().join("mark")).unwrap();
     std::fs::remove_dir_all(dir.path().join("wal")).unwrap();
-    storage::recover::accept_loss(dir.path()).unwrap();
+    storage::recover::accept_loss(dir.path(), &[]).unwrap();
     let opened = open(dir.path()).unwrap();
     let (_, configuration) = opened.recovered.configurations.last().unwrap();
     assert_eq!(configuration.voters, [NodeId(1)].into());
@@ -613,7 +613,7 @@ fn one_bad_slot_is_healed_and_with_a_cut_tail_it_makes_suspect() {
 }
 
 #[test]
-fn r30_without_a_mark_a_member_is_wiped_and_says_what_to_do() {
+fn without_a_mark_a_member_is_suspect_and_a_lone_node_asks_its_operator() {
     for ids in [&[1u64][..], &[1, 2, 3]] {
         for lose in [
             |path: &Path| std::fs::remove_file(path),
@@ -621,26 +621,21 @@ fn r30_without_a_mark_a_member_is_wiped_and_says_what_to_do() {
         ] {
             let sample = sample(ids, true);
             lose(&sample.dir.path().join("mark")).unwrap();
-            let Err(error) = open(sample.dir.path()) else {
-                panic!("it forgot its votes and starts")
-            };
-            assert!(matches!(error, OpenError::MarkLost { .. }), "{error}");
-            assert!(error.to_string().contains("RNACOS_RAFT_JOIN_ADDR"), "{error}");
-            let accepted = storage::recover::accept_loss(sample.dir.path());
             if ids.len() == 1 {
-                assert_eq!(accepted.unwrap().last.index, Index(13));
-                let opened = open(sample.dir.path()).unwrap();
-                assert!(opened.identity.boot > Boot(2), "boots rise over the loss");
-                assert_eq!(opened.recovered.suspicion, None);
-            } else {
-                assert!(matches!(accepted, Err(OpenError::MarkLost { .. })));
+                let error = open(sample.dir.path()).err().expect("it may have lost its end");
+                assert!(matches!(error, OpenError::MarkLost { .. }), "{error}");
+                storage::recover::accept_loss(sample.dir.path(), &[]).unwrap();
             }
+            let opened = open(sample.dir.path()).unwrap();
+            assert_eq!(opened.recovered.last.index, Index(13));
+            assert!(opened.identity.boot > Boot(2), "boots rise over the loss");
+            assert_eq!(opened.recovered.suspicion.is_some(), ids.len() > 1);
         }
     }
 }
 
 #[test]
-fn r45_two_votes_in_one_term_are_refused() {
+fn two_votes_in_one_term_are_refused() {
     let dir = temp_dir();
     form(dir.path(), &[1, 2, 3]);
     let copy = temp_dir();
@@ -673,7 +668,7 @@ fn r45_two_votes_in_one_term_are_refused() {
 }
 
 #[test]
-fn r46_a_log_cut_below_the_applied_point_starts_anew_there_and_stays_suspect() {
+fn a_log_cut_below_the_applied_point_starts_anew_there_and_stays_suspect() {
     let sample = sample(&[1, 2, 3], true);
     let node = Node::open(sample.dir.path());
     node.apply_to(13);
@@ -731,7 +726,7 @@ fn lost_databases_are_suspect_or_rebuilt_never_silently_empty() {
 }
 
 #[test]
-fn r26_a_missing_journal_is_damage() {
+fn a_missing_journal_is_damage() {
     let dir = temp_dir();
     for number in [3, 5] {
         std::fs::write(dir.path().join(format!("{number}.jnl")), []).unwrap();
@@ -781,7 +776,7 @@ fn the_scanner_survives_any_bytes_and_a_search_has_an_end() {
 }
 
 #[test]
-fn r31_the_folder_of_another_node_is_refused() {
+fn the_folder_of_another_node_is_refused() {
     let dir = temp_dir();
     form(dir.path(), &[1]);
     let options = storage::Options {

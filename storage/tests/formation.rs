@@ -58,7 +58,7 @@ fn steps_out_of_order_are_refused() {
 }
 
 #[test]
-fn r28_the_second_process_is_refused_and_told_who_holds_the_folder() {
+fn the_second_process_is_refused_and_told_who_holds_the_folder() {
     let dir = temp_dir();
     form(dir.path(), &[1]);
     let node = Node::open(dir.path());
@@ -76,7 +76,7 @@ fn r28_the_second_process_is_refused_and_told_who_holds_the_folder() {
 }
 
 #[test]
-fn r28_the_lock_outlives_all_but_the_last_handle() {
+fn the_lock_outlives_all_but_the_last_handle() {
     let dir = temp_dir();
     form(dir.path(), &[1]);
     let opened = open(dir.path()).unwrap();
@@ -89,7 +89,7 @@ fn r28_the_lock_outlives_all_but_the_last_handle() {
 
 /// A process that is being started has copies of all open files of its parent, also of the lock.
 #[test]
-fn r28_a_lock_that_is_just_being_released_is_waited_for() {
+fn a_lock_that_is_just_being_released_is_waited_for() {
     let dir = temp_dir();
     form(dir.path(), &[1]);
     let lock = std::fs::File::open(dir.path().join("LOCK")).unwrap();
@@ -103,7 +103,7 @@ fn r28_a_lock_that_is_just_being_released_is_waited_for() {
 }
 
 #[test]
-fn r31_a_folder_of_r_nacos_is_left_untouched() {
+fn a_folder_of_r_nacos_is_left_untouched() {
     for name in ["index", "log_1", "snapshot_12"] {
         let dir = temp_dir();
         std::fs::write(dir.path().join(name), b"theirs").unwrap();
@@ -149,7 +149,7 @@ fn a_folder_with_files_of_others_is_left_untouched() {
 }
 
 #[test]
-fn r29_a_newer_format_is_refused_with_both_versions() {
+fn a_newer_format_is_refused_with_both_versions() {
     let dir = temp_dir();
     form(dir.path(), &[1]);
     let path = dir.path().join("FORMAT");
@@ -188,7 +188,7 @@ fn a_damaged_format_file_is_refused() {
 }
 
 #[test]
-fn r47_format_missing_with_a_mark_of_a_started_node_is_restored() {
+fn format_missing_with_a_mark_of_a_started_node_is_restored() {
     let dir = temp_dir();
     form(dir.path(), &[1]);
     let mut node = Node::open(dir.path());
@@ -204,7 +204,7 @@ fn r47_format_missing_with_a_mark_of_a_started_node_is_restored() {
 }
 
 #[test]
-fn r47_data_without_mark_and_format_is_refused_and_untouched() {
+fn data_without_mark_and_format_is_refused_and_untouched() {
     let dir = temp_dir();
     form(dir.path(), &[1]);
     let mut node = Node::open(dir.path());
@@ -226,14 +226,14 @@ fn r47_data_without_mark_and_format_is_refused_and_untouched() {
     assert!(!dir.path().join("aside").exists());
     drop(folder);
     // Its operator may say that it is not needed: it is moved, and the folder is free.
-    let report = storage::recover::accept_loss(dir.path()).unwrap();
+    let report = storage::recover::accept_loss(dir.path(), &[]).unwrap();
     assert!(!report.findings.is_empty());
     assert_eq!(Folder::open(dir.path()).unwrap().stage().unwrap(), Stage::Empty);
     assert!(dir.path().join("aside").is_dir());
 }
 
 #[test]
-fn r47_leftovers_of_an_interrupted_forming_are_moved_aside_not_deleted() {
+fn leftovers_of_an_interrupted_forming_are_moved_aside_not_deleted() {
     let dir = temp_dir();
     form(dir.path(), &[1]);
     for name in ["FORMAT", "mark"] {

@@ -292,10 +292,10 @@ fn rows_of_the_journal_stay_below_newer_ones() {
     assert_eq!(value(dir.path()), ("fourth".into(), Index(4)));
 }
 
-/// Many small runs above a larger level get levels of their own, and are finally merged with it. Meanwhile they replace
-/// and remove its rows, and those of each other.
+/// Many small runs lie above a larger level until they are merged with it. Meanwhile they replace and remove its rows, and
+/// those of each other.
 #[test]
-fn rows_stay_the_same_through_every_kind_of_merge() {
+fn rows_stay_the_same_through_merges() {
     let dir = temp_dir();
     let points = with_log(dir.path(), 200);
     let mut random = StdRng::seed_from_u64(11);

@@ -9,6 +9,7 @@ mod outcomes;
 mod recovery;
 mod snapshot;
 mod space;
+mod starts;
 mod support;
 
 use watchdog as _;

@@ -68,7 +68,7 @@ fn a_rotated_journal_is_read_like_one() {
 }
 
 #[test]
-fn r21_a_bad_older_journal_of_the_log_is_suspect_and_its_hole_is_not_bridged() {
+fn a_bad_older_journal_of_the_log_is_suspect_and_its_hole_is_not_bridged() {
     let dir = member();
     flip_in_the_middle(&rotate(&dir.path().join("wal")));
     let mut node = Node::open(dir.path());
@@ -87,7 +87,7 @@ fn r21_a_bad_older_journal_of_the_log_is_suspect_and_its_hole_is_not_bridged() {
 }
 
 #[test]
-fn r21_a_bad_older_journal_of_the_rows_moves_them_aside_and_the_log_brings_them_back() {
+fn a_bad_older_journal_of_the_rows_moves_them_aside_and_the_log_brings_them_back() {
     let dir = member();
     flip_in_the_middle(&rotate(&dir.path().join("state")));
     let node = Node::open(dir.path());
@@ -154,7 +154,7 @@ fn a_damaged_applied_point_moves_the_rows_aside_and_the_log_brings_them_back() {
 /// A row that a table file holds is newer than its older version in the journal, by its sequence number. One
 /// that rots upwards must not turn that round: the applied point would be an old one above newer rows.
 #[test]
-fn r21_a_rotten_sequence_number_brings_back_no_older_applied_point() {
+fn a_rotten_sequence_number_brings_back_no_older_applied_point() {
     // The first batch, and one in the middle; both raised as far as the order between journals allows.
     for batch in [0, 2] {
         let dir = member();

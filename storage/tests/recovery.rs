@@ -7,7 +7,7 @@ use raft::{Index, LogBase, NodeId, Persist, Space, Term};
 use storage::{Completion, ReadError, Table, Volume};
 
 #[test]
-fn r16_what_was_completed_is_there_after_a_restart() {
+fn what_was_completed_is_there_after_a_restart() {
     let dir = temp_dir();
     form(dir.path(), &[1]);
     let mut node = Node::open(dir.path());
@@ -173,7 +173,7 @@ fn persists_that_wait_together_share_a_sync_and_complete_in_order() {
 }
 
 #[test]
-fn r15_a_log_is_never_cut_above_the_rows() {
+fn a_log_is_never_cut_above_the_rows() {
     let dir = temp_dir();
     form(dir.path(), &[1]);
     let mut node = Node::open(dir.path());
@@ -190,7 +190,7 @@ fn r15_a_log_is_never_cut_above_the_rows() {
 }
 
 #[test]
-fn r23_space_is_said_at_the_start_and_at_every_change() {
+fn space_is_said_at_the_start_and_at_every_change() {
     use std::sync::atomic::{AtomicU64, Ordering};
     let dir = temp_dir();
     form(dir.path(), &[1]);

@@ -105,7 +105,7 @@ fn reset(node: &mut Node, meta: &SnapshotMeta) -> Result<(), String> {
 }
 
 #[test]
-fn r15_a_snapshot_travels_in_pieces_and_replaces_log_and_rows() {
+fn a_snapshot_travels_in_pieces_and_replaces_log_and_rows() {
     let (_dir, source, meta) = source();
     let dir = temp_dir();
     follower(dir.path(), 5);
@@ -134,7 +134,7 @@ fn r15_a_snapshot_travels_in_pieces_and_replaces_log_and_rows() {
 }
 
 #[test]
-fn r15_r26_r27_a_crash_at_every_step_of_an_install_is_finished_or_begun_anew() {
+fn a_crash_at_every_step_of_an_install_is_finished_or_begun_anew() {
     install_with_crashes(5);
 }
 
@@ -161,7 +161,7 @@ fn an_install_that_an_earlier_version_began_is_finished() {
 
 /// The mark lies beyond the snapshot: it must be lowered to it first.
 #[test]
-fn r44_an_install_that_discards_entries_up_to_the_mark_makes_nobody_suspect() {
+fn an_install_that_discards_entries_up_to_the_mark_makes_nobody_suspect() {
     install_with_crashes(ROWS + 10);
 }
 
@@ -223,7 +223,7 @@ fn install_with_crashes(last: u64) {
 }
 
 #[test]
-fn r15_without_its_snapshot_a_state_behind_the_log_is_suspect() {
+fn without_its_snapshot_a_state_behind_the_log_is_suspect() {
     let (dir, node, meta) = source();
     node.tables.sync().unwrap();
     node.close();
@@ -382,9 +382,9 @@ fn a_snapshot_that_arrives_damaged_is_refused_and_taken_when_it_comes_again() {
 }
 
 #[test]
-fn a_newer_snapshot_replaces_the_older_one_and_a_running_transfer_goes_on() {
+fn a_newer_snapshot_replaces_the_older_one_and_its_file_is_closed() {
     let (dir, mut node, old) = source();
-    let beginning = node.snapshots.read_chunk(&old, 0, 50).unwrap().unwrap();
+    node.snapshots.read_chunk(&old, 0, 50).unwrap().unwrap();
     node.append(1, &[b"one more"]).unwrap();
     node.apply_to(ROWS + 1);
     let new = node
@@ -396,11 +396,18 @@ fn a_newer_snapshot_replaces_the_older_one_and_a_running_transfer_goes_on() {
         std::fs::read_dir(dir.path().join("snapshots")).unwrap().count(),
         1
     );
-    assert_eq!(
-        node.snapshots.read_chunk(&old, 0, 50).unwrap().unwrap(),
-        beginning
-    );
+    assert_eq!(node.snapshots.read_chunk(&old, 0, 50).unwrap(), None);
     assert!(node.snapshots.file(&old).is_none());
+    #[cfg(target_os = "linux")]
+    {
+        let open = std::fs::read_dir("/proc/self/fd").unwrap().flatten();
+        let open = open.filter_map(|descriptor| descriptor.path().read_link().ok());
+        assert_eq!(
+            open.filter(|path| path.starts_with(dir.path().join("snapshots")))
+                .count(),
+            1
+        );
+    }
 }
 
 #[test]

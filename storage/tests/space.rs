@@ -3,14 +3,15 @@
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
 
 use bytes::Bytes;
 use raft::{ChunkWrite, HardState, NodeId, Persist, Space, Term};
+use storage::fault::{Faults, Point};
 use storage::{Completion, Folder, Options, SnapshotRefusal, StorageError, Table, Volume};
 
-use crate::support::{Node, allocated, form, members, temp_dir};
+use crate::support::{Node, allocated, form, members, noise, temp_dir, wait_until};
 
 const MIB: u64 = 1 << 20;
 
@@ -126,8 +127,8 @@ fn removed_rows_give_a_small_volume_its_room_back() {
 }
 
 #[test]
-fn replaced_rows_are_merged_away_when_the_writes_pause() {
-    const RUNS: u64 = 16;
+fn runs_of_a_large_row_do_not_pile_up() {
+    const RUNS: u64 = 24;
     let dir = temp_dir();
     form(dir.path(), &[1]);
     let mut node = start(dir.path(), 10_000 * MIB);
@@ -135,20 +136,53 @@ fn replaced_rows_are_merged_away_when_the_writes_pause() {
     for run in 0..RUNS {
         apply(&mut node, 0, Some(vec![run as u8; 8 << 20].into()));
         node.tables.sync().unwrap();
+        assert!(allocated(&state) < 170 * MIB, "run {run}");
     }
-    assert!(allocated(&state) >= RUNS * 8 * MIB, "merged while it was busy");
     wait_until("the runs are merged", || allocated(&state) < 32 * MIB);
     let row = node.tables.get(Table(6), &0u64.to_be_bytes()).unwrap();
     assert_eq!(row.unwrap()[0], RUNS as u8 - 1);
     node.close();
 }
 
-fn wait_until(what: &str, holds: impl Fn() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while !holds() {
-        assert!(Instant::now() < deadline, "waited a minute until {what}");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+#[test]
+fn removed_rows_give_their_space_back_on_a_large_volume() {
+    let dir = temp_dir();
+    form(dir.path(), &[1]);
+    let mut node = start(dir.path(), 10_000 * MIB);
+    let state = dir.path().join("state");
+    (0..400).for_each(|row| apply(&mut node, row, Some(noise(row, ROW_BYTES))));
+    node.tables.sync().unwrap();
+    assert!(allocated(&state) > 38 * MIB);
+    (1..400).for_each(|row| apply(&mut node, row, None));
+    wait_until("the space is back", || allocated(&state) < 2 * MIB);
+    assert!(node.tables.get(Table(6), &0u64.to_be_bytes()).unwrap().is_some());
+    node.close();
+}
+
+#[test]
+fn a_run_that_fills_the_volume_leaves_no_file_and_is_written_later() {
+    let dir = temp_dir();
+    form(dir.path(), &[1]);
+    let is_full = Arc::new(AtomicBool::new(true));
+    let faults = Faults::new({
+        let is_full = is_full.clone();
+        move |point| match point == Point::StateWritten && is_full.load(Ordering::SeqCst) {
+            true => Err(ErrorKind::StorageFull.into()),
+            false => Ok(()),
+        }
+    });
+    let mut node = Node::open_with(dir.path(), faults);
+    (0..20).for_each(|row| apply(&mut node, row, Some(noise(row, ROW_BYTES))));
+    assert!(matches!(node.tables.sync(), Err(StorageError::NoRoom(_))));
+    wait_until("the unfinished table is gone", || {
+        allocated(&dir.path().join("state")) < MIB
+    });
+    apply(&mut node, 20, Some(noise(20, 10)));
+    assert_eq!(node.tables.scan(Table(6), &[]).count(), 21);
+    is_full.store(false, Ordering::SeqCst);
+    wait_until("the rows are stored", || node.tables.sync().is_ok());
+    node.close();
+    assert_eq!(Node::open(dir.path()).tables.scan(Table(6), &[]).count(), 21);
 }
 
 #[test]

@@ -35,6 +35,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "cluster",
             "local_command",
             "settings",
+            "state",
             "archive",
             "access",
             "model",
@@ -315,7 +316,7 @@ const BANNED: &[(&str, &[&str], &str)] = &[
     ),
     (
         "SystemTime::now()",
-        &["crates/engine/src/clock.rs"],
+        &["crates/engine/src/clock.rs", "storage/src/"],
         "time comes from clock",
     ),
     (

@@ -13,15 +13,16 @@ use engine::terminal::{complain, print};
 pub(crate) fn run(command: RecoverCommand, dir: &Path) -> CommandResult {
     let failed = |error: storage::OpenError| Failure::NotDone(error.to_string());
     let inspection = storage::recover::inspect(dir).map_err(failed)?;
-    let (loss, yes) = match command {
+    let (loss, yes) = match &command {
         RecoverCommand::Inspect => return Ok(Output::text(format!("{inspection}\n"))),
-        RecoverCommand::AcceptLoss { .. } if storage::recover::is_whole(dir) => {
+        RecoverCommand::AcceptLoss { .. } if storage::recover::is_whole(dir).map_err(failed)? => {
             return Ok(Output::text(format!(
                 "{inspection}\nnothing is missing: there is no loss to accept. Start the node as it is\n"
             )));
         }
-        RecoverCommand::AcceptLoss { yes } => (ACCEPT_LOSS, yes),
-        RecoverCommand::ForceSingle { yes } => (FORCE_SINGLE, yes),
+        RecoverCommand::AcceptLoss { yes } => (ACCEPT_LOSS, *yes),
+        RecoverCommand::ForceSingle { yes } => (FORCE_SINGLE, *yes),
+        RecoverCommand::PutBack { yes, .. } => (PUT_BACK, *yes),
     };
     print(format!("{inspection}\n\n")).map_err(|error| Failure::NotDone(error.to_string()))?;
     if yes {
@@ -30,15 +31,23 @@ pub(crate) fn run(command: RecoverCommand, dir: &Path) -> CommandResult {
         confirm(loss, Confirmer::Anyone)?;
     }
     let recovery = match command {
-        RecoverCommand::ForceSingle { .. } => storage::recover::force_single(dir, new_cluster_id()),
-        _ => storage::recover::accept_loss(dir),
+        RecoverCommand::ForceSingle { .. } => {
+            storage::recover::force_single(dir, new_cluster_id()).map(|it| it.to_string())
+        }
+        RecoverCommand::PutBack { names, .. } => {
+            storage::recover::put_back(dir, &names).map(|it| it.to_string())
+        }
+        _ => storage::recover::accept_loss(dir, domain::state::DISPENSABLE).map(|it| it.to_string()),
     };
     let recovery = recovery.map_err(failed)?;
     Ok(Output::text(format!("{recovery}\ndone: start the node again\n")))
 }
 
 const ACCEPT_LOSS: &str = "The node will go on with what is readable. Writes that it had acknowledged and that no other member has \
-are lost for good.";
+are lost for good. If its state cannot be opened at all, it begins empty; the files are kept in aside/.";
+
+const PUT_BACK: &str = "The node will go on with the log and the state from aside/. Those that it has now are moved there, with \
+all writes that only they hold.";
 
 const FORCE_SINGLE: &str = "This node will become the only member of a cluster of its own, with the data it has. Writes that only the \
 other members have are lost for good; those members must be wiped before they join again.";

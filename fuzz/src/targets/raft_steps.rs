@@ -187,6 +187,7 @@ impl Disk {
             hard_state: self.hard,
             base,
             terms,
+            sizes: Vec::new(),
             last: last.id,
             last_checksum: last.checksum,
             configurations: self.configurations(),

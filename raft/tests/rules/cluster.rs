@@ -67,6 +67,7 @@ impl Disk {
             hard_state: self.hard_state,
             base: self.base,
             terms,
+            sizes: Vec::new(),
             last: self.entries.last().map_or(self.base.id, |entry| entry.id),
             last_checksum: self
                 .entries

@@ -791,6 +791,7 @@ impl Disk {
             hard_state: self.hard_state,
             base: self.log.base,
             terms,
+            sizes: Vec::new(),
             last: last.id,
             last_checksum: last.checksum,
             configurations: self.configurations(),

@@ -158,9 +158,11 @@ impl Cluster {
         self.agreement.0.load().divergences.clone()
     }
 
-    /// Clocks and settings of members that differ from those of this node, if it leads, as sentences for operators.
+    /// Clocks and settings of members that differ from those of this node, if it leads, and damage of this node, as
+    /// sentences for operators.
     pub fn member_warnings(&self) -> Vec<String> {
-        self.agreement.0.load().warnings.clone()
+        let warnings = self.agreement.0.load().warnings.clone();
+        warnings.into_iter().chain(self.damage_warning()).collect()
     }
 
     /// A sentence for each member that gives other roles to accounts of the company. A login there would change what one

@@ -1,7 +1,7 @@
 //! State of all members, and changes of the membership, for consoles. `rnacos cluster` offers the same on the command
 //! line.
 
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::Ordering::{Acquire, Relaxed};
 use std::time::Duration;
 
 use raft::{Change, Member, NodeId, RoleKind, Space};
@@ -16,6 +16,9 @@ use engine::metrics::process;
 
 /// Time limit for a change of the membership.
 const CHANGE_WITHIN: Duration = Duration::from_secs(10);
+
+/// A member that has more entries to apply is still catching up.
+const BEHIND_MAX: u64 = 10_000;
 
 /// A member as reported by itself. Only id and address are known of a member that does not answer.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -57,6 +60,22 @@ pub struct MemberState {
     pub uptime_s: u64,
     /// What an operator must do by a date, as sentences.
     pub notices: Vec<String>,
+    /// State of its data folder. Versions before 0.4 do not report it.
+    pub folder: Option<FolderState>,
+}
+
+/// What a member knows about its data folder.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct FolderState {
+    /// True if it counts for the majority, and is not far behind its leader.
+    pub counts: bool,
+    /// A sentence for each damaged file.
+    pub damage: Vec<String>,
+    /// See [`storage::WriterMetrics::excess_bytes`].
+    pub excess_bytes: u64,
+    /// See [`storage::WriterMetrics::excess_index`].
+    pub excess_index: u64,
 }
 
 impl Cluster {
@@ -106,7 +125,37 @@ impl Cluster {
             load: process::machine().load_share,
             uptime_s: self.node.started.elapsed().as_secs(),
             notices: self.notices.all().iter().map(|notice| notice.of(id.0)).collect(),
+            folder: Some(self.folder_here()),
         }
+    }
+
+    fn folder_here(&self) -> FolderState {
+        let status = self.log.consensus().status();
+        let raft = &status.raft;
+        let is_sound = raft.suspicion.is_none() && raft.conflict.is_none() && status.failure.is_none();
+        let is_current = raft.leader.is_some() && raft.committed.0 <= raft.applied.0 + BEHIND_MAX;
+        FolderState {
+            counts: is_sound && is_current && status.space == Space::Ample,
+            damage: self.state.verifier().verdict().damage(),
+            excess_index: self.node.writer.excess_index.load(Acquire),
+            excess_bytes: self.node.writer.excess_bytes.load(Relaxed),
+        }
+    }
+
+    /// For operators: the damaged files of this node, and what happens next.
+    pub(super) fn damage_warning(&self) -> Option<String> {
+        let damage = Some(self.state.verifier().verdict().damage().join("; ")).filter(|it| !it.is_empty())?;
+        let next = match self.log.consensus().status().raft.configuration.voters.len() {
+            0 | 1 => {
+                "export the configs, then stop the node and run `rnacos recover accept-loss`, which says what is lost, or restore a backup"
+            }
+            2 => "add a third node, or replace this one",
+            _ => "it repairs itself as soon as the other members are a healthy majority",
+        };
+        Some(format!(
+            "node {} has a damaged file ({damage}): {next}",
+            self.node.id()
+        ))
     }
 
     /// Removes a member from the cluster permanently.

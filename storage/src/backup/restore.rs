@@ -44,10 +44,10 @@ pub fn check(dir: impl AsRef<Path>, file: &BackupFile) -> Result<(), OpenError> 
     let paths = Paths {
         root: dir.as_ref().to_owned(),
     };
-    if paths.root.is_dir() {
+    if dir::exists(&paths.root)? {
         dir::refuse_foreign(&paths)?;
-        let is_used = paths.format().exists() || paths.mark().exists();
-        if is_used && !paths.restoring().exists() {
+        let is_used = dir::exists(&paths.format())? || dir::exists(&paths.mark())?;
+        if is_used && !dir::exists(&paths.restoring())? {
             return Err(OpenError::HoldsData { folder: paths.root });
         }
     }
@@ -79,7 +79,7 @@ pub fn restore(
     dir::make_folder(&paths.root)?;
     dir::refuse_foreign(&paths)?;
     let lock = Lock::take(&paths)?;
-    if paths.restoring().exists() {
+    if dir::exists(&paths.restoring())? {
         remove_unfinished(&paths).map_err(|source| OpenError::io("cannot empty", &paths.root, source))?;
     }
     let mut folder = Folder::read(paths.clone(), lock, Faults::default())?;
@@ -115,9 +115,7 @@ pub fn restore(
         }
     });
     let filled = folder.complete(node.cluster_id, &beginning, &memberships, |tables| {
-        tables.store().write_run(point, rows)?;
-        tables.store().installed(point);
-        Ok(())
+        tables.store().write_run(point, file.size_bytes(), rows)
     });
     if let Some(damage) = damage {
         return Err(damage);

@@ -1,127 +1,81 @@
 //! Chooses the next merge.
-//!
-//! Each run has rows of the history of many configs, so a merge into a level rewrites all of that level. fjall's
-//! strategy does this for every few runs, although most rows in the level do not change. So while the disk has room,
-//! runs are merged into a level of their own. Everything is rewritten only when the newer rows are as large as the last
-//! level.
-//!
-//! While writes keep coming, the merge waits for more runs. Most of their rows are replaced or removed by then, and are
-//! never written a second time.
+
+use std::time::{Duration, SystemTime};
+
+use crate::internals::Levels;
 
 /// Number of runs at which they are merged, because reading the history has to search each run.
-const RUNS_DUE: usize = 20;
+const RUNS_DUE: usize = 24;
 
-/// The same for a small state while writes keep coming. These runs take up to 800 MiB.
-const RUNS_DUE_BUSY: usize = 100;
+/// Number of runs from which on fjall's strategy merges them. It also sets the size of the first level: 64 MiB for each.
+pub(super) const LEVELED_RUNS: u8 = 12;
 
-/// Maximum size of the filters of the runs that wait for more. Each lookup asks all of them, so they must fit into the cache.
-const FILTER_BYTES_MAX: u64 = crate::table::CACHE_BYTES / 2;
+/// Runs are merged when they are as large as the rest of the tables, but within these bounds. The upper one limits the
+/// memory of a scan, which holds a block of each run. A block is as large as its largest row.
+const RUN_BYTES_MIN: u64 = 64 << 20;
+const RUN_BYTES_MAX: u64 = 192 << 20;
 
-/// Minimum size of runs that wait for more, as a multiple of their filters. It stands for rows of 250 bytes on average.
-/// With smaller rows, waiting saves few bytes, and reading the history becomes several times slower.
-const BYTES_PER_FILTER_BYTE_MIN: u64 = 200;
+/// Maximum size of tables that are rewritten as a whole under load. Runs wait for a merge, so it must not take long.
+const SMALL_BYTES_MAX: u64 = 1 << 30;
 
-/// Maximum size of a last level that is rewritten as a whole. Runs wait for the end of a merge, so it must not take long.
-const REWRITTEN_BYTES_MAX: u64 = 1 << 30;
+/// Size of removed and replaced rows below which a merge is not worth it.
+pub(crate) const GARBAGE_BYTES_MIN: u64 = 4 << 20;
 
-/// A way to merge the stored runs.
+/// A quiet node merges everything when a table has waited this long for each GiB of the tables.
+const UNMERGED_MAX: Duration = Duration::from_secs(12 * 3_600);
+
+/// A way to merge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Plan {
-    /// Merge the runs into this empty level.
-    Apart(u8),
-    /// Merge all tables into the last level.
+    /// Merge all tables into the last level. Only this is sure to free the space of removed rows.
     All,
     /// Use the strategy of fjall, which merges the runs into the first level that has tables.
     Leveled,
 }
 
-/// Sizes of the current tables in bytes.
-#[derive(Debug)]
-pub(super) struct Sizes {
-    /// Runs that are not merged yet. They are level 0.
-    pub(super) runs: u64,
-    /// The filters of these runs.
-    pub(super) run_filters: u64,
-    /// The levels from 1 on.
-    pub(super) levels: Vec<u64>,
-}
-
-impl Sizes {
-    pub(super) fn all(&self) -> u64 {
-        self.runs + self.levels.iter().sum::<u64>()
+impl Levels {
+    pub(crate) fn all_bytes(&self) -> u64 {
+        self.run_bytes + self.level_bytes.iter().sum::<u64>()
     }
 
-    pub(super) fn last_level(&self) -> u64 {
-        self.levels.last().copied().unwrap_or(0)
+    pub(crate) fn is_merged(&self) -> bool {
+        self.unmerged_since.is_none()
     }
 
-    /// The first level that has tables.
-    fn first_level(&self) -> u64 {
-        self.levels.iter().copied().find(|size| *size > 0).unwrap_or(0)
+    /// The merge that is due on a volume with enough space. `quiet_garbage` is the size of the removed and replaced rows,
+    /// and `None` under load: more of them would follow at once.
+    pub(super) fn plan(&self, quiet_garbage: Option<u64>, now: SystemTime) -> Option<Plan> {
+        let (all, waited) = (self.all_bytes(), now.duration_since(self.unmerged_since?));
+        let patience = UNMERGED_MAX.saturating_mul(u32::try_from(all >> 30).unwrap_or(u32::MAX).max(1));
+        let is_old = waited.is_ok_and(|waited| waited >= patience);
+        if quiet_garbage.is_some_and(|garbage| is_old || garbage >= GARBAGE_BYTES_MIN.max(all / 3)) {
+            return Some(Plan::All);
+        }
+        let bytes_due = (all - self.run_bytes).clamp(RUN_BYTES_MIN, RUN_BYTES_MAX);
+        (self.runs >= RUNS_DUE || self.run_bytes >= bytes_due).then(|| self.usual_plan())
+    }
+
+    /// The merge for runs that are due. The volume must keep the space for it.
+    pub(super) fn usual_plan(&self) -> Plan {
+        match self.all_bytes() <= SMALL_BYTES_MAX {
+            true => Plan::All,
+            false => Plan::Leveled,
+        }
     }
 
     /// Maximum size that this merge writes.
     pub(super) fn cost(&self, plan: Plan) -> u64 {
+        let first_level = self.level_bytes.iter().find(|bytes| **bytes > 0);
         match plan {
-            Plan::Apart(_) => self.runs,
-            Plan::All => self.all(),
-            Plan::Leveled => self.runs + self.first_level(),
+            Plan::All => self.all_bytes(),
+            Plan::Leveled => self.run_bytes + first_level.unwrap_or(&0),
         }
     }
 
-    /// Space that must stay free for merges. A small state can then always be merged as a whole, which frees the space
-    /// of removed rows.
-    pub(super) fn reserved(&self) -> u64 {
-        if self.is_small() {
-            self.cost(Plan::All)
-        } else {
-            self.cost(Plan::Leveled)
-        }
-    }
-
-    /// Maximum number of unmerged runs: those that are due, and a fifth more that are stored during their merge.
-    pub(super) fn runs_waiting_max(&self) -> usize {
-        let due = if self.is_small() { RUNS_DUE_BUSY } else { RUNS_DUE };
-        due + due / 5
-    }
-
-    /// Whether a busy node with enough space should store more runs before it merges these.
-    pub(super) fn may_wait(&self, runs: usize) -> bool {
-        let filters_max = FILTER_BYTES_MAX.min(self.runs / BYTES_PER_FILTER_BYTE_MIN);
-        self.is_small() && runs < RUNS_DUE_BUSY && self.run_filters < filters_max
-    }
-
-    /// Whether the state is rewritten as a whole.
-    fn is_small(&self) -> bool {
-        self.last_level() <= REWRITTEN_BYTES_MAX
-    }
-
-    /// The merge for `runs` runs, which are enough for fjall's strategy; `None` to wait for more. `has_room` says
-    /// whether the tables may grow.
-    pub(super) fn plan(&self, runs: usize, has_room: bool) -> Option<Plan> {
-        if !self.is_small() {
-            let is_worth = self.runs * 2 >= self.first_level();
-            return (is_worth || runs >= RUNS_DUE).then_some(Plan::Leveled);
-        }
-        let last = self.last_level();
-        let newer = self.all() - last;
-        if newer >= last || (!has_room && newer * 2 >= last) {
-            return Some(Plan::All);
-        }
-        if runs < RUNS_DUE {
-            return None;
-        }
-        let own_level = self.free_level().filter(|_| has_room);
-        Some(own_level.map_or(Plan::All, Plan::Apart))
-    }
-
-    /// The deepest level that has no tables in it or above it.
-    fn free_level(&self) -> Option<u8> {
-        let levels = (1..=u8::MAX).zip(&self.levels);
-        levels
-            .take_while(|(_, size)| **size == 0)
-            .map(|(level, _)| level)
-            .last()
+    /// Whether merging is so far behind that the next run must wait. Both plans have work to do then.
+    pub(crate) fn is_overdue(&self) -> bool {
+        let is_too_large = self.run_bytes >= 2 * RUN_BYTES_MAX && self.runs >= usize::from(LEVELED_RUNS);
+        is_too_large || self.runs >= 2 * RUNS_DUE
     }
 }
 
@@ -130,70 +84,34 @@ mod tests {
     use super::*;
 
     const MIB: u64 = 1 << 20;
+    const THEN: SystemTime = SystemTime::UNIX_EPOCH;
 
-    fn sizes(runs: u64, levels: [u64; 6]) -> Sizes {
-        Sizes {
-            runs: runs * MIB,
-            run_filters: runs * 2_000,
-            levels: levels.map(|size| size * MIB).to_vec(),
+    fn levels(runs: usize, run_mib: u64, last_mib: u64) -> Levels {
+        Levels {
+            runs,
+            run_bytes: run_mib * MIB,
+            level_bytes: vec![0, last_mib * MIB],
+            unmerged_since: (runs > 0).then_some(THEN),
         }
     }
 
     #[test]
-    fn a_small_state_is_merged_as_a_whole() {
-        assert_eq!(sizes(90, [0; 6]).plan(12, true), Some(Plan::All));
-        assert_eq!(sizes(90, [0, 0, 0, 0, 0, 80]).plan(12, true), Some(Plan::All));
+    fn runs_are_due_by_number_and_by_size() {
+        assert_eq!(levels(23, 180, 500).plan(None, THEN), None);
+        assert_eq!(levels(24, 1, 500).plan(None, THEN), Some(Plan::All));
+        assert_eq!(levels(4, 80, 40).plan(None, THEN), Some(Plan::All));
+        assert_eq!(levels(10, 200, 3_000).plan(None, THEN), Some(Plan::Leveled));
+        assert!(levels(20, 400, 500).is_overdue() && !levels(1, 900, 0).is_overdue());
     }
 
     #[test]
-    fn runs_get_a_level_of_their_own_until_the_newer_rows_are_as_large_as_the_last_level() {
-        assert_eq!(sizes(90, [0, 0, 0, 0, 0, 500]).plan(12, true), None);
-        assert_eq!(
-            sizes(150, [0, 0, 0, 0, 0, 500]).plan(20, true),
-            Some(Plan::Apart(5))
-        );
-        assert_eq!(
-            sizes(150, [0, 0, 0, 90, 90, 500]).plan(20, true),
-            Some(Plan::Apart(3))
-        );
-        assert_eq!(
-            sizes(150, [0, 90, 90, 90, 90, 500]).plan(12, true),
-            Some(Plan::All)
-        );
-        assert_eq!(sizes(1, [1, 1, 1, 1, 1, 500]).plan(20, true), Some(Plan::All));
-    }
-
-    #[test]
-    fn a_busy_node_merges_before_new_runs_have_to_wait() {
-        let small = sizes(600, [0, 0, 0, 0, 0, 130]);
-        assert!(small.may_wait(99) && !small.may_wait(100));
-        assert_eq!(small.runs_waiting_max(), 120);
-    }
-
-    #[test]
-    fn runs_of_many_small_rows_do_not_wait() {
-        let with_filters = |runs, run_filters| Sizes {
-            run_filters,
-            ..sizes(runs, [0, 0, 0, 0, 0, 130])
-        };
-        assert!(with_filters(300, MIB).may_wait(50));
-        assert!(!with_filters(100, MIB).may_wait(15));
-        assert!(!with_filters(700, 3 * MIB).may_wait(90));
-    }
-
-    #[test]
-    fn without_room_the_tables_do_not_grow() {
-        assert_eq!(sizes(150, [0, 0, 0, 0, 0, 500]).plan(20, false), Some(Plan::All));
-        assert_eq!(sizes(90, [0, 0, 0, 0, 0, 170]).plan(12, false), Some(Plan::All));
-    }
-
-    #[test]
-    fn a_large_state_is_merged_in_parts() {
-        let large = sizes(150, [0, 0, 0, 0, 600, 3_000]);
-        assert_eq!(large.plan(12, true), None);
-        assert_eq!(large.plan(20, true), Some(Plan::Leveled));
-        assert_eq!(large.reserved(), 750 * MIB);
-        assert!(!large.may_wait(20));
-        assert_eq!(large.runs_waiting_max(), 24);
+    fn a_quiet_node_merges_for_much_garbage_and_after_a_while() {
+        assert_eq!(levels(1, 1, 3_000).plan(Some(900 * MIB), THEN), None);
+        assert_eq!(levels(1, 1, 3_000).plan(Some(1_100 * MIB), THEN), Some(Plan::All));
+        let later = THEN + UNMERGED_MAX;
+        assert_eq!(levels(1, 1, 500).plan(Some(0), later), Some(Plan::All));
+        assert_eq!(levels(1, 1, 500).plan(None, later), None);
+        assert_eq!(levels(1, 1, 3_000).plan(Some(0), later), None);
+        assert_eq!(levels(0, 0, 500).plan(Some(400 * MIB), later), None);
     }
 }

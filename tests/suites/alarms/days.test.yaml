@@ -42,3 +42,13 @@ tests:
     promql_expr_test:
       - {eval_time: 23h, expr: *firing}
       - {eval_time: 24h, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosUpgradeUnfinished", instance="ill"}'}]}
+
+  # The value is 0 from a start until the first pass has ended.
+  - name: TablesUnverified
+    interval: 1m
+    input_series:
+      - {series: 'rnacos_tables_verified_timestamp_seconds{instance="ill"}', values: 0x5 360x3300}
+      - {series: 'rnacos_tables_verified_timestamp_seconds{instance="well"}', values: 0x5 360x1440 86760x1440 173160x420}
+    promql_expr_test:
+      - {eval_time: 54h, expr: *firing}
+      - {eval_time: 54h10m, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosTablesUnverified", instance="ill"}'}]}

@@ -33,6 +33,15 @@ tests:
       - {eval_time: 0s, expr: *firing}
       - {eval_time: 10s, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosLogConflict", instance="ill"}'}]}
 
+  - name: TablesDamaged
+    interval: 10s
+    input_series:
+      - {series: 'rnacos_tables_damaged{instance="ill"}', values: 0 1}
+      - {series: 'rnacos_tables_damaged{instance="well"}', values: 0 0}
+    promql_expr_test:
+      - {eval_time: 0s, expr: *firing}
+      - {eval_time: 10s, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosTablesDamaged", instance="ill"}'}]}
+
   - name: NodeSuspect
     interval: 1m
     input_series:

@@ -49,12 +49,21 @@ pub enum ClusterAction {
     },
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Subcommand)]
+#[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub(crate) enum RecoverCommand {
-    /// Show what the data folder contains and what is wrong with it. This changes nothing.
+    /// Verify every file of the data folder, and show what is wrong. This changes nothing.
     Inspect,
     /// Let the node start without the data that can no longer be read.
     AcceptLoss {
+        /// Do not ask for confirmation.
+        #[arg(long)]
+        yes: bool,
+    },
+    /// Put a log and a state from the folder aside/ back in their places.
+    PutBack {
+        /// Their names in aside/, such as 000001-wal. By default, the newest log and the newest state.
+        #[arg(value_name = "NAME", num_args = 0..=2)]
+        names: Vec<String>,
         /// Do not ask for confirmation.
         #[arg(long)]
         yes: bool,

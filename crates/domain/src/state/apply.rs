@@ -8,6 +8,7 @@ mod naming;
 mod proposal;
 mod resource;
 mod subject;
+mod trim;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -15,6 +16,7 @@ use std::sync::Arc;
 use proposal::{Approval, emergency, name_proposal, note_login};
 use raft::{Configuration, ConfigurationError, Entry as LogEntry, EntryKind, Index, LogBase};
 use storage::{SecretHash, StorageError, Tables, TablesBatch};
+pub(super) use trim::TrimCursor;
 
 use super::audit;
 use super::command::{ACCESS_LEVEL, Author, Command, CommandError, Envelope, LEVEL_3};
@@ -25,7 +27,7 @@ use super::heads::{self, HeadChange};
 use super::outcome::{InvalidCommand, Outcome};
 use super::rows::{self, HistoryHead, RowError};
 use super::trail::Point;
-use super::{HISTORY_SURPLUS_MAX, OpenError, State, TRIM_ROWS_MAX};
+use super::{HISTORY_SURPLUS_MAX, OpenError, State};
 use crate::access::{Directory, Edit as AccessEdit};
 use crate::config::batch::Stored;
 use crate::config::change::{self, After, Before, Numbers};
@@ -444,13 +446,14 @@ impl State {
         }
         for (position, change) in publish.earlier.iter().enumerate() {
             let row = change.row(&publish.key, numbers(index, position as u64));
-            append_history(
+            let day = append_history(
                 &mut pending.batch,
                 &mut head.now,
                 &row,
                 false,
                 &publish.authorship,
             );
+            self.trim_from.lower_to(day);
         }
         pending.heads.insert(publish.key.clone(), head);
         Ok(())
@@ -545,7 +548,8 @@ impl State {
     ) -> Result<(), ApplyFault> {
         let key = edit.history.key.clone();
         let mut head = self.head(pending, &key, formal.as_deref())?;
-        append_history(&mut pending.batch, &mut head.now, &edit.history, true, authorship);
+        let day = append_history(&mut pending.batch, &mut head.now, &edit.history, true, authorship);
+        self.trim_from.lower_to(day);
         if self.level >= ACCESS_LEVEL {
             let md5s = changed_md5s(&edit.after, formal.as_deref(), &grays);
             let record = audit::of_config(&edit.history, md5s, self.level);
@@ -620,85 +624,6 @@ impl State {
             }
         };
         Ok(HeadChange::new(head, formal.is_some()))
-    }
-
-    /// Removes history rows of whole days before `before_ms`, oldest day first. The tables must hold everything that
-    /// was applied before.
-    fn trim_history(
-        &mut self,
-        pending: &mut Pending,
-        before_ms: i64,
-        rows_max: u32,
-    ) -> Result<Outcome, ApplyFault> {
-        let end_day = day_of(before_ms);
-        let steps_max = rows_max.min(TRIM_ROWS_MAX);
-        // A day without rows counts as a step as well, so that the work stays bounded.
-        let (mut rows, mut steps, mut more) = (0, 0, false);
-        for day_row in self.tables.scan(rows::HISTORY_DAYS, &[]) {
-            let (day_key, _) = day_row?;
-            let (day, key) = rows::read_day_key(&day_key)?;
-            if day >= end_day {
-                break;
-            }
-            if steps >= steps_max {
-                more = true;
-                break;
-            }
-            let mut change = self.head(pending, &key, self.reader.get(&key).as_deref())?;
-            let head = &mut change.now;
-            while !head.is_empty() && steps < steps_max && self.history_day(&key, head.oldest)? < end_day {
-                pending
-                    .batch
-                    .delete(rows::HISTORY, &rows::history_key(&key, head.oldest));
-                head.oldest += 1;
-                (rows, steps) = (rows + 1, steps + 1);
-            }
-            let unsure = steps >= steps_max && !head.is_empty();
-            *head = head.normal();
-            pending.heads.insert(key, change);
-            if unsure {
-                more = true;
-                break;
-            }
-            pending.batch.delete(rows::HISTORY_DAYS, &day_key);
-            steps += 1;
-        }
-        Ok(Outcome::HistoryTrimmed { rows, more })
-    }
-
-    /// Removes audit rows, oldest first. The tables must hold everything that was applied before.
-    fn trim_audit(
-        &mut self,
-        pending: &mut Pending,
-        before_ms: i64,
-        rows_max: u32,
-    ) -> Result<Outcome, ApplyFault> {
-        let mut rows = 0;
-        let head = self.audit.head();
-        for number in head.oldest..head.next {
-            let row = self.tables.get(rows::audit::AUDIT, &rows::audit::key(number))?;
-            let record = row.map(rows::audit::read_record).transpose()?;
-            if record.is_some_and(|record| record.at_ms >= before_ms) {
-                break;
-            }
-            if rows >= rows_max.min(TRIM_ROWS_MAX) {
-                return Ok(Outcome::HistoryTrimmed { rows, more: true });
-            }
-            self.audit.remove_oldest(&mut pending.batch);
-            rows += 1;
-        }
-        Ok(Outcome::HistoryTrimmed { rows, more: false })
-    }
-
-    fn history_day(&self, key: &ConfigKey, sequence: u64) -> Result<u64, ApplyFault> {
-        let row = self
-            .tables
-            .get(rows::HISTORY, &rows::history_key(key, sequence))?;
-        let missing = || RowError {
-            table: "history",
-            why: format!("row {sequence} of {key} is missing"),
-        };
-        Ok(rows::read_history_day(row.ok_or_else(missing)?)?)
     }
 
     fn edit_access(
@@ -876,14 +801,14 @@ impl HistoryHead {
 }
 
 /// Adds the newest row to a history and removes the oldest rows beyond the limit. `is_own` is false for a change that another
-/// registry has made.
+/// registry has made. Returns the day of the row.
 fn append_history(
     batch: &mut TablesBatch,
     head: &mut HistoryHead,
     row: &History,
     is_own: bool,
     authorship: &Authorship,
-) {
+) -> u64 {
     let key = &row.key;
     let written_ms = if is_own { row.at_ms } else { authorship.now_ms };
     // Within a history days never decrease, whatever the clocks of the proposers say. So a trim only ever removes rows
@@ -913,6 +838,7 @@ fn append_history(
         head.oldest += 1;
     }
     *head = head.normal();
+    day
 }
 
 /// Lowest id among those created by the log entry at `index`.

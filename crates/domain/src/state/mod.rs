@@ -62,8 +62,8 @@ pub use dedup::WINDOW as SESSION_WINDOW;
 pub use digest::{DEFINITION as DIGEST_DEFINITION, Digest};
 pub use event::Event;
 pub use outcome::{InvalidCommand, Outcome};
-pub use reader::{AuditRows, ReadError, Reader};
-pub use rows::RowError;
+pub use reader::{AuditRows, OldestHistory, ReadError, Reader};
+pub use rows::{DISPENSABLE, RowError};
 pub use trail::{MARK_EVERY, Point};
 
 use crate::model::NamespaceId;
@@ -120,6 +120,7 @@ pub struct State {
     proposals: BTreeMap<u64, Known>,
     /// Number of locks that are held or waited for.
     locks: usize,
+    trim_from: apply::TrimCursor,
     /// Set by the first fault; nothing is applied after that.
     failed: bool,
 }
@@ -189,6 +190,7 @@ impl State {
             rules: loaded.rules,
             proposals: loaded.proposals,
             locks: loaded.locks,
+            trim_from: apply::TrimCursor::default(),
             failed: false,
         };
         Ok((state, reader))
@@ -229,10 +231,14 @@ impl State {
     /// reads from memory return the previous state.
     ///
     /// # Errors
-    /// After an error the state accepts nothing further. A restart finishes or repeats the installation.
+    /// Without room nothing is changed. After any other error the state accepts nothing further, and a restart finishes or
+    /// repeats the installation.
     pub fn install(&mut self, snapshots: &Snapshots, meta: &SnapshotMeta) -> Result<Vec<Event>, ApplyFault> {
         let installed = self.try_install(snapshots, meta);
-        self.failed |= installed.is_err();
+        match &installed {
+            Err(ApplyFault::Storage(StorageError::NoRoom(_))) => self.reader.set_reloading(false),
+            other => self.failed |= other.is_err(),
+        }
         installed
     }
 
@@ -272,6 +278,7 @@ impl State {
         self.proposals = loaded.proposals;
         self.reader.set_guarded(&self.rules, &self.proposals);
         self.locks = loaded.locks;
+        self.trim_from = apply::TrimCursor::default();
         let point = Point::new(self.applied, self.digest);
         self.reader.replace(loaded.view, point, self.level);
         Ok(())

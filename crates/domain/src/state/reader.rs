@@ -6,10 +6,12 @@ mod lock;
 mod naming;
 mod proposal;
 mod resource;
+mod trim;
 
 pub use audit::AuditRows;
 #[cfg(test)]
 pub(super) use naming::Overridden;
+pub use trim::OldestHistory;
 
 use std::collections::HashMap;
 use std::fmt;
@@ -20,10 +22,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use arc_swap::{ArcSwap, ArcSwapOption};
 use bytes::Bytes;
 use raft::Index;
-use storage::{SecretHash, StorageError, Tables, TablesView};
+use storage::{SecretHash, StorageError, Tables, TablesView, Verifier};
 
 use super::OpenError;
-use super::apply::{day_end_ms, day_of};
 use super::digest::Digest;
 use super::heads::{self, HeadRows, Orphans};
 use super::rows::{self, HistoryHead, RowError, StoredHistory};
@@ -242,7 +243,7 @@ impl Reader {
         let positions = page.offset()..page.offset().saturating_add(page.size).min(total);
         let mut items = Vec::new();
         for position in positions {
-            items.push(row(&tables, key, head, head.next - 1 - position as u64)?);
+            items.extend(row(&tables, key, head, head.next - 1 - position as u64)?);
         }
         self.whole(Page::new(page, total, items))
     }
@@ -263,7 +264,7 @@ impl Reader {
             }
             let head = rows::read_history_head(head)?;
             if head.oldest < head.next {
-                found.push(row(&tables, &key, head, head.next - 1)?);
+                found.extend(row(&tables, &key, head, head.next - 1)?);
             }
         }
         self.whole(found)
@@ -282,11 +283,12 @@ impl Reader {
         // Ids ascend within a history, so a binary search finds the row.
         while oldest < next {
             let middle = oldest + (next - oldest) / 2;
-            let found = stored_row(&tables, key, middle)?;
-            match found.row.id.cmp(&id) {
-                std::cmp::Ordering::Equal => return self.whole(Some(filled(&tables, head, middle, found)?)),
-                std::cmp::Ordering::Less => oldest = middle + 1,
-                std::cmp::Ordering::Greater => next = middle,
+            match stored_rows(&tables, key, middle..next).next().transpose()? {
+                Some((sequence, found)) if found.row.id == id => {
+                    return self.whole(filled(&tables, head, sequence, found)?);
+                }
+                Some((sequence, found)) if found.row.id < id => oldest = sequence + 1,
+                _ => next = middle,
             }
         }
         self.whole(None)
@@ -299,10 +301,10 @@ impl Reader {
     pub fn history_newest(&self, key: &ConfigKey, config: ConfigId) -> Result<Option<History>, ReadError> {
         let tables = self.tables()?;
         let head = head(&tables, key)?;
-        for sequence in (head.oldest..head.next).rev() {
-            let found = stored_row(&tables, key, sequence)?;
+        for found in stored_rows(&tables, key, (head.oldest..head.next).rev()) {
+            let (sequence, found) = found?;
             if found.row.config_id == config {
-                return self.whole(Some(filled(&tables, head, sequence, found)?));
+                return self.whole(filled(&tables, head, sequence, found)?);
             }
         }
         self.whole(None)
@@ -315,8 +317,8 @@ impl Reader {
     pub fn history_has(&self, key: &ConfigKey, md5: Md5) -> Result<bool, ReadError> {
         let tables = self.tables()?;
         let head = head(&tables, key)?;
-        for sequence in (head.oldest..head.next).rev() {
-            if stored_row(&tables, key, sequence)?.row.md5 == md5 {
+        for found in stored_rows(&tables, key, (head.oldest..head.next).rev()) {
+            if found?.1.row.md5 == md5 {
                 return self.whole(true);
             }
         }
@@ -330,26 +332,13 @@ impl Reader {
     pub fn history_text(&self, key: &ConfigKey, md5: Md5) -> Result<Option<Bytes>, ReadError> {
         let tables = self.tables()?;
         let head = head(&tables, key)?;
-        for sequence in (head.oldest..head.next).rev() {
-            let found = stored_row(&tables, key, sequence)?;
+        for found in stored_rows(&tables, key, (head.oldest..head.next).rev()) {
+            let (sequence, found) = found?;
             if found.row.md5 == md5 {
-                return self.whole(Some(filled(&tables, head, sequence, found)?.content));
+                return self.whole(filled(&tables, head, sequence, found)?.map(|row| row.content));
             }
         }
         self.whole(None)
-    }
-
-    /// Returns whether trimming up to this time would remove any history rows.
-    ///
-    /// # Errors
-    /// See [`ReadError`].
-    pub fn history_is_due(&self, before_ms: i64) -> Result<bool, ReadError> {
-        let oldest = self.tables()?.scan(rows::HISTORY_DAYS, &[]).next().transpose()?;
-        let Some((day_key, _)) = oldest else {
-            return self.whole(false);
-        };
-        let (day, _) = rows::read_day_key(&day_key)?;
-        self.whole(day < day_of(before_ms))
     }
 
     /// Users, roles and permissions.
@@ -357,16 +346,9 @@ impl Reader {
         self.view.load().access.load_full()
     }
 
-    /// End of the oldest day with history rows, in ms since the epoch. `None` without any history.
-    ///
-    /// # Errors
-    /// See [`ReadError`].
-    pub fn oldest_history_day_ends_ms(&self) -> Result<Option<i64>, ReadError> {
-        let oldest = self.tables()?.scan(rows::HISTORY_DAYS, &[]).next().transpose()?;
-        let day = oldest
-            .map(|(day_key, _)| rows::read_day_key(&day_key))
-            .transpose()?;
-        self.whole(day.map(|(day, _)| day_end_ms(day)))
+    /// The verification of the tables of this node.
+    pub fn verifier(&self) -> &Verifier {
+        self.tables.verifier()
     }
 
     /// Size of the state's tables on disk, in bytes.
@@ -515,52 +497,66 @@ fn head(tables: &TablesView, key: &ConfigKey) -> Result<HistoryHead, ReadError> 
     Ok(row.map(rows::read_history_head).transpose()?.unwrap_or_default())
 }
 
-fn row(tables: &TablesView, key: &ConfigKey, head: HistoryHead, sequence: u64) -> Result<History, ReadError> {
-    filled(tables, head, sequence, stored_row(tables, key, sequence)?)
+/// `None` if the row or its content is lost.
+fn row(
+    tables: &TablesView,
+    key: &ConfigKey,
+    head: HistoryHead,
+    sequence: u64,
+) -> Result<Option<History>, ReadError> {
+    match stored_rows(tables, key, sequence..=sequence).next().transpose()? {
+        Some((_, stored)) => filled(tables, head, sequence, stored),
+        None => Ok(None),
+    }
 }
 
-fn stored_row(tables: &TablesView, key: &ConfigKey, sequence: u64) -> Result<StoredHistory, ReadError> {
-    let row = tables.get(rows::HISTORY, &rows::history_key(key, sequence))?;
-    let missing = || history_error(format!("row {sequence} of {key} is missing"));
-    Ok(rows::read_history(key, row.ok_or_else(missing)?)?)
+/// The rows with these numbers, except for lost ones.
+fn stored_rows<'a>(
+    tables: &'a TablesView,
+    key: &'a ConfigKey,
+    sequences: impl Iterator<Item = u64> + 'a,
+) -> impl Iterator<Item = Result<(u64, StoredHistory), ReadError>> + 'a {
+    let read = |sequence| -> Result<_, ReadError> {
+        let row = tables.get(rows::HISTORY, &rows::history_key(key, sequence))?;
+        let stored = row.map(|row| rows::read_history(key, row)).transpose()?;
+        Ok(stored.map(|stored| (sequence, stored)))
+    };
+    sequences.filter_map(move |sequence| read(sequence).transpose())
 }
 
-/// A history row with its content, which may be stored in a later row; see [`rows::history`].
+/// A history row with its content, which may be stored in a later row; see [`rows::history`]. `None` if that is lost.
 fn filled(
     tables: &TablesView,
     head: HistoryHead,
     sequence: u64,
     stored: StoredHistory,
-) -> Result<History, ReadError> {
-    let StoredHistory {
-        mut row,
-        content_follows,
-    } = stored;
+) -> Result<Option<History>, ReadError> {
+    let StoredHistory { row, content_follows } = stored;
     if !content_follows {
-        return Ok(row);
+        return Ok(Some(row));
     }
-    let (md5, content) = following(tables, &row.key, sequence + 1..head.next)?;
-    if md5 != row.md5 {
-        let why = format!("what follows row {sequence} of {} is not its content", row.key);
-        return Err(history_error(why).into());
-    }
-    row.content = content;
-    Ok(row)
+    let found = following(tables, &row.key, sequence + 1..head.next)?.filter(|(md5, _)| *md5 == row.md5);
+    Ok(found.map(|(_, content)| History { content, ..row }))
 }
 
 /// The content of the first of these rows that belongs to the formal version, or the content of the current config if
 /// there is none.
-fn following(tables: &TablesView, key: &ConfigKey, later: Range<u64>) -> Result<(Md5, Bytes), ReadError> {
-    for sequence in later {
-        let StoredHistory { row, .. } = stored_row(tables, key, sequence)?;
-        if row.variant == Variant::Formal {
-            return Ok((row.md5, row.content));
+fn following(
+    tables: &TablesView,
+    key: &ConfigKey,
+    later: Range<u64>,
+) -> Result<Option<(Md5, Bytes)>, ReadError> {
+    for found in stored_rows(tables, key, later) {
+        let StoredHistory { row, content_follows } = found?.1;
+        if row.variant == Variant::Formal && !content_follows {
+            return Ok(Some((row.md5, row.content)));
         }
     }
-    let gone = || history_error(format!("the newest row of {key} has no config"));
-    let row = tables.get(rows::CONFIGS, key.as_bytes())?.ok_or_else(gone)?;
-    let entry = rows::read_config(key.as_bytes(), row)?.entry;
-    Ok((entry.md5, entry.content))
+    let row = tables.get(rows::CONFIGS, key.as_bytes())?;
+    let config = row
+        .map(|row| rows::read_config(key.as_bytes(), row))
+        .transpose()?;
+    Ok(config.map(|config| (config.entry.md5, config.entry.content)))
 }
 
 fn history_error(why: String) -> RowError {

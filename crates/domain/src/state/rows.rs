@@ -79,6 +79,17 @@ pub(super) const HISTORY_HEADS: Table = Table(8);
 pub(super) const HISTORY: Table = Table(9);
 pub(super) const HISTORY_DAYS: Table = Table(10);
 
+/// The tables that may lose damaged rows if an operator accepts it, with names for the report. The rest of the state is
+/// then still consistent, and no user, permission or approval rule is gone.
+pub const DISPENSABLE: &[(Table, &str)] = &[
+    (CONFIGS, "configs"),
+    (GRAYS, "variants of configs"),
+    (HISTORY_HEADS, "history of configs"),
+    (HISTORY, "history"),
+    (HISTORY_DAYS, "days of the history"),
+    (audit::AUDIT, "audit"),
+];
+
 /// Key of the row in tables that have a single row.
 pub(super) const ONLY: &[u8] = &[];
 
@@ -95,7 +106,8 @@ pub struct RowError {
     pub why: String,
 }
 
-/// Range of the existing rows in a config's history: exactly those numbered `oldest..next`.
+/// Range of the existing rows in a config's history: those numbered `oldest..next`, except for lost ones
+/// ([`DISPENSABLE`]).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct HistoryHead {
     /// Number of the oldest row.

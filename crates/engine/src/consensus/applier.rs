@@ -13,7 +13,7 @@ use tokio::sync::{mpsc, watch};
 
 use super::node::{NodeEvent, panicked, send_event};
 use domain::model::OperationId;
-use domain::state::{self, State};
+use domain::state::{self, ApplyFault, State};
 
 /// Maximum number of waiting ranges. The core hands out at most `unapplied_bytes_max` (32 MiB) of entries of at least
 /// 64 bytes each, so the queue cannot fill up.
@@ -25,6 +25,7 @@ pub(super) enum Work {
     Apply(Vec<Entry>),
     Install(SnapshotMeta),
     MakeSnapshot,
+    Compact,
 }
 
 /// The loop's handle of the applier thread.
@@ -119,11 +120,7 @@ impl Worker {
         while let Some(work) = queue.blocking_recv() {
             let done = match work {
                 Work::Apply(entries) => self.apply(entries, &mut queue),
-                Work::Install(meta) => self.install(meta),
-                Work::MakeSnapshot => {
-                    self.make_snapshot();
-                    Ok(())
-                }
+                other => self.carry_out(other),
             };
             if let Err(reason) = done {
                 self.send_event(NodeEvent::Failed(reason));
@@ -151,15 +148,23 @@ impl Worker {
             }
         }
         self.apply_batch(&entries)?;
-        match after {
-            None => Ok(()),
-            Some(Work::Install(meta)) => self.install(meta),
-            Some(Work::MakeSnapshot) => {
-                self.make_snapshot();
-                Ok(())
-            }
-            Some(Work::Apply(more)) => self.apply_batch(&more),
+        after.map_or(Ok(()), |work| self.carry_out(work))
+    }
+
+    fn carry_out(&mut self, work: Work) -> Result<(), String> {
+        match work {
+            Work::Apply(entries) => self.apply_batch(&entries)?,
+            Work::Install(meta) => self.install(meta)?,
+            Work::MakeSnapshot => self.make_snapshot(),
+            Work::Compact if self.is_damaged() => {}
+            Work::Compact => self.sync_for_compaction(),
         }
+        Ok(())
+    }
+
+    /// The log of a damaged state is not cut, because it may be able to rebuild that state.
+    fn is_damaged(&self) -> bool {
+        self.parts.state.tables().verifier().is_state_damaged()
     }
 
     fn apply_batch(&mut self, entries: &[Entry]) -> Result<(), String> {
@@ -188,7 +193,7 @@ impl Worker {
             outcomes,
         });
         self.bytes_since_compaction += entries.iter().map(Entry::size_bytes).sum::<usize>();
-        if self.bytes_since_compaction >= self.parts.compact_every_bytes / LOOKS {
+        if self.bytes_since_compaction >= self.parts.compact_every_bytes / LOOKS && !self.is_damaged() {
             self.compact();
         }
         Ok(())
@@ -246,14 +251,9 @@ impl Worker {
             size_bytes = meta.size_bytes,
             "installing a snapshot"
         );
-        if !self.wait_for_room(&meta) {
+        let Some(events) = self.install_with_room(&meta)? else {
             return Ok(());
-        }
-        let events = self
-            .parts
-            .state
-            .install(&self.parts.snapshots, &meta)
-            .map_err(|fault| fault.to_string())?;
+        };
         self.bytes_since_compaction = 0;
         (self.parts.on_change)(events);
         self.parts.applied.send_replace(meta.last.index);
@@ -261,14 +261,15 @@ impl Worker {
         Ok(())
     }
 
-    /// Waits until there is disk space for the snapshot. The applier has nothing else to do before it is installed,
-    /// and an install that filled the disk would stop the node. Returns false if the node stops first.
-    fn wait_for_room(&self, meta: &SnapshotMeta) -> bool {
+    /// Installs the snapshot as soon as it fits on the volume. The applier has nothing else to do before. Returns `None`
+    /// if the node stops first.
+    fn install_with_room(&mut self, meta: &SnapshotMeta) -> Result<Option<Vec<state::Event>>, String> {
         let mut is_logged = false;
-        while let Err(no_room) = self.parts.state.tables().check_install(meta.size_bytes) {
-            if self.parts.events.is_closed() {
-                return false;
-            }
+        while !self.parts.events.is_closed() {
+            let no_room = match self.parts.state.install(&self.parts.snapshots, meta) {
+                Err(ApplyFault::Storage(StorageError::NoRoom(no_room))) => no_room,
+                installed => return installed.map(Some).map_err(|fault| fault.to_string()),
+            };
             if !std::mem::replace(&mut is_logged, true) {
                 tracing::error!(
                     "the leader's snapshot cannot be installed, and this node stays behind until it is: {no_room}"
@@ -276,7 +277,7 @@ impl Worker {
             }
             std::thread::sleep(ROOM_POLL);
         }
-        true
+        Ok(None)
     }
 
     /// Writes a snapshot of the present state on another thread.
@@ -322,8 +323,7 @@ impl Worker {
     }
 }
 
-/// Part of `compact_every_bytes` after which the log may be cut again. The sooner entries are cut off, the fewer of them
-/// are written to a table before.
+/// Part of `compact_every_bytes` after which the log may be cut again.
 const LOOKS: usize = 8;
 
 /// Interval at which a full volume is checked again for the space that an install needs.

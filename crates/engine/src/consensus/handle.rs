@@ -81,6 +81,7 @@ pub(crate) enum Request {
         to: Option<NodeId>,
         answer: oneshot::Sender<Refusal>,
     },
+    Compact,
 }
 
 /// Handle of the node loop. Cloning it is cheap.
@@ -253,6 +254,12 @@ impl Handle {
             handed = handed_over => handed.map(drop).map_err(|_| Refusal::NoLeader),
             () = tokio::time::sleep_until(deadline) => Err(Refusal::Transferring),
         }
+    }
+
+    /// Lets this node store its state and cut its log, which otherwise only happens after many writes. Does not wait.
+    pub async fn compact(&self) {
+        // The send fails if the loop has ended; then the log is not cut any more.
+        drop(self.shared.requests.send(Request::Compact).await);
     }
 
     /// Current status of the node.

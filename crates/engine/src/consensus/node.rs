@@ -576,6 +576,7 @@ impl Node {
                 let id = self.control_id(Control::Transfer(answer));
                 self.raft.step(Input::Transfer { id, to });
             }
+            Request::Compact => self.applier.submit(Work::Compact),
         }
     }
 

@@ -51,10 +51,11 @@ impl Reserve {
     /// Reads the mark of the previous run and writes a higher one for this run. Blocks.
     ///
     /// # Errors
-    /// The mark cannot be written.
+    /// The operating system refuses to read or write the mark. A full volume is no error.
     pub(super) fn open(file: WatermarkFile, wall_ms: u64) -> Result<Left, storage::StorageError> {
         let last = match file.load() {
             Ok(last) => last.unwrap_or_default(),
+            Err(error) if error.is_of_system() => return Err(error),
             Err(error) => {
                 tracing::error!(
                     %error,
@@ -74,7 +75,11 @@ impl Reserve {
             reserved: floor + AHEAD_MS,
             ..last
         };
-        file.store(stored)?;
+        let stored = match file.store(stored) {
+            // The old mark is due for renewal, which is tried until there is room.
+            Err(error) if error.is_full() => Watermark { reserved: 0, ..last },
+            written => written.map(|()| stored)?,
+        };
         let reserve = Reserve {
             file,
             stored,

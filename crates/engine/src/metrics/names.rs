@@ -137,6 +137,8 @@ families! {
     FOLLOW_STALE = Gauge "rnacos_follow_stale_copies" "Copies of instances, and of read-only configs, that may be outdated, because the followed registry does not answer.";
     BACKUP_FAILURES = Counter "rnacos_backup_failures_total" "Failed scheduled backups of this node.";
     DISK_FREE = Gauge "rnacos_disk_free_bytes" "Free bytes on the data volume.";
+    TABLES_DAMAGED = Gauge "rnacos_tables_damaged" "Files of the log and the state of this node that are missing or do not match their checksums.";
+    TABLES_VERIFIED = Gauge "rnacos_tables_verified_timestamp_seconds" "Unix time at which this node last finished comparing all its tables with their checksums. 0: not since its start.";
     CONFIGS = Gauge "rnacos_configs" "Configs on this node.";
     CONFIG_VARIANTS = Gauge "rnacos_config_variant_keys" "Configs with beta, tag or other variants.";
     NAMESPACES = Gauge "rnacos_namespaces" "Namespaces created by users.";

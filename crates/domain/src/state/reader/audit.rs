@@ -6,7 +6,10 @@ use storage::TablesView;
 
 use super::{ReadError, Reader};
 use crate::state::audit::{Head, Record};
-use crate::state::rows::{self, RowError};
+use crate::state::rows;
+
+/// Number of rows that are read in one scan.
+const SCAN_ROWS: u64 = 512;
 
 /// The oldest rows from some number on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -45,11 +48,18 @@ impl Reader {
     ) -> Result<(), ReadError> {
         let tables = self.tables()?;
         let head = head(&tables)?;
-        let end = below.unwrap_or(head.next).min(head.next);
-        for number in (head.oldest..end).rev() {
-            if found(number, record(&tables, number)?).is_break() {
-                break;
+        let mut end = below.unwrap_or(head.next).min(head.next);
+        // A scan reads each block once, and a lookup for each row would read it many times.
+        while end > head.oldest {
+            let start = end.saturating_sub(SCAN_ROWS).max(head.oldest);
+            let keys = (rows::audit::key(start), rows::audit::key(end));
+            let scanned = tables.scan_range(rows::audit::AUDIT, &keys.0..&keys.1);
+            for (key, row) in scanned.collect::<Result<Vec<_>, _>>()?.into_iter().rev() {
+                if found(rows::audit::read_key(&key)?, rows::audit::read_record(row)?).is_break() {
+                    return self.whole(());
+                }
             }
+            end = start;
         }
         self.whole(())
     }
@@ -73,11 +83,14 @@ fn head(tables: &TablesView) -> Result<Head, ReadError> {
     Ok(row.map(rows::audit::read_head).transpose()?.unwrap_or_default())
 }
 
+/// A row that an operator has given up is read as one that says so.
 fn record(tables: &TablesView, number: u64) -> Result<Record, ReadError> {
     let row = tables.get(rows::audit::AUDIT, &rows::audit::key(number))?;
-    let missing = || RowError {
-        table: "audit",
-        why: format!("row {number} is missing"),
-    };
-    Ok(rows::audit::read_record(row.ok_or_else(missing)?)?)
+    Ok(row
+        .map(rows::audit::read_record)
+        .transpose()?
+        .unwrap_or_else(|| Record {
+            action: "audit.lost".to_owned(),
+            ..Record::default()
+        }))
 }

@@ -19,6 +19,10 @@ pub(in crate::state) fn key(number: u64) -> [u8; 8] {
     number.to_be_bytes()
 }
 
+pub(in crate::state) fn read_key(key: &[u8]) -> Result<u64, RowError> {
+    super::number_at_end(key, 0, "audit")
+}
+
 pub(in crate::state) fn head(head: Head) -> Bytes {
     wire::AuditHead {
         oldest: head.oldest,

@@ -285,3 +285,91 @@ fn a_new_config_brings_its_history_from_another_registry() {
     let _trimmed = trim(&mut node, &mut log, 41 * DAY_MS, 100);
     assert_eq!(found(&node).len(), 1);
 }
+
+#[test]
+fn a_trim_finds_rows_that_were_written_behind_an_earlier_trim() {
+    let (mut node, mut log) = Node::with_session();
+    for (name, day) in [("m", 5), ("z", 5), ("a", 5), ("b", 2)] {
+        let _outcome = run(&mut node, &mut log, put(name, "text", day * DAY_MS));
+        let trimmed = trim(&mut node, &mut log, 9 * DAY_MS, 1_000);
+        assert_eq!(
+            trimmed,
+            Outcome::HistoryTrimmed { rows: 1, more: false },
+            "{name}"
+        );
+    }
+}
+
+#[test]
+fn no_more_history_is_chosen_than_frees_the_wanted_space() {
+    let (mut node, mut log) = Node::with_session();
+    let mut dice = super::support::Random(7);
+    for day in 0..6 {
+        let text: String = (0..5_000).map(|_| format!("{:016x}", dice.next())).collect();
+        let _outcome = run(&mut node, &mut log, put_keeping(&text, day * DAY_MS, 100));
+    }
+    node.state().sync().expect("synced");
+    // The first row has no content of its own, and each later one has 80,000 bytes.
+    let oldest = node
+        .reader()
+        .oldest_history(100_000)
+        .expect("reads")
+        .expect("enough");
+    assert_eq!((oldest.rows, oldest.before_ms), (3, 3 * DAY_MS));
+    assert_eq!(node.reader().oldest_history(450_000).expect("reads"), None);
+}
+
+#[test]
+fn rows_that_an_operator_has_given_up_are_left_out_and_stop_no_trim() {
+    use crate::state::rows;
+    let (mut node, mut log) = Node::with_session();
+    for day in 0..5 {
+        let _outcome = run(
+            &mut node,
+            &mut log,
+            put_keeping(&day.to_string(), day * DAY_MS, 100),
+        );
+    }
+    let ids: Vec<HistoryId> = node
+        .reader()
+        .history(&key("d"), page(1, 9))
+        .expect("reads")
+        .items
+        .iter()
+        .map(|row| row.id)
+        .collect();
+    let mut batch = node.state().tables().batch();
+    for sequence in [1, 2] {
+        batch.delete(rows::HISTORY, &rows::history_key(&key("d"), sequence));
+    }
+    let entry = log.entry(raft::EntryKind::Noop, Bytes::new());
+    batch
+        .commit(raft::LogBase {
+            id: entry.id,
+            checksum: entry.checksum,
+        })
+        .expect("committed");
+    node.state_mut().reload().expect("loads");
+
+    // The content of the first row was in the second.
+    let left = node.reader().history(&key("d"), page(1, 9)).expect("reads").items;
+    assert_eq!(
+        left.iter().map(|row| &row.content[..]).collect::<Vec<_>>(),
+        [b"3", b"2"]
+    );
+    let is_found = |id: &HistoryId| {
+        node.reader()
+            .history_row(&key("d"), *id)
+            .expect("reads")
+            .is_some()
+    };
+    assert_eq!(
+        ids.iter().map(is_found).collect::<Vec<_>>(),
+        [true, true, false, false, false]
+    );
+    assert_eq!(
+        trim(&mut node, &mut log, 4 * DAY_MS, 1_000),
+        Outcome::HistoryTrimmed { rows: 4, more: false }
+    );
+    assert_eq!(contents(&node), ["3"]);
+}

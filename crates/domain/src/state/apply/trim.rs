@@ -1,0 +1,133 @@
+//! Removing old rows of the history and of the audit log.
+
+use super::{ApplyFault, Pending, day_of};
+use crate::model::ConfigKey;
+use crate::state::outcome::Outcome;
+use crate::state::{State, TRIM_ROWS_MAX, rows};
+
+/// A key below which the table of history days has no rows. A trim that began at the start of the table would pass the
+/// tombstones of all earlier trims.
+#[derive(Debug, Default)]
+pub(in crate::state) struct TrimCursor(Vec<u8>);
+
+impl TrimCursor {
+    /// To be called for each new history row.
+    pub(super) fn lower_to(&mut self, day: u64) {
+        if day.to_be_bytes().as_slice() < self.0.as_slice() {
+            self.0 = day.to_be_bytes().to_vec();
+        }
+    }
+}
+
+impl State {
+    pub(super) fn trim_history(
+        &mut self,
+        pending: &mut Pending,
+        before_ms: i64,
+        rows_max: u32,
+    ) -> Result<Outcome, ApplyFault> {
+        let removed = self.remove_history(pending, before_ms, rows_max);
+        removed.or_else(|fault| self.end_at_damage(fault))
+    }
+
+    pub(super) fn trim_audit(
+        &mut self,
+        pending: &mut Pending,
+        before_ms: i64,
+        rows_max: u32,
+    ) -> Result<Outcome, ApplyFault> {
+        let removed = self.remove_audit(pending, before_ms, rows_max);
+        removed.or_else(|fault| self.end_at_damage(fault))
+    }
+
+    /// The only voter ends a trim at a damaged table. It would otherwise fail on this entry at every start. A member of a
+    /// larger cluster must remove the same rows as the others, and can be repaired by them.
+    fn end_at_damage(&self, fault: ApplyFault) -> Result<Outcome, ApplyFault> {
+        let is_lone = self
+            .membership
+            .as_ref()
+            .is_some_and(|(_, members)| members.voters.len() == 1);
+        if is_lone
+            && matches!(fault, ApplyFault::Storage(_))
+            && !self.tables.verifier().confirm().state.is_empty()
+        {
+            return Ok(Outcome::HistoryTrimmed { rows: 0, more: false });
+        }
+        Err(fault)
+    }
+
+    /// Removes history rows of whole days before `before_ms`, oldest day first. The tables must hold everything that
+    /// was applied before.
+    fn remove_history(
+        &mut self,
+        pending: &mut Pending,
+        before_ms: i64,
+        rows_max: u32,
+    ) -> Result<Outcome, ApplyFault> {
+        let end_day = day_of(before_ms);
+        let steps_max = rows_max.min(TRIM_ROWS_MAX);
+        // A day without rows counts as a step as well, so that the work stays bounded.
+        let (mut rows, mut steps, mut more) = (0, 0, false);
+        let (from, end) = (self.trim_from.0.clone(), end_day.to_be_bytes());
+        for day_row in self.tables.view().scan_range(rows::HISTORY_DAYS, &from..&end) {
+            let (day_key, _) = day_row?;
+            let (_, key) = rows::read_day_key(&day_key)?;
+            self.trim_from.0 = day_key.to_vec();
+            if steps >= steps_max {
+                more = true;
+                break;
+            }
+            let mut change = self.head(pending, &key, self.reader.get(&key).as_deref())?;
+            let head = &mut change.now;
+            while !head.is_empty() && steps < steps_max && self.history_day(&key, head.oldest)? < end_day {
+                pending
+                    .batch
+                    .delete(rows::HISTORY, &rows::history_key(&key, head.oldest));
+                head.oldest += 1;
+                (rows, steps) = (rows + 1, steps + 1);
+            }
+            let unsure = steps >= steps_max && !head.is_empty();
+            *head = head.normal();
+            pending.heads.insert(key, change);
+            if unsure {
+                more = true;
+                break;
+            }
+            pending.batch.delete(rows::HISTORY_DAYS, &day_key);
+            steps += 1;
+        }
+        Ok(Outcome::HistoryTrimmed { rows, more })
+    }
+
+    /// Removes audit rows, oldest first. The tables must hold everything that was applied before.
+    fn remove_audit(
+        &mut self,
+        pending: &mut Pending,
+        before_ms: i64,
+        rows_max: u32,
+    ) -> Result<Outcome, ApplyFault> {
+        let mut rows = 0;
+        let head = self.audit.head();
+        for number in head.oldest..head.next {
+            let row = self.tables.get(rows::audit::AUDIT, &rows::audit::key(number))?;
+            let record = row.map(rows::audit::read_record).transpose()?;
+            if record.is_some_and(|record| record.at_ms >= before_ms) {
+                break;
+            }
+            if rows >= rows_max.min(TRIM_ROWS_MAX) {
+                return Ok(Outcome::HistoryTrimmed { rows, more: true });
+            }
+            self.audit.remove_oldest(&mut pending.batch);
+            rows += 1;
+        }
+        Ok(Outcome::HistoryTrimmed { rows, more: false })
+    }
+
+    fn history_day(&self, key: &ConfigKey, sequence: u64) -> Result<u64, ApplyFault> {
+        let row = self
+            .tables
+            .get(rows::HISTORY, &rows::history_key(key, sequence))?;
+        // A row that an operator has given up counts as the oldest.
+        Ok(row.map(rows::read_history_day).transpose()?.unwrap_or(0))
+    }
+}

@@ -1,0 +1,80 @@
+//! What the leader needs to know before it has history rows removed. All of it may block for long.
+
+use std::collections::BTreeMap;
+
+use storage::{Table, TablesView};
+
+use super::{ReadError, Reader};
+use crate::state::apply::{day_end_ms, day_of};
+use crate::state::rows;
+
+/// The oldest rows of the history, in the order in which a trim removes them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OldestHistory {
+    /// Number of rows.
+    pub rows: u64,
+    /// End of the day of the newest of them, in ms since the epoch.
+    pub before_ms: i64,
+}
+
+impl Reader {
+    /// Returns whether trimming up to this time would remove any history rows.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn history_is_due(&self, before_ms: i64) -> Result<bool, ReadError> {
+        let oldest = self.tables()?.scan(rows::HISTORY_DAYS, &[]).next().transpose()?;
+        let Some((day_key, _)) = oldest else {
+            return self.whole(false);
+        };
+        let (day, _) = rows::read_day_key(&day_key)?;
+        self.whole(day < day_of(before_ms))
+    }
+
+    /// The oldest rows that take `bytes` of the tables together. `None` if the whole history is smaller.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn oldest_history(&self, bytes: u64) -> Result<Option<OldestHistory>, ReadError> {
+        let tables = self.tables()?;
+        let mut days = BTreeMap::<u64, (u64, u64)>::new();
+        for row in history_sizes(&tables) {
+            let (day, size) = row?;
+            let (rows, bytes) = days.entry(day).or_default();
+            (*rows, *bytes) = (*rows + 1, *bytes + size);
+        }
+        let mut all_bytes: u64 = days.values().map(|(_, bytes)| bytes).sum();
+        for table in (1..=u8::MAX).map(Table).filter(|table| *table != rows::HISTORY) {
+            for row in tables.scan(table, &[]) {
+                all_bytes += row.map(|(key, value)| (key.len() + value.len()) as u64)?;
+            }
+        }
+        // The tables are compressed, so a row frees less than its size.
+        let shrunk = (all_bytes as f64 / self.stored_bytes().max(1) as f64).max(1.0);
+        let (mut left, mut rows) = ((bytes as f64 * shrunk) as u64, 0);
+        for (day, (day_rows, day_bytes)) in days {
+            if day_bytes < left {
+                (left, rows) = (left - day_bytes, rows + day_rows);
+                continue;
+            }
+            for row in history_sizes(&tables) {
+                let (of_row, size) = row?;
+                if of_row == day && left > 0 {
+                    (left, rows) = (left.saturating_sub(size), rows + 1);
+                }
+            }
+            let before_ms = day_end_ms(day);
+            return self.whole(Some(OldestHistory { rows, before_ms }));
+        }
+        self.whole(None)
+    }
+}
+
+/// Day and size of each history row.
+fn history_sizes(tables: &TablesView) -> impl Iterator<Item = Result<(u64, u64), ReadError>> {
+    tables.scan(rows::HISTORY, &[]).map(|row| {
+        let (key, value) = row?;
+        let size = (key.len() + value.len()) as u64;
+        Ok((rows::read_history_day(value)?, size))
+    })
+}

@@ -1,0 +1,152 @@
+//! Gives up the oldest history while writes are refused because data volumes are nearly full. Even deleting a config frees
+//! no space before its content has left the history.
+//!
+//! This is the last resort. Each node first merges its tables and cuts its log, and then reports how much it still lacks.
+//! The leader only acts if the history is large enough to give itself and a majority room, and removes no more than that.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use raft::{Configuration, NodeId, Space};
+
+use super::{blocking, housekeeping};
+use crate::service::cluster::Cluster;
+use crate::service::cluster::members::MemberState;
+use domain::state::Reader;
+use engine::consensus::Handle;
+
+/// Interval of the checks for free space.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+/// Number of checks in a row that must find a lack. In that time each node has cut its log twice.
+const LOOKS_MIN: u32 = 5;
+
+/// Pause after the history was found to be too small, because measuring it reads all tables.
+const USELESS_FOR: Duration = Duration::from_secs(30);
+
+/// Ends with its task.
+pub(super) async fn run(cluster: Arc<Cluster>, handle: Handle, reader: Arc<Reader>) {
+    // Reports of the members only count if they take this entry into account.
+    let (mut looks, mut known_index) = (0, 1);
+    loop {
+        tokio::time::sleep(LOOK_EVERY).await;
+        let status = handle.status();
+        let has_room = |id| {
+            status
+                .raft
+                .peers
+                .iter()
+                .all(|peer| peer.id != id || peer.space == Space::Ample)
+        };
+        let is_low = status.space == Space::Low || !status.raft.configuration.has_quorum(has_room);
+        let can_act =
+            status.leads() && status.space != Space::Critical && !reader.verifier().is_state_damaged();
+        looks = if is_low && can_act { looks + 1 } else { 0 };
+        if looks <= LOOKS_MIN {
+            continue;
+        }
+        let members = cluster.members().await;
+        let excess = excess_bytes(
+            &members,
+            status.identity.id,
+            &status.raft.configuration,
+            known_index,
+        );
+        let Some(bytes) = excess.filter(|bytes| *bytes > 0) else {
+            continue;
+        };
+        match remove(&handle, &reader, bytes).await {
+            Ok(0) => {
+                tokio::time::sleep(USELESS_FOR).await;
+                continue;
+            }
+            Ok(rows) => tracing::warn!(
+                rows,
+                "the data volume is nearly full: the oldest rows of the configs' history were removed"
+            ),
+            Err(error) => tracing::warn!(%error, "history could not be removed, it is tried again"),
+        }
+        known_index = handle.applied().0;
+    }
+}
+
+async fn remove(handle: &Handle, reader: &Arc<Reader>, bytes: u64) -> anyhow::Result<u64> {
+    let reader = Arc::clone(reader);
+    match blocking(move || reader.oldest_history(bytes)).await?? {
+        Some(oldest) => housekeeping::remove_history(handle, oldest.before_ms, oldest.rows).await,
+        None => Ok(0),
+    }
+}
+
+/// The least size of rows whose removal gives the leader and a majority room. `None` while that is not known.
+fn excess_bytes(
+    members: &[MemberState],
+    leader: NodeId,
+    voters: &Configuration,
+    known_index: u64,
+) -> Option<u64> {
+    let of_member = |id: NodeId| {
+        let member = members.iter().find(|member| member.id == id.0)?;
+        let folder = member
+            .folder
+            .as_ref()
+            .filter(|folder| folder.excess_index >= known_index);
+        match member.space.as_str() {
+            "ample" => Some(0),
+            "low" => folder.map(|folder| folder.excess_bytes),
+            _ => None,
+        }
+    };
+    let own = of_member(leader)?;
+    let sizes = members.iter().filter_map(|member| of_member(NodeId(member.id)));
+    let is_enough =
+        |size: &u64| *size >= own && voters.has_quorum(|id| of_member(id).is_some_and(|it| it <= *size));
+    sizes.filter(is_enough).min()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::service::cluster::members::FolderState;
+
+    #[test]
+    fn the_leader_and_the_cheapest_majority_decide_how_much_is_removed() {
+        let voters = Configuration {
+            voters: [1, 2, 3].map(NodeId).into(),
+            ..Configuration::default()
+        };
+        let excess = |states: [(&str, u64, u64); 3]| {
+            let member = |(id, (space, excess_bytes, excess_index)): (u64, (&str, u64, u64))| MemberState {
+                id,
+                space: space.to_owned(),
+                folder: Some(FolderState {
+                    excess_bytes,
+                    excess_index,
+                    ..FolderState::default()
+                }),
+                ..MemberState::default()
+            };
+            let members: Vec<MemberState> = (1..).zip(states).map(member).collect();
+            excess_bytes(&members, NodeId(1), &voters, 10)
+        };
+        assert_eq!(
+            excess([("ample", 0, 0), ("low", 50, 10), ("low", 900, 10)]),
+            Some(50)
+        );
+        assert_eq!(
+            excess([("low", 70, 10), ("ample", 0, 0), ("ample", 0, 0)]),
+            Some(70)
+        );
+        assert_eq!(
+            excess([("low", 0, 10), ("low", 0, 10), ("low", 900, 10)]),
+            Some(0),
+            "merges are enough"
+        );
+        assert_eq!(
+            excess([("low", 70, 9), ("ample", 0, 0), ("ample", 0, 0)]),
+            None,
+            "an outdated report"
+        );
+        assert_eq!(excess([("ample", 0, 0), ("critical", 5, 10), ("", 0, 0)]), None);
+    }
+}

@@ -1,0 +1,156 @@
+//! Decides when a member with a damaged table repairs itself. It then starts anew within its process, moves the damaged
+//! database aside, and gets its content again from its log or from the leader.
+//!
+//! Meanwhile it may not count for the majority. So members repair one at a time, the lowest id first, and only while the
+//! others are a majority without them. The leader must have intact tables, because it sends them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use raft::{Configuration, NodeId};
+use tokio::sync::watch;
+
+use crate::service::cluster::Cluster;
+use crate::service::cluster::members::MemberState;
+use domain::state::Reader;
+use engine::clock;
+use engine::consensus::Handle;
+
+/// Interval at which a damaged member asks the others.
+const LOOK_EVERY: Duration = Duration::from_secs(2);
+
+/// Number of looks in a row that must allow the repair. Two members that find damage at the same time see each other then.
+const LOOKS_MIN: u32 = 2;
+
+/// The same while a voter does not answer. It may be starting anew for its own repair.
+const LOOKS_MIN_IF_SILENT: u32 = 15;
+
+/// Time limit for a damaged leader to hand over.
+const HAND_OVER_WITHIN: Duration = Duration::from_secs(3);
+
+/// What a damaged member does next.
+#[derive(Debug, PartialEq, Eq)]
+enum Step {
+    Wait,
+    /// The leader gives its role to this member.
+    HandOver(NodeId),
+    /// Repair, once this many looks in a row have said so.
+    Repair(u32),
+}
+
+/// Sets `is_due` when this node must repair itself now. Ends with its task.
+pub(super) async fn watch(
+    cluster: Arc<Cluster>,
+    handle: Handle,
+    reader: Arc<Reader>,
+    is_due: watch::Sender<bool>,
+) {
+    let mut looks = 0;
+    loop {
+        tokio::time::sleep(LOOK_EVERY).await;
+        let status = handle.status();
+        let members = match reader.verifier().verdict().damage().is_empty() {
+            true => Vec::new(),
+            false => cluster.members().await,
+        };
+        looks = match next_step(&members, status.identity.id, &status.raft.configuration) {
+            Step::Wait => 0,
+            Step::HandOver(to) => {
+                if let Err(refusal) = handle.transfer(Some(to), clock::now() + HAND_OVER_WITHIN).await {
+                    tracing::warn!(%refusal, "this leader has a damaged table and could not hand over: this is tried again");
+                }
+                0
+            }
+            Step::Repair(after) if looks + 1 < after => looks + 1,
+            Step::Repair(_) => {
+                is_due.send_replace(true);
+                return;
+            }
+        };
+    }
+}
+
+fn next_step(members: &[MemberState], here: NodeId, voters: &Configuration) -> Step {
+    let counts = |member: &MemberState| member.folder.as_ref().is_some_and(|folder| folder.counts);
+    let is_damaged = |member: &MemberState| {
+        member
+            .folder
+            .as_ref()
+            .is_some_and(|folder| !folder.damage.is_empty())
+    };
+    let others = || members.iter().filter(|member| member.id != here.0);
+    let other_voters = || others().filter(|member| voters.is_voter(NodeId(member.id)));
+    let are_majority = voters.has_quorum(|id| others().any(|member| member.id == id.0 && counts(member)));
+    let is_any_catching_up = other_voters().any(|member| member.is_reachable && !counts(member));
+    let leader = members
+        .iter()
+        .filter(|member| member.role == "leader")
+        .max_by_key(|member| member.term);
+    let Some(leader) = leader.filter(|_| are_majority && !is_any_catching_up) else {
+        return Step::Wait;
+    };
+    if leader.id == here.0 {
+        let intact = other_voters().find(|member| counts(member) && !is_damaged(member));
+        return intact.map_or(Step::Wait, |member| Step::HandOver(NodeId(member.id)));
+    }
+    if is_damaged(leader) || others().any(|member| is_damaged(member) && member.id < here.0) {
+        return Step::Wait;
+    }
+    let is_any_silent = other_voters().any(|member| !member.is_reachable);
+    Step::Repair(if is_any_silent {
+        LOOKS_MIN_IF_SILENT
+    } else {
+        LOOKS_MIN
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::service::cluster::members::FolderState;
+
+    /// One letter for each member from node 1 on: intact, damaged, catching up, silent. The leader has a capital.
+    fn step(letters: &str, here: u64) -> Step {
+        let member = |(id, letter): (u64, char)| MemberState {
+            id,
+            is_reachable: letter != 's',
+            role: if letter.is_uppercase() {
+                "leader"
+            } else {
+                "follower"
+            }
+            .to_owned(),
+            folder: (letter != 's').then(|| FolderState {
+                counts: letter != 'c',
+                damage: Vec::from_iter(matches!(letter, 'd' | 'D').then(String::new)),
+                ..FolderState::default()
+            }),
+            ..MemberState::default()
+        };
+        let members: Vec<MemberState> = (1..).zip(letters.chars()).map(member).collect();
+        let voters = Configuration {
+            voters: members.iter().map(|member| NodeId(member.id)).collect(),
+            ..Configuration::default()
+        };
+        next_step(&members, NodeId(here), &voters)
+    }
+
+    #[test]
+    fn a_member_repairs_only_beside_a_majority_with_an_intact_leader() {
+        assert_eq!(step("Idi", 2), Step::Repair(LOOKS_MIN));
+        for letters in ["Ids", "Idc", "Ddi", "idi", "Id"] {
+            assert_eq!(step(letters, 2), Step::Wait, "{letters}");
+        }
+        assert_eq!(step("D", 1), Step::Wait);
+        assert_eq!(step("Ddi", 1), Step::HandOver(NodeId(3)));
+        assert_eq!(step("Ddd", 1), Step::Wait);
+    }
+
+    #[test]
+    fn members_repair_one_at_a_time() {
+        assert_eq!(step("Iddii", 2), Step::Repair(LOOKS_MIN));
+        assert_eq!(step("Iddii", 3), Step::Wait);
+        assert_eq!(step("Isdii", 3), Step::Repair(LOOKS_MIN_IF_SILENT));
+        assert_eq!(step("Icdii", 3), Step::Wait);
+    }
+}

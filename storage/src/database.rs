@@ -1,0 +1,273 @@
+//! The folder of a fjall database, before fjall may open it.
+//!
+//! fjall's recovery deletes what it does not expect: a keyspace without `current`, tables that no manifest lists, and
+//! every file whose name begins with `v`. It fails or panics on other foreign files. And its errors do not tell a
+//! damaged file from one that cannot be read at the moment. So a [`Survey`] reads the folder first, and fjall only gets
+//! a folder in which it finds nothing to delete but outdated manifests.
+//!
+//! **Only a survey or a checksum can show damage.** An error of the operating system, or of fjall, is never taken for it.
+
+mod manifest;
+
+use std::fs::File;
+use std::panic::AssertUnwindSafe;
+use std::path::{Path, PathBuf};
+
+use fjall::CompressionType;
+use rustix::fs::{Access, AtFlags, CWD};
+
+use crate::dir::{self, Paths};
+use crate::error::StorageError;
+use crate::finding::Finding;
+use crate::internals::{self, Tree};
+use crate::journal::{self, Database};
+pub(crate) use manifest::{Damage, Manifest, TableFile};
+
+/// Content of the file `version`.
+const VERSION: &[u8] = b"FJL\x03";
+
+/// Total size of completed journals at which fjall flushes all memtables that prevent the oldest one from being deleted. A
+/// journal is completed at about 64 MiB.
+const JOURNAL_BYTES: u64 = 128 << 20;
+
+/// Beginning of the names that leftovers have in the data folder while a start is under way.
+pub(crate) const LEFTOVER: &str = "leftover-";
+
+/// What the folder of a database contains.
+#[derive(Debug, Default)]
+pub(crate) struct Survey {
+    /// Manifests and keyspaces that are missing or wrong.
+    pub(crate) damage: Vec<Damage>,
+    /// The tables in all manifests.
+    pub(crate) tables: Vec<TableFile>,
+    /// Keyspaces with a missing or wrong manifest.
+    pub(crate) without_manifest: Vec<PathBuf>,
+    /// Files of other programs that fjall would delete or fail on.
+    strays: Vec<PathBuf>,
+    /// Tables and newer manifests that `current` does not name. A crash during a merge leaves them.
+    leftovers: Vec<PathBuf>,
+    /// Files that are missing or wrong, and whose content is always the same.
+    constants: Vec<(PathBuf, &'static [u8])>,
+    /// Folders and files that fjall writes to.
+    written: Vec<PathBuf>,
+}
+
+impl Survey {
+    /// Reads the folder without changing it.
+    pub(crate) fn of(folder: &Path, database: Database) -> Result<Survey, StorageError> {
+        let mut survey = Survey::default();
+        if !dir::exists(folder)? {
+            survey.damage.push(format!("{} is missing", folder.display()));
+            return Ok(survey);
+        }
+        survey.read_top(folder, database)?;
+        let mut keyspaces = Vec::new();
+        for path in dir::list(&folder.join("keyspaces"))? {
+            match dir::file_number(&path) {
+                Some(number) if dir::is_folder(&path)? => keyspaces.push((number, path)),
+                _ => survey.strays.push(path),
+            }
+        }
+        keyspaces.sort();
+        // Keyspace 0 is fjall's own, and has the names of the others.
+        let count = if database == Database::Wal { 3 } else { 2 };
+        if keyspaces.len() < count || keyspaces.first().is_some_and(|(number, _)| *number != 0) {
+            let folder = folder.display();
+            survey
+                .damage
+                .push(format!("a folder in {folder}/keyspaces is missing"));
+        }
+        for (position, (_, path)) in keyspaces.into_iter().enumerate() {
+            if position < count {
+                survey.read_keyspace(&path)?;
+            } else {
+                survey.strays.push(path);
+            }
+        }
+        Ok(survey)
+    }
+
+    fn read_top(&mut self, folder: &Path, database: Database) -> Result<(), StorageError> {
+        let (version, lock) = (folder.join("version"), folder.join("lock"));
+        if dir::read(&version)?.as_deref() != Some(VERSION) {
+            self.constants.push((version, VERSION));
+        }
+        if dir::exists(&lock)? {
+            self.written.push(lock);
+        } else {
+            self.constants.push((lock, b""));
+        }
+        let mut has_journal = false;
+        for path in dir::list(folder)? {
+            let name = path.file_name().and_then(|name| name.to_str());
+            if journal::number(&path).is_some() {
+                has_journal = true;
+                self.written.push(path);
+            } else if name.is_none_or(|name| name.to_ascii_lowercase().ends_with(".jnl")) {
+                self.strays.push(path);
+            }
+        }
+        // Only version 0.1 wrote rows into this journal. The applied point in the tables shows if they are needed.
+        if !has_journal && database == Database::State {
+            self.constants.push((folder.join("0.jnl"), b""));
+        }
+        self.written.push(folder.to_owned());
+        Ok(())
+    }
+
+    fn read_keyspace(&mut self, keyspace: &Path) -> Result<(), StorageError> {
+        let manifest = match Manifest::read(keyspace)? {
+            Ok(manifest) => manifest,
+            Err(damage) => {
+                self.damage.push(damage);
+                self.without_manifest.push(keyspace.to_owned());
+                return Ok(());
+            }
+        };
+        for path in dir::list(keyspace)? {
+            let name = path.file_name().unwrap_or_default().to_string_lossy();
+            match manifest::list_number(&path) {
+                Some(number) if number > manifest.number => self.leftovers.push(path),
+                Some(_) => {}
+                None if name == "tables" => self.written.push(path),
+                None if name.starts_with('v') || name == "blobs" => self.strays.push(path),
+                None => {}
+            }
+        }
+        for path in dir::list(&keyspace.join("tables"))? {
+            if manifest.tables.iter().any(|table| table.path == path) {
+                continue;
+            }
+            if dir::file_number(&path).is_some() && !dir::is_folder(&path)? {
+                self.leftovers.push(path);
+            } else {
+                self.strays.push(path);
+            }
+        }
+        self.written.push(keyspace.to_owned());
+        self.tables.extend(manifest.tables);
+        Ok(())
+    }
+
+    /// Checks that this process may write wherever fjall will.
+    pub(crate) fn check_rights(&self) -> Result<(), StorageError> {
+        self.written.iter().try_for_each(|path| check_writable(path))
+    }
+
+    /// Adds the damage that is cheap to find: in the end of each table, and anywhere in fjall's own small tables.
+    pub(crate) fn check_ends(&mut self) -> Result<(), StorageError> {
+        for table in &self.tables {
+            let is_own = table
+                .path
+                .parent()
+                .is_some_and(|tables| tables.ends_with("0/tables"));
+            let found = if is_own { table.verify() } else { table.check_end() };
+            self.damage.extend(found?);
+        }
+        Ok(())
+    }
+
+    /// All damage, also within the tables. Reads them whole.
+    pub(crate) fn verify(&self) -> Result<Vec<Damage>, StorageError> {
+        let mut damage = self.damage.clone();
+        let in_tables = verify_all(&self.tables)?;
+        damage.extend(in_tables.into_iter().filter(|found| !self.damage.contains(found)));
+        Ok(damage)
+    }
+
+    /// Takes everything out of the folder that fjall would delete or fail on, and writes the missing constant files.
+    /// Leftovers wait in the data folder until [`settle_leftovers`].
+    pub(crate) fn prepare(&self, paths: &Paths, findings: &mut Vec<Finding>) -> Result<(), StorageError> {
+        for stray in &self.strays {
+            let moved = dir::move_aside(paths, stray)?;
+            findings.extend(moved.map(|moved| Finding::Stray {
+                path: stray.clone(),
+                moved,
+            }));
+        }
+        for path in &self.leftovers {
+            let within = path.strip_prefix(&paths.root).unwrap_or(path);
+            let name = within.to_string_lossy().replace('/', "-");
+            dir::rename(path, &paths.root.join(format!("{LEFTOVER}{name}")))?;
+        }
+        for (path, content) in &self.constants {
+            dir::move_aside(paths, path)?;
+            dir::write_whole_file(path, content)?;
+            findings.push(Finding::Rewritten(path.clone()));
+        }
+        Ok(())
+    }
+}
+
+fn verify_all(tables: &[TableFile]) -> Result<Vec<Damage>, StorageError> {
+    let found = tables.iter().filter_map(|table| table.verify().transpose());
+    found.collect()
+}
+
+/// Checks that this process may read and write a file or folder.
+pub(crate) fn check_writable(path: &Path) -> Result<(), StorageError> {
+    let checked = match rustix::fs::accessat(CWD, path, Access::WRITE_OK, AtFlags::EACCESS) {
+        // Some sandboxes do not offer this call.
+        Ok(()) | Err(rustix::io::Errno::NOSYS) => File::open(path).map(drop),
+        Err(errno) => Err(errno.into()),
+    };
+    checked.map_err(|source| StorageError::file("cannot use", path, source))
+}
+
+/// Ends the wait of the leftovers. They are deleted if the start has found all data, and are kept in `aside/` otherwise:
+/// beside an outdated manifest, they are the newest tables.
+pub(crate) fn settle_leftovers(paths: &Paths, are_needless: bool) -> Result<(), StorageError> {
+    for path in dir::list(&paths.root)? {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        if !name.starts_with(LEFTOVER) {
+            continue;
+        }
+        if are_needless {
+            dir::remove(&path)?;
+        } else {
+            dir::move_aside(paths, &path)?;
+        }
+    }
+    Ok(())
+}
+
+/// Opens or creates a database. An existing folder must have been surveyed, and its journals scanned.
+///
+/// `journal_compression(None)`: recovery compresses values again to verify them, so a different version of lz4 would
+/// refuse intact journals. There is at most one worker, because flushes are short and the machines may only have two
+/// cores. Without a worker, the caller must flush and merge.
+pub(crate) fn open(folder: &Path, cache_bytes: u64, has_worker: bool) -> fjall::Result<fjall::Database> {
+    let open = AssertUnwindSafe(|| {
+        internals::builder(folder, has_worker)
+            .journal_compression(CompressionType::None)
+            .max_journaling_size(JOURNAL_BYTES)
+            .cache_size(cache_bytes)
+            .max_cached_files(Some(64))
+            .open()
+    });
+    // NOTE: fjall panics on some files that it cannot read. For this server, that is an error and not a bug.
+    std::panic::catch_unwind(open).unwrap_or(Err(fjall::Error::Unrecoverable))
+}
+
+/// Deletes the tables from the number `first` on that a failed write has left. No table may be written meanwhile.
+///
+/// # Errors
+/// [`StorageError::Poisoned`] if the write has failed after its manifest became the current one. The disk and this
+/// process then disagree about the tables, and only a start can continue.
+pub(crate) fn remove_unfinished(tree: &Tree, first: u64) -> Result<(), StorageError> {
+    let manifest = manifest_in_use(tree)?;
+    for path in dir::list(&tree.keyspace.path().join("tables"))? {
+        let is_new = dir::file_number(&path).is_some_and(|number| number >= first);
+        if is_new && manifest.tables.iter().all(|table| table.path != path) {
+            dir::remove(&path)?;
+        }
+    }
+    Ok(())
+}
+
+/// The manifest on the disk, if it is the one that this process uses. See [`remove_unfinished`].
+pub(crate) fn manifest_in_use(tree: &Tree) -> Result<Manifest, StorageError> {
+    let manifest = Manifest::read(tree.keyspace.path())?.ok();
+    let in_use = manifest.filter(|manifest| manifest.number == tree.manifest_number());
+    in_use.ok_or(StorageError::Poisoned)
+}

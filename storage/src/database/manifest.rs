@@ -1,0 +1,218 @@
+//! Reads fjall's manifests and verifies its table files, without fjall.
+//!
+//! Each keyspace has a file `v<number>` with the list of its tables, and a file `current` that names the newest list.
+//! fjall (3.1.13, with lsm-tree 3.1.10) writes checksums of both kinds of files, but does not verify them. From a damaged
+//! list it may omit tables or use them in the wrong order, and some damage aborts the process.
+//!
+//! Numbers are little-endian, and checksums are xxh3-128. Lists and tables both end with a table of contents and a
+//! trailer.
+//!
+//! | part | bytes |
+//! |---|---|
+//! | `current` | number of the list u64, checksum of its file u128, 0 |
+//! | section `tables` of a list | levels u8; for each, runs u8; for each, tables u32; for each, an entry |
+//! | entry | number of the table u64, 0, checksum of its file u128, sequence number u64 |
+//! | table of contents | `TOC!`, sections u32; for each, offset u64, length u64, length of the name u16, name |
+//! | trailer | `SFA!`, 1, 0, checksum of the table of contents u128, its offset u64, its length u64 |
+
+use std::fs::File;
+use std::io;
+use std::ops::{ControlFlow, Range};
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use xxhash_rust::xxh3::{Xxh3Default, xxh3_128};
+
+use crate::codec::Fields;
+use crate::dir;
+use crate::error::StorageError;
+
+const CURRENT_BYTES: usize = 8 + 16 + 1;
+const ENTRY_BYTES: usize = 8 + 1 + 16 + 8;
+const TRAILER_BYTES: usize = 6 + 16 + 8 + 8;
+
+/// Size of the end of a table that is read at a start. It includes the table of contents, which has some 200 bytes.
+const END_BYTES: u64 = 4 << 10;
+
+/// Size of the pieces in which a table is verified.
+const PIECE_BYTES: usize = 1 << 20;
+
+/// What is wrong with the content of a file, as a sentence that names the file.
+pub(crate) type Damage = String;
+
+/// The newest list of a keyspace's tables.
+pub(crate) struct Manifest {
+    pub(crate) number: u64,
+    pub(crate) tables: Vec<TableFile>,
+}
+
+impl Manifest {
+    /// Reads the list that `current` names.
+    ///
+    /// # Errors
+    /// The outer error is one of the operating system.
+    pub(crate) fn read(keyspace: &Path) -> Result<Result<Manifest, Damage>, StorageError> {
+        let path = keyspace.join("current");
+        let Some(current) = dir::read(&path)? else {
+            return Ok(Err(missing(&path)));
+        };
+        if current.len() != CURRENT_BYTES {
+            let (path, found) = (path.display(), current.len());
+            return Ok(Err(format!("{path} has {found} bytes, not {CURRENT_BYTES}")));
+        }
+        let mut fields = Fields(&current);
+        let (number, checksum, kind) = (fields.u64(), fields.u128(), fields.u8());
+        let path = keyspace.join(format!("v{number}"));
+        let Some(list) = dir::read(&path)? else {
+            return Ok(Err(missing(&path)));
+        };
+        let is_intact = kind == 0 && xxh3_128(&list) == checksum;
+        let tables = is_intact.then(|| listed_tables(keyspace, &list)).flatten();
+        Ok(tables
+            .map(|tables| Manifest { number, tables })
+            .ok_or_else(|| mismatch(&path)))
+    }
+
+    /// Writes `current` again, for the newest list whose tables are all intact. Returns false if there is no such list.
+    pub(crate) fn restore_current(keyspace: &Path) -> Result<bool, StorageError> {
+        let names = dir::list(keyspace)?;
+        let mut numbers: Vec<u64> = names.iter().filter_map(|path| list_number(path)).collect();
+        numbers.sort_unstable();
+        for number in numbers.into_iter().rev() {
+            let list = dir::read(&keyspace.join(format!("v{number}")))?.unwrap_or_default();
+            let Some(tables) = listed_tables(keyspace, &list) else {
+                continue;
+            };
+            if super::verify_all(&tables)?.is_empty() {
+                let current = [&number.to_le_bytes()[..], &xxh3_128(&list).to_le_bytes(), &[0]].concat();
+                dir::write_whole_file(&keyspace.join("current"), &current)?;
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
+
+/// The number in the name of a list of tables.
+pub(super) fn list_number(path: &Path) -> Option<u64> {
+    dir::number(path.file_name()?.to_str()?.strip_prefix('v')?)
+}
+
+/// A table that a manifest lists.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct TableFile {
+    pub(crate) path: PathBuf,
+    checksum: u128,
+}
+
+impl TableFile {
+    /// Checks the end of the file. fjall trusts the numbers there, and can run out of memory if they are wrong.
+    pub(crate) fn check_end(&self) -> Result<Option<Damage>, StorageError> {
+        self.check(|file| {
+            let size = file.metadata()?.len();
+            let offset = size.saturating_sub(END_BYTES);
+            let mut end = vec![0; (size - offset) as usize];
+            file.read_exact_at(&mut end, offset)?;
+            Ok(contents(&end, offset).is_some())
+        })
+    }
+
+    /// Compares the whole file with its checksum.
+    pub(crate) fn verify(&self) -> Result<Option<Damage>, StorageError> {
+        self.check(|file| self.has_checksum(file, &mut |_| ControlFlow::Continue(())))
+    }
+
+    /// Like [`TableFile::verify`], but reads from the disk and not from the page cache. After each piece, `pause` gets the
+    /// time that it took. If `pause` breaks, no damage is reported.
+    pub(crate) fn verify_slowly(
+        &self,
+        pause: &mut dyn FnMut(Duration) -> ControlFlow<()>,
+    ) -> Result<Option<Damage>, StorageError> {
+        self.check(|file| {
+            #[cfg(target_os = "linux")]
+            rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed)?;
+            self.has_checksum(file, pause)
+        })
+    }
+
+    fn check(
+        &self,
+        is_intact: impl FnOnce(&File) -> io::Result<bool>,
+    ) -> Result<Option<Damage>, StorageError> {
+        match File::open(&self.path).and_then(|file| is_intact(&file)) {
+            Ok(is_intact) => Ok((!is_intact).then(|| mismatch(&self.path))),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Some(missing(&self.path))),
+            Err(source) => Err(StorageError::file("cannot read", &self.path, source)),
+        }
+    }
+
+    fn has_checksum(
+        &self,
+        file: &File,
+        pause: &mut dyn FnMut(Duration) -> ControlFlow<()>,
+    ) -> io::Result<bool> {
+        let (mut hasher, mut buffer, mut offset) = (Xxh3Default::new(), vec![0; PIECE_BYTES], 0);
+        loop {
+            let begun = Instant::now();
+            let read = file.read_at(&mut buffer, offset)?;
+            if read == 0 {
+                return Ok(hasher.digest128() == self.checksum);
+            }
+            hasher.update(buffer.get(..read).unwrap_or_default());
+            offset += read as u64;
+            if pause(begun.elapsed()).is_break() {
+                return Ok(true);
+            }
+        }
+    }
+}
+
+fn missing(path: &Path) -> Damage {
+    format!("{} is missing", path.display())
+}
+
+fn mismatch(path: &Path) -> Damage {
+    format!("{} does not match its checksum", path.display())
+}
+
+/// The tables in a list; `None` if it is malformed.
+fn listed_tables(keyspace: &Path, list: &[u8]) -> Option<Vec<TableFile>> {
+    let mut fields = Fields(list.get(section(contents(list, 0)?, b"tables")?)?);
+    let mut tables = Vec::new();
+    for _level in 0..fields.u8() {
+        for _run in 0..fields.u8() {
+            for _table in 0..fields.u32() {
+                let mut entry = Fields(fields.bytes(ENTRY_BYTES)?);
+                let (number, _kind, checksum) = (entry.u64(), entry.u8(), entry.u128());
+                let path = keyspace.join("tables").join(number.to_string());
+                tables.push(TableFile { path, checksum });
+            }
+        }
+    }
+    fields.0.is_empty().then_some(tables)
+}
+
+/// The verified table of contents in the end of a file, which begins at `offset`.
+fn contents(end: &[u8], offset: u64) -> Option<&[u8]> {
+    let (before, trailer) = end.split_last_chunk::<TRAILER_BYTES>()?;
+    let mut fields = Fields(trailer.strip_prefix(b"SFA!\x01\x00")?);
+    let (checksum, start) = (fields.u128(), fields.u64());
+    let contents = before.get(usize::try_from(start.checked_sub(offset)?).ok()?..)?;
+    (xxh3_128(contents) == checksum).then_some(contents)
+}
+
+fn section(contents: &[u8], wanted: &[u8]) -> Option<Range<usize>> {
+    let mut fields = Fields(contents.strip_prefix(b"TOC!")?);
+    for _ in 0..fields.u32() {
+        let mut head = Fields(fields.bytes(8 + 8 + 2)?);
+        let (start, length) = (
+            usize::try_from(head.u64()).ok()?,
+            usize::try_from(head.u64()).ok()?,
+        );
+        if fields.bytes(usize::from(head.u16()))? == wanted {
+            return Some(start..start.checked_add(length)?);
+        }
+    }
+    None
+}

@@ -1,0 +1,181 @@
+//! Every use of an item that fjall or lsm-tree hides from its documentation.
+//!
+//! No release promises to keep these items or their behaviour, so both crates are pinned to exact versions. Each
+//! assumption below has a test in `internals/tests.rs`, which fails if another version behaves otherwise. The formats of
+//! fjall's files are the subject of `journal.rs` and `database/manifest.rs`.
+//!
+//! | item | assumption |
+//! |---|---|
+//! | `worker_threads_unchecked(0)` | Without a worker, fjall writes no table by itself. |
+//! | `write_buffer_size` | It counts the memtables, also recovered ones, until the worker has written them. |
+//! | `active_memtable`, `sealed_memtable_count`, `rotate_memtable` | The worker writes a sealed memtable. |
+//! | `current_version` | It lists the tables by level. Level 0 has one run for each ingestion. |
+//! | `major_compact` | It leaves only live rows, in the last level. If it fails, the old tables stay valid. |
+//! | `compact` | It makes one step of the given strategy. |
+//! | `drop_range` | It drops only tables that lie wholly in the range. |
+//! | `snapshot_tracker`, `get_version_history_lock` | Replaced tables are deleted when no snapshot needs them. |
+//! | `next_table_id` | Tables that are written later have this number or a higher one. |
+//!
+//! Two more assumptions concern documented calls: an ingestion first writes the memtable into a table, and a manifest
+//! can list at most [`RUNS_LISTED_MAX`] runs.
+//!
+//! NOTE: lsm-tree holds a lock of the whole keyspace while it syncs a manifest. Reads and writes of that keyspace wait
+//! for these five syncs.
+
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, SystemTime};
+
+use fjall::compaction::Leveled;
+use fjall::{AbstractTree, Database, DatabaseBuilder, Keyspace, Snapshot};
+
+/// Maximum number of runs. A manifest counts them in one byte, and is unreadable with more.
+pub(crate) const RUNS_LISTED_MAX: usize = 255;
+
+/// Maximum size of a merged table.
+const TABLE_BYTES: u64 = 64 << 20;
+
+/// A builder for a database with one worker thread, or with none.
+pub(crate) fn builder(folder: &Path, has_worker: bool) -> DatabaseBuilder<Database> {
+    Database::builder(folder).worker_threads_unchecked(usize::from(has_worker))
+}
+
+/// Size of all memtables of a database.
+pub(crate) fn memtables_bytes(db: &Database) -> u64 {
+    db.write_buffer_size()
+}
+
+/// The tables of a keyspace at one moment.
+#[derive(Debug, Default)]
+pub(crate) struct Levels {
+    /// Number of runs that are not merged yet.
+    pub(crate) runs: usize,
+    /// Size of these runs.
+    pub(crate) run_bytes: u64,
+    /// Sizes of the levels below the runs. The last one has the oldest rows.
+    pub(crate) level_bytes: Vec<u64>,
+    /// When the oldest table above the last level was written.
+    pub(crate) unmerged_since: Option<SystemTime>,
+}
+
+/// A keyspace with the operations that fjall's workers would otherwise do.
+pub(crate) struct Tree {
+    pub(crate) db: Database,
+    pub(crate) keyspace: Keyspace,
+    /// Held while a snapshot is opened, so that [`Tree::watermark`] cannot miss one.
+    opening: Mutex<()>,
+}
+
+impl Tree {
+    pub(crate) fn new(db: Database, keyspace: Keyspace) -> Tree {
+        Tree {
+            db,
+            keyspace,
+            opening: Mutex::new(()),
+        }
+    }
+
+    /// A consistent view. Replaced tables stay on the disk while it lives.
+    pub(crate) fn snapshot(&self) -> Snapshot {
+        let _opening = self.opening();
+        self.db.snapshot()
+    }
+
+    /// Size of the memtable that takes the writes.
+    pub(crate) fn memtable_bytes(&self) -> u64 {
+        self.keyspace.tree.active_memtable().size()
+    }
+
+    /// Number of memtables that wait for the worker.
+    pub(crate) fn sealed_memtables(&self) -> usize {
+        self.keyspace.sealed_memtable_count()
+    }
+
+    /// Seals the memtable and lets the worker write it. The database must have a worker.
+    pub(crate) fn flush(&self) -> fjall::Result<()> {
+        self.keyspace.rotate_memtable().map(drop)
+    }
+
+    pub(crate) fn levels(&self) -> Levels {
+        let version = self.keyspace.tree.current_version();
+        let mut sizes = version.iter_levels().map(|level| level.size());
+        let above_last = version.iter_levels().take(version.level_count() - 1);
+        let tables = above_last
+            .flat_map(|level| level.iter())
+            .flat_map(|run| run.iter());
+        let oldest_ns = tables.map(|table| *table.metadata.created_at).min();
+        let oldest_ns = oldest_ns.and_then(|ns| u64::try_from(ns).ok());
+        Levels {
+            runs: version.l0().run_count(),
+            run_bytes: sizes.next().unwrap_or(0),
+            level_bytes: sizes.collect(),
+            unmerged_since: oldest_ns.map(|ns| SystemTime::UNIX_EPOCH + Duration::from_nanos(ns)),
+        }
+    }
+
+    /// Number of the manifest that this process uses. It rises with every change of the tables.
+    pub(crate) fn manifest_number(&self) -> u64 {
+        self.keyspace.tree.current_version().id()
+    }
+
+    pub(crate) fn next_table_number(&self) -> u64 {
+        self.keyspace.tree.next_table_id()
+    }
+
+    /// Merges all tables into the last level.
+    pub(crate) fn merge_all(&self) -> fjall::Result<()> {
+        self.replace_tables(|watermark| self.keyspace.tree.major_compact(TABLE_BYTES, watermark))
+    }
+
+    /// Makes one step of fjall's strategy, which merges runs from this number on. There may be nothing to do.
+    pub(crate) fn merge_leveled(&self, runs_due: u8) -> fjall::Result<()> {
+        let strategy = Arc::new(Leveled::default().with_l0_threshold(runs_due));
+        self.replace_tables(|watermark| self.keyspace.tree.compact(strategy, watermark))
+    }
+
+    /// Deletes the tables whose keys are all below `key`, except for the table with the highest key: fjall deletes no
+    /// journal while a keyspace has no tables.
+    pub(crate) fn drop_before(&self, key: &[u8]) -> fjall::Result<()> {
+        let tree = &self.keyspace.tree;
+        let highest = |table: &lsm_tree::Table| table.metadata.key_range.max().to_vec();
+        let ends: Vec<Vec<u8>> = tree.current_version().iter_tables().map(highest).collect();
+        let end = ends.iter().max().map_or(key, |newest| key.min(newest));
+        // Without this check, fjall would write and sync a manifest even if there is nothing to delete.
+        if ends.iter().any(|highest| highest.as_slice() < end) {
+            self.replace_tables(|_| tree.drop_range(..end))?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the files of replaced tables, unless a snapshot still needs them.
+    pub(crate) fn release_replaced(&self) -> fjall::Result<()> {
+        let watermark = self.watermark();
+        let mut versions = self.keyspace.tree.get_version_history_lock();
+        Ok(versions.maintenance(self.keyspace.path(), watermark)?)
+    }
+
+    fn replace_tables(&self, replace: impl FnOnce(u64) -> lsm_tree::Result<()>) -> fjall::Result<()> {
+        // A table's file is deleted with the last reference to it. This one ends outside of the keyspace's lock.
+        let _before = self.keyspace.tree.current_version();
+        replace(self.watermark())?;
+        self.release_replaced()
+    }
+
+    /// The sequence number below which no reader needs older versions of rows.
+    fn watermark(&self) -> u64 {
+        let tracker = &self.db.supervisor.snapshot_tracker;
+        let _opening = self.opening();
+        if tracker.open_snapshots() == 0 {
+            tracker.get()
+        } else {
+            tracker.get_seqno_safe_to_gc()
+        }
+    }
+
+    fn opening(&self) -> MutexGuard<'_, ()> {
+        self.opening.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests;

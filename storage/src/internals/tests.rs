@@ -1,0 +1,196 @@
+//! One test for each assumption about fjall and lsm-tree.
+
+use std::fs;
+use std::path::PathBuf;
+use std::time::Instant;
+
+use fjall::{KeyspaceCreateOptions, Readable};
+
+use super::*;
+
+fn open(folder: &Path, has_worker: bool) -> Tree {
+    let db = builder(folder, has_worker).open().unwrap();
+    let options = || KeyspaceCreateOptions::default().max_memtable_size(1_000);
+    let keyspace = db.keyspace("data", options).unwrap();
+    Tree::new(db, keyspace)
+}
+
+/// Stores a run. An empty value removes the row.
+fn store(tree: &Tree, rows: &[(&str, &str)]) {
+    let mut run = tree.keyspace.start_ingestion().unwrap();
+    for (key, value) in rows {
+        match *value {
+            "" => run.write_tombstone(*key).unwrap(),
+            value => run.write(*key, value).unwrap(),
+        }
+    }
+    run.finish().unwrap();
+}
+
+fn files(tree: &Tree) -> Vec<PathBuf> {
+    let mut files = crate::dir::list(&tree.keyspace.path().join("tables")).unwrap();
+    files.sort();
+    files
+}
+
+fn value(tree: &Tree, key: &str) -> Option<String> {
+    let value = tree.keyspace.get(key).unwrap()?;
+    Some(String::from_utf8(value.to_vec()).unwrap())
+}
+
+#[test]
+fn without_a_worker_no_table_is_written_and_recovered_memtables_are_counted() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = open(dir.path(), false);
+    // More requests for a flush than the worker's queue holds.
+    for number in 0..1_500 {
+        tree.keyspace.insert(number.to_string(), [7; 100]).unwrap();
+    }
+    assert!(tree.memtable_bytes() > 150_000);
+    drop(tree);
+    let tree = open(dir.path(), false);
+    assert!(memtables_bytes(&tree.db) > 150_000);
+    assert_eq!(files(&tree), Vec::<PathBuf>::new());
+}
+
+#[test]
+fn the_worker_writes_a_sealed_memtable() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = open(dir.path(), true);
+    tree.keyspace.insert("a", "1").unwrap();
+    assert!(memtables_bytes(&tree.db) > 0);
+    tree.flush().unwrap();
+    assert_eq!(tree.memtable_bytes(), 0);
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while tree.sealed_memtables() > 0 || memtables_bytes(&tree.db) > 0 {
+        assert!(Instant::now() < deadline, "the memtable is not written");
+        std::thread::yield_now();
+    }
+    assert_eq!(files(&tree).len(), 1);
+}
+
+#[test]
+fn an_ingestion_writes_the_memtable_first_and_wins_over_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = open(dir.path(), false);
+    tree.keyspace.insert("a", "journal").unwrap();
+    tree.keyspace.insert("b", "journal").unwrap();
+    store(&tree, &[("a", "run")]);
+    assert_eq!((tree.memtable_bytes(), files(&tree).len()), (0, 2));
+    drop(tree);
+    let tree = open(dir.path(), false);
+    assert_eq!(value(&tree, "a").unwrap(), "run");
+    assert_eq!(value(&tree, "b").unwrap(), "journal");
+}
+
+#[test]
+fn each_ingestion_is_a_run_with_a_higher_number_and_its_time() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = open(dir.path(), false);
+    let begun = SystemTime::now() - Duration::from_secs(1);
+    for run in 1..=3 {
+        let (table, manifest) = (tree.next_table_number(), tree.manifest_number());
+        store(&tree, &[("a", "1")]);
+        assert!(files(&tree).last().unwrap().ends_with(table.to_string()));
+        assert!(tree.manifest_number() > manifest);
+        assert_eq!(tree.levels().runs, run);
+    }
+    let levels = tree.levels();
+    assert!(levels.run_bytes > 0 && levels.level_bytes == [0; 6]);
+    assert!((begun..SystemTime::now()).contains(&levels.unmerged_since.unwrap()));
+}
+
+#[test]
+fn merging_everything_leaves_the_live_rows_in_the_last_level() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = open(dir.path(), false);
+    let large = "x".repeat(100_000);
+    store(&tree, &[("a", &large), ("b", &large)]);
+    store(&tree, &[("a", "small"), ("b", "")]);
+    tree.merge_all().unwrap();
+    let levels = tree.levels();
+    assert_eq!((levels.runs, levels.unmerged_since), (0, None));
+    assert!((1..10_000).contains(levels.level_bytes.last().unwrap()));
+    assert_eq!(files(&tree).len(), 1);
+    assert_eq!(
+        (value(&tree, "a").unwrap(), value(&tree, "b")),
+        ("small".into(), None)
+    );
+}
+
+#[test]
+fn a_failed_merge_leaves_the_old_tables_valid_and_can_be_repeated() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = open(dir.path(), false);
+    store(&tree, &[("a", "1")]);
+    store(&tree, &[("a", "2")]);
+    let obstacle = tree
+        .keyspace
+        .path()
+        .join(format!("v{}", tree.manifest_number() + 1));
+    fs::create_dir(&obstacle).unwrap();
+    tree.merge_all().unwrap_err();
+    assert_eq!((tree.levels().runs, value(&tree, "a").unwrap()), (2, "2".into()));
+    fs::remove_dir(&obstacle).unwrap();
+    tree.merge_all().unwrap();
+    assert_eq!((tree.levels().runs, value(&tree, "a").unwrap()), (0, "2".into()));
+}
+
+#[test]
+fn the_leveled_strategy_merges_runs_when_they_are_due() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = open(dir.path(), false);
+    store(&tree, &[("a", "1")]);
+    store(&tree, &[("a", "2")]);
+    let manifest = tree.manifest_number();
+    tree.merge_leveled(3).unwrap();
+    assert_eq!(tree.manifest_number(), manifest);
+    store(&tree, &[("a", "3")]);
+    tree.merge_leveled(3).unwrap();
+    assert_eq!((tree.levels().runs, value(&tree, "a").unwrap()), (0, "3".into()));
+}
+
+#[test]
+fn only_whole_tables_are_dropped_and_the_newest_stays() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = open(dir.path(), false);
+    for keys in [["a", "b"], ["c", "d"], ["e", "f"]] {
+        store(&tree, &keys.map(|key| (key, "1")));
+    }
+    tree.drop_before(b"d").unwrap();
+    assert_eq!(files(&tree).len(), 2);
+    assert_eq!((value(&tree, "b"), value(&tree, "c")), (None, Some("1".into())));
+    tree.drop_before(b"z").unwrap();
+    assert_eq!((files(&tree).len(), value(&tree, "e")), (1, Some("1".into())));
+}
+
+#[test]
+fn replaced_tables_stay_until_the_last_snapshot_ends() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = open(dir.path(), false);
+    store(&tree, &[("a", "1")]);
+    let snapshot = tree.snapshot();
+    store(&tree, &[("a", "2")]);
+    tree.merge_all().unwrap();
+    assert_eq!(
+        snapshot.get(&tree.keyspace, "a").unwrap().unwrap(),
+        "1".as_bytes()
+    );
+    assert!(files(&tree).len() > 1);
+    drop(snapshot);
+    tree.release_replaced().unwrap();
+    assert_eq!(files(&tree).len(), 1);
+}
+
+#[test]
+fn a_manifest_lists_the_maximum_number_of_runs() {
+    let dir = tempfile::tempdir_in("/dev/shm")
+        .or_else(|_| tempfile::tempdir())
+        .unwrap();
+    let tree = open(dir.path(), false);
+    for run in 0..RUNS_LISTED_MAX {
+        store(&tree, &[("a", &run.to_string())]);
+    }
+    drop(tree);
+    assert_eq!(open(dir.path(), false).levels().runs, RUNS_LISTED_MAX);
+}

@@ -1,0 +1,92 @@
+//! Checks that the entries of the log are linked, and collects what a start needs to know of them.
+
+use bytes::Bytes;
+use raft::{Configuration, Entry, EntryKind, Index, LogBase, Term};
+
+use crate::codec;
+use crate::error::StorageError;
+use crate::membership::Memberships;
+
+/// Size of the log between two entries whose position is noted.
+const SIZE_STEP_BYTES: u64 = 512 << 10;
+
+/// Result of reading the chain.
+pub(crate) struct Chain {
+    /// Last entry that is linked to the base.
+    pub(crate) last: LogBase,
+    /// First index of each run of entries of one term.
+    pub(crate) terms: Vec<(Index, Term)>,
+    /// Memberships in these entries.
+    pub(crate) memberships: Memberships,
+    /// The entries above the requested index.
+    pub(crate) above: Vec<Entry>,
+    /// Size of the log up to some of its entries, and up to the last one.
+    sizes: Vec<(Index, u64)>,
+    bytes: u64,
+    /// Reason why the chain ended before the last key.
+    pub(crate) broken: Option<String>,
+    /// The failed read that ended the chain.
+    pub(crate) failure: Option<StorageError>,
+}
+
+impl Chain {
+    pub(crate) fn after(base: LogBase) -> Chain {
+        Chain {
+            last: base,
+            terms: Vec::new(),
+            memberships: Memberships::new(),
+            above: Vec::new(),
+            sizes: Vec::new(),
+            bytes: 0,
+            broken: None,
+            failure: None,
+        }
+    }
+
+    /// The sizes for [`raft::Recovered::sizes`].
+    pub(crate) fn sizes(&self) -> Vec<(Index, u64)> {
+        let earlier = self
+            .sizes
+            .iter()
+            .copied()
+            .filter(|(index, _)| *index < self.last.id.index);
+        earlier
+            .chain((self.bytes > 0).then_some((self.last.id.index, self.bytes)))
+            .collect()
+    }
+
+    pub(super) fn push(&mut self, key: u64, value: &Bytes, keep_above: Index) -> Result<(), String> {
+        let expected = self.last.id.index.next();
+        if key != expected.0 {
+            return Err(format!("entry {expected} is missing"));
+        }
+        let (entry, length) = codec::decode(value).map_err(|error| format!("entry {key}: {error}"))?;
+        if entry.id.index != expected || length != value.len() {
+            return Err(format!("entry {key} holds another entry's bytes"));
+        }
+        if entry.previous != self.last.checksum || entry.id.term < self.last.id.term {
+            return Err(format!("entry {key} is not linked to the one before it"));
+        }
+        if entry.kind == EntryKind::Configuration {
+            let configuration = Configuration::decode(&entry.payload);
+            let configuration = configuration
+                .map_err(|error| format!("entry {key} holds an unreadable membership: {error}"))?;
+            self.memberships.push((entry.id.index, configuration));
+        }
+        if self.terms.last().is_none_or(|(_, term)| *term != entry.id.term) {
+            self.terms.push((entry.id.index, entry.id.term));
+        }
+        self.last = LogBase {
+            id: entry.id,
+            checksum: entry.checksum,
+        };
+        self.bytes += entry.size_bytes() as u64;
+        if self.bytes >= self.sizes.last().map_or(0, |(_, bytes)| *bytes) + SIZE_STEP_BYTES {
+            self.sizes.push((entry.id.index, self.bytes));
+        }
+        if entry.id.index > keep_above {
+            self.above.push(entry);
+        }
+        Ok(())
+    }
+}

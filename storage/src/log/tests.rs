@@ -1,0 +1,187 @@
+use std::collections::BTreeMap;
+
+use raft::EntryKind;
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
+
+use super::*;
+use crate::dir::Paths;
+
+impl Wal {
+    fn look<T>(&self, look: impl FnOnce(&Keyspaces) -> T) -> T {
+        self.with(|open| Ok(look(open))).unwrap()
+    }
+}
+
+/// The worker is blocked in its first flush while 64 MiB are written. The writer must stop, and continue after the flush.
+#[test]
+fn memtables_are_bounded_while_flushes_stand_still() {
+    use fjall::AbstractTree;
+    let dir = tempfile::tempdir().unwrap();
+    let wal = open(dir.path());
+    let keyspace = wal.look(|open| open.log.keyspace.clone());
+    let flushes = keyspace.tree.get_flush_lock();
+    let writing = std::thread::spawn({
+        let wal = wal.clone();
+        move || write_and_watch(&wal, 64)
+    });
+    while !writing.is_finished() && wal.look(|open| open.log.sealed_memtables()) <= SEALED_MAX {
+        std::thread::yield_now();
+    }
+    drop(flushes);
+    let (active_max, sealed_max) = writing.join().unwrap();
+    assert!(
+        active_max <= MEMTABLE_BYTES + (2 << 20),
+        "{active_max} bytes in one"
+    );
+    assert!(sealed_max <= SEALED_MAX + 1, "{sealed_max} memtables");
+}
+
+/// `hard` gets a record with every batch, so no journal can be deleted before its memtable is flushed as well.
+#[test]
+fn a_pause_frees_memtables_and_sealed_journals() {
+    let dir = tempfile::tempdir().unwrap();
+    let wal = open(dir.path());
+    // The first flush after 64 MB completes a journal.
+    write_and_watch(&wal, 80);
+    while wal.look(|open| open.db.journal_count() > 1 || open.log.memtable_bytes() > 0) {
+        wal.check().unwrap();
+        wal.rest().unwrap();
+        std::thread::yield_now();
+    }
+    assert!(wal.entry(Index(1)).unwrap().is_some());
+    assert!(wal.entry(Index(80)).unwrap().is_some());
+}
+
+#[test]
+fn a_log_without_a_worker_writes_no_table() {
+    let dir = tempfile::tempdir().unwrap();
+    let wal = open(dir.path());
+    wal.reopen(false, &Faults::default()).unwrap();
+    write_and_watch(&wal, 20);
+    wal.rest().unwrap();
+    assert!(!crate::folder::has_tables(&wal.folder).unwrap());
+    wal.reopen(true, &Faults::default()).unwrap();
+    assert_eq!(wal.walk(LogBase::default(), Index(20)).last.id.index, Index(20));
+}
+
+/// Writes batches with one entry of 1 MiB. Returns the size of the largest memtable and the maximum number of sealed ones.
+fn write_and_watch(wal: &Wal, batches: u64) -> (u64, usize) {
+    let (mut seen, mut previous) = ((0, 0), Checksum(0));
+    for index in 1..=batches {
+        let id = log_base(index, 1, 0).id;
+        let entry = Entry::seal(id, EntryKind::Command, vec![7; 1 << 20].into(), previous);
+        previous = entry.checksum;
+        let change = WalChange {
+            entries: vec![entry],
+            hard: Some(HardRecord::default()),
+            ..WalChange::default()
+        };
+        wal.commit(&change).unwrap();
+        seen.0 = seen.0.max(wal.look(|open| open.log.memtable_bytes()));
+        seen.1 = seen.1.max(wal.look(|open| open.log.sealed_memtables()));
+    }
+    seen
+}
+
+/// A log, and what must be in it.
+struct Model {
+    wal: Wal,
+    entries: BTreeMap<u64, Entry>,
+    last: Checksum,
+}
+
+impl Model {
+    fn append(&mut self, dice: &mut StdRng) {
+        let index = self.entries.last_key_value().map_or(1, |(last, _)| last + 1);
+        let id = EntryId {
+            term: Term(1),
+            index: Index(index),
+        };
+        let payload = vec![dice.random(); dice.random_range(1_000..3 << 20)];
+        let entry = Entry::seal(id, EntryKind::Command, payload.into(), self.last);
+        self.last = entry.checksum;
+        self.entries.insert(index, entry.clone());
+        let entries = vec![entry];
+        self.wal
+            .commit(&WalChange {
+                entries,
+                ..WalChange::default()
+            })
+            .unwrap();
+    }
+
+    /// Deletes the newest entries, as a follower does when a leader has others.
+    fn truncate(&mut self, dice: &mut StdRng) {
+        let (first, last) = (
+            *self.entries.keys().next().unwrap(),
+            *self.entries.keys().last().unwrap(),
+        );
+        let from = last.saturating_sub(dice.random_range(0..20)).max(first + 1);
+        let removed: Vec<u64> = self.entries.split_off(&from).into_keys().collect();
+        self.last = self.entries[&(from - 1)].checksum;
+        self.wal
+            .commit(&WalChange {
+                removed,
+                ..WalChange::default()
+            })
+            .unwrap();
+    }
+
+    fn cut(&mut self, dice: &mut StdRng) {
+        let (first, last) = (
+            *self.entries.keys().next().unwrap(),
+            *self.entries.keys().last().unwrap(),
+        );
+        let from = dice.random_range(first..=last);
+        self.entries = self.entries.split_off(&from);
+        self.wal.drop_before(Index(from)).unwrap();
+    }
+
+    fn check(&self, seed: u64) {
+        for (index, entry) in &self.entries {
+            let found = self.wal.entry(Index(*index)).unwrap();
+            assert_eq!(found.as_ref(), Some(entry), "seed {seed}, entry {index}");
+        }
+        let last = *self.entries.keys().last().unwrap();
+        let above = self.wal.indices_above(Index(last)).unwrap();
+        assert!(above.is_empty(), "seed {seed}: {above:?} were deleted");
+    }
+}
+
+fn open(folder: &Path) -> Wal {
+    let root = folder.to_owned();
+    let lock = Lock::take(&Paths { root }).unwrap();
+    Wal::open(&folder.join("wal"), &Arc::new(lock), true).unwrap()
+}
+
+/// Entries are appended, deleted at the end, and cut off at the front. Each time the log is opened again, with what
+/// only its journals have, it holds exactly the entries that it must.
+#[test]
+fn a_log_never_lacks_an_entry_that_was_not_cut_off() {
+    for seed in 0..4 {
+        let (dir, mut dice) = (tempfile::tempdir().unwrap(), StdRng::seed_from_u64(seed));
+        let (wal, entries) = (open(dir.path()), BTreeMap::new());
+        let mut model = Model {
+            wal,
+            entries,
+            last: Checksum(0),
+        };
+        for _ in 0..60 {
+            model.append(&mut dice);
+            match dice.random_range(0..20) {
+                0 => model.truncate(&mut dice),
+                1..=5 => model.cut(&mut dice),
+                6 => model.wal.rest().unwrap(),
+                7 => {
+                    drop(model.wal);
+                    model.wal = open(dir.path());
+                    model.check(seed);
+                }
+                8 => model.wal.reopen(dice.random(), &Faults::default()).unwrap(),
+                _ => {}
+            }
+        }
+        model.check(seed);
+    }
+}

@@ -1,0 +1,314 @@
+//! The log at a start: whether it is whole, and what becomes of it otherwise.
+
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+
+use raft::{Boot, Configuration, Index, LogBase};
+
+use super::Opening;
+use crate::database::Survey;
+use crate::dir::{self, Paths};
+use crate::error::{OpenError, ReadError, StorageError};
+use crate::finding::Finding;
+use crate::hard_state::{BaseRecord, HardRecord};
+use crate::journal::{self, Database, FolderScan};
+use crate::log::{Chain, LogReader, Wal, WalChange, base_of};
+use crate::membership::{self, Memberships};
+use crate::snapshot::SnapshotFile;
+use crate::table::Tables;
+
+/// Size of the batches in which a log is copied.
+const COPY_BYTES: usize = 4 << 20;
+
+/// The log found in the folder, and the planned changes.
+pub(super) struct Log {
+    pub(super) wal: Wal,
+    pub(super) hard: HardRecord,
+    /// The base of the log after the planned changes.
+    pub(super) base: BaseRecord,
+    pub(super) chain: Chain,
+    /// Whether all entries are discarded and the log is restarted after `base`.
+    pub(super) restart: bool,
+    /// Why the usable entries must be copied into a new database, and the present one be moved aside.
+    pub(super) damage: Option<String>,
+}
+
+impl Log {
+    /// The last entry after the planned changes.
+    pub(super) fn last(&self) -> LogBase {
+        if self.restart {
+            self.base.base
+        } else {
+            self.chain.last
+        }
+    }
+
+    /// Index, term and checksum of the entry at `index`; `None` if it is neither the base nor in the log.
+    pub(super) fn point_at(&self, index: Index) -> Result<Option<LogBase>, StorageError> {
+        if index == self.base.base.id.index {
+            return Ok(Some(self.base.base));
+        }
+        if self.restart || index < self.base.base.id.index || index > self.chain.last.id.index {
+            return Ok(None);
+        }
+        Ok(self.wal.entry(index)?.map(|entry| base_of(&entry)))
+    }
+
+    /// Plans to discard all entries and restart the log after `point`.
+    pub(super) fn restart_at(&mut self, point: LogBase, membership: Option<(Index, Configuration)>) {
+        self.base = BaseRecord {
+            base: point,
+            membership,
+        };
+        self.restart = true;
+    }
+}
+
+impl Opening {
+    /// Opens the log and walks its chain. A log that cannot be opened is moved aside. The base of the new one is then
+    /// determined from the state tables.
+    pub(super) fn open_log(&mut self, survey: Survey) -> Result<Log, OpenError> {
+        let survey = self.restore_manifests(survey, Database::Wal)?;
+        if !survey.damage.is_empty() {
+            return self.replace_log(survey.damage.join("; "));
+        }
+        // The walk reads these tables anyway, and fjall would fail on a damaged one at its next compaction.
+        let damage = Some(survey.verify()?.join("; ")).filter(|damage| !damage.is_empty());
+        self.scan_log()?;
+        survey.prepare(&self.folder.paths, &mut self.findings)?;
+        let opened = self.open_wal(&self.folder.paths.wal());
+        let found = opened.and_then(|wal| Ok(wal.records()?.map(|records| (wal, records))));
+        let (wal, (hard, base)) = match (found, &damage) {
+            (Ok(Some(found)), _) => found,
+            (Ok(None), _) => {
+                return self.replace_log("its hard state or base is missing or damaged".to_owned());
+            }
+            (Err(error), Some(damage)) if !error.is_of_system() => return self.replace_log(damage.clone()),
+            (Err(error), _) => return Err(error.into()),
+        };
+        self.boot = self.boot.max(Boot(hard.boot.0 + 1));
+        let chain = self.walk(&wal, base.base, damage.as_deref())?;
+        Ok(Log {
+            wal,
+            hard,
+            base,
+            chain,
+            restart: false,
+            damage,
+        })
+    }
+
+    /// A failed read only ends the chain if known damage explains it.
+    fn walk(&self, wal: &Wal, base: LogBase, damage: Option<&str>) -> Result<Chain, StorageError> {
+        let mut chain = wal.walk(base, self.mark.synced.id.index);
+        if let Some(error) = chain.failure.take() {
+            let damage = damage.filter(|_| !error.is_of_system()).ok_or(error)?;
+            chain.broken = Some(damage.to_owned());
+        }
+        Ok(chain)
+    }
+
+    /// Opens the database with its worker, if there is room for the tables that the worker will make of the journals.
+    fn open_wal(&self, folder: &Path) -> Result<Wal, StorageError> {
+        let mut bytes = 0;
+        for (_, path) in journal::journals(folder)? {
+            let metadata = path
+                .metadata()
+                .map_err(|source| StorageError::file("cannot read", &path, source))?;
+            bytes += metadata.blocks() * 512;
+        }
+        Wal::open(folder, &self.folder.lock, self.room.check_run(bytes).is_ok())
+    }
+
+    fn scan_log(&mut self) -> Result<(), OpenError> {
+        let wal = self.folder.paths.wal();
+        let scan = journal::scan_folder(&wal, Database::Wal)?;
+        if !scan.missing.is_empty() {
+            self.refuse_lone_damaged(&format!("the log is damaged: {}", scan.describe()))?;
+        }
+        if scan.is_damaged() {
+            self.suspect(format!("the log is damaged: {}", scan.describe()))?;
+        }
+        if self.one_slot_bad && !scan.torn.is_empty() {
+            // A crash can damage the log or the mark, but not both. So one of them was damaged in another way.
+            self.suspect("a slot of the mark and the end of the log are both unreadable".to_owned())?;
+        }
+        self.refuse_lone()?;
+        self.apply_cuts(&scan)?;
+        Ok(journal::write_again(&wal, &self.folder.faults)?)
+    }
+
+    pub(super) fn apply_cuts(&mut self, scan: &FolderScan) -> Result<(), OpenError> {
+        for cut in &scan.torn {
+            let copy = self.cut(cut, false)?;
+            let (journal, reason, offset) = (cut.path.clone(), cut.reason, cut.offset);
+            self.findings.push(Finding::TornTail {
+                journal,
+                reason,
+                offset,
+                copy,
+            });
+        }
+        for cut in &scan.damaged {
+            let copy = self.cut(cut, true)?;
+            let (journal, reason, offset) = (cut.path.clone(), cut.reason, cut.offset);
+            self.findings.push(Finding::Damage {
+                journal,
+                reason,
+                offset,
+                copy,
+            });
+        }
+        Ok(())
+    }
+
+    fn cut(&self, cut: &journal::Cut, whole: bool) -> Result<std::path::PathBuf, StorageError> {
+        journal::apply_cut(&self.folder.paths, cut, whole, &self.folder.faults)
+    }
+
+    fn replace_log(&mut self, reason: String) -> Result<Log, OpenError> {
+        let text = format!("the log cannot be used: {reason}");
+        self.refuse_lone_damaged(&text)?;
+        self.suspect(text)?;
+        let path = self.folder.paths.wal();
+        if let Some(moved) = dir::move_aside(&self.folder.paths, &path)? {
+            self.findings.push(Finding::LogMoved { reason, moved });
+        }
+        let wal = self.open_wal(&path)?;
+        dir::sync_folder(&self.folder.paths.root)?;
+        Ok(Log {
+            wal,
+            hard: HardRecord::default(),
+            base: BaseRecord::default(),
+            chain: Chain::after(LogBase::default()),
+            restart: true,
+            damage: None,
+        })
+    }
+
+    /// Lets a log with a damaged table begin at the applied point, if it is whole from there on. The state has all earlier
+    /// entries, so nothing is lost.
+    pub(super) fn skip_damage(&mut self, log: &mut Log, tables: &Tables) -> Result<(), OpenError> {
+        let applied = tables.applied();
+        let Some(membership) = membership::in_force_at(&self.memberships, applied.id.index) else {
+            return Ok(());
+        };
+        if log.damage.is_none() || log.chain.broken.is_none() || applied.id.index <= log.chain.last.id.index {
+            return Ok(());
+        }
+        let chain = self.walk(&log.wal, applied, log.damage.as_deref())?;
+        if chain.broken.is_none() {
+            log.base = BaseRecord {
+                base: applied,
+                membership: Some((applied.id.index, membership.clone())),
+            };
+            log.chain = chain;
+        }
+        Ok(())
+    }
+
+    /// Takes the memberships from the log, and checks that its chain reaches its last key.
+    pub(super) fn check_chain(&mut self, log: &Log) -> Result<(), OpenError> {
+        let mut memberships: Memberships = log.base.membership.clone().into_iter().collect();
+        memberships.extend(log.chain.memberships.iter().cloned());
+        if !memberships.is_empty() {
+            self.memberships = memberships;
+        }
+        self.refuse_lone()?;
+        let Some(reason) = &log.chain.broken else {
+            return Ok(());
+        };
+        let text = format!("the log is not whole: {reason}");
+        if log.damage.is_some() {
+            self.refuse_lone_damaged(&text)?;
+        }
+        self.suspect(text)
+    }
+
+    /// Checks that the log contains everything that was synced according to the mark.
+    pub(super) fn check_mark(&mut self, log: &mut Log) -> Result<(), OpenError> {
+        let synced = self.mark.synced;
+        if log.restart || synced.id.index < log.base.base.id.index {
+            return Ok(());
+        }
+        if log.point_at(synced.id.index)? == Some(synced) {
+            return Ok(());
+        }
+        if let Some(snapshot) = self
+            .snapshot_at(synced)?
+            .filter(|_| self.mark.snapshot == synced.id)
+        {
+            // There was a crash after the mark was updated for a snapshot and before the log was restarted.
+            let configuration = snapshot.meta().configuration.clone();
+            self.memberships = vec![(synced.id.index, configuration.clone())];
+            log.restart_at(synced, Some((synced.id.index, configuration)));
+            self.findings.push(Finding::LogRestarted(synced.id.index));
+            return Ok(());
+        }
+        let end = log.last().id;
+        self.suspect(format!(
+            "the log was synced up to entry {} of term {} and now ends at entry {} of term {} without it",
+            synced.id.index, synced.id.term, end.index, end.term
+        ))
+    }
+
+    /// The newest snapshot, if it ends exactly at `point` and is intact.
+    fn snapshot_at(&self, point: LogBase) -> Result<Option<SnapshotFile>, StorageError> {
+        match self.snapshots.latest_file() {
+            Some(file) if file.point() == point && file.is_intact()? => Ok(Some(file)),
+            _ => Ok(None),
+        }
+    }
+
+    /// Copies the usable entries and `records` into a new database. The present one is then moved aside as a whole.
+    pub(super) fn rewrite_log(
+        &mut self,
+        mut log: Log,
+        records: &WalChange,
+        reason: String,
+    ) -> Result<Log, OpenError> {
+        let paths = self.folder.paths.clone();
+        let (mut next, end) = (log.base.base.id.index.next(), log.last().id.index.next());
+        let copy = Wal::open(&paths.new_wal(), &self.folder.lock, true)?;
+        let reader = LogReader::new(log.wal, Arc::new(AtomicU64::new(next.0)));
+        while next < end {
+            let entries = reader
+                .entries(next..end, COPY_BYTES)
+                .map_err(|error| match error {
+                    ReadError::Storage(error) => error,
+                    other => StorageError::Panicked(other.to_string()),
+                })?;
+            next = Index(next.0 + entries.len() as u64);
+            copy.commit(&WalChange {
+                entries,
+                ..WalChange::default()
+            })?;
+        }
+        copy.commit(records)?;
+        drop((reader, copy));
+        dir::sync_folder(&paths.root)?;
+        if let Some(moved) = dir::move_aside(&paths, &paths.wal())? {
+            self.findings.push(Finding::LogMoved { reason, moved });
+        }
+        finish_rewrite(&paths)?;
+        log.wal = self.open_wal(&paths.wal())?;
+        Ok(log)
+    }
+}
+
+/// Gives the copy of a log its place, once the original has left it. A copy beside its original is unfinished.
+pub(super) fn finish_rewrite(paths: &Paths) -> Result<(), StorageError> {
+    let copy = paths.new_wal();
+    if !dir::exists(&copy)? {
+        return Ok(());
+    }
+    if dir::exists(&paths.wal())? {
+        std::fs::remove_dir_all(&copy)
+            .map_err(|source| StorageError::file("cannot delete", &copy, source))?;
+    } else {
+        dir::rename(&copy, &paths.wal())?;
+    }
+    dir::sync_folder(&paths.root)
+}

@@ -1,0 +1,190 @@
+//! The state tables at a start: whether they can be used, and how they meet the log.
+
+use raft::{Configuration, Index, LogBase};
+
+use super::Opening;
+use super::log::Log;
+use crate::database::Survey;
+use crate::error::{OpenError, StorageError};
+use crate::finding::Finding;
+use crate::journal::{self, Database};
+use crate::snapshot::SnapshotFile;
+use crate::table::Tables;
+use crate::{dir, membership};
+
+/// The open tables, or the damage for which they cannot be used.
+pub(super) type Found = Result<Tables, String>;
+
+impl Opening {
+    /// Opens the tables. Damage within a table only counts if they can be rebuilt, if a repair was asked for, or if
+    /// they cannot be opened. Otherwise the node serves what is readable.
+    pub(super) fn open_state(&mut self, survey: Survey, log: &Log) -> Result<Found, OpenError> {
+        let survey = self.restore_manifests(survey, Database::State)?;
+        if !survey.damage.is_empty() {
+            return Ok(Err(survey.damage.join("; ")));
+        }
+        if self.repairs_state || (log.chain.broken.is_none() && !log.restart && self.can_rebuild(log)?) {
+            let damage = survey.verify()?;
+            if !damage.is_empty() {
+                return Ok(Err(damage.join("; ")));
+            }
+        }
+        let scan = journal::scan_folder(&self.folder.paths.state(), Database::State)?;
+        if scan.is_damaged() {
+            return Ok(Err(scan.describe()));
+        }
+        self.apply_cuts(&scan)?;
+        survey.prepare(&self.folder.paths, &mut self.findings)?;
+        let opened = Tables::open(&self.folder.context(self.room.clone()));
+        match opened.and_then(|tables| tables.map(|it| it.installing().map(|_| it)).transpose()) {
+            Ok(Some(tables)) => Ok(Ok(tables)),
+            Ok(None) => Ok(Err("their applied point is damaged".to_owned())),
+            Err(StorageError::StateRecord { what }) => Ok(Err(format!("their {what} marker is damaged"))),
+            Err(error) if error.is_of_system() => Err(error.into()),
+            Err(error) => match survey.verify()?.join("; ") {
+                damage if damage.is_empty() => Err(error.into()),
+                damage => Ok(Err(damage)),
+            },
+        }
+    }
+
+    /// Replaces unusable tables, and brings the tables to a point on the log.
+    pub(super) fn settle_state(&mut self, log: &mut Log, found: Found) -> Result<Tables, OpenError> {
+        let tables = match found {
+            Ok(tables) => tables,
+            Err(reason) => self.replace_state(log, reason)?,
+        };
+        let tables = self.finish_install(log, tables)?;
+        self.meet_log(log, tables)
+    }
+
+    /// Whether the log begins with the first entry, or continues from a snapshot.
+    fn can_rebuild(&self, log: &Log) -> Result<bool, StorageError> {
+        Ok(log.base.base == LogBase::default() || self.meeting_snapshot(log)?.is_some())
+    }
+
+    /// Moves unusable tables aside and creates empty ones. If they cannot be rebuilt, the log is given up as well, and the
+    /// leader must send everything again.
+    fn replace_state(&mut self, log: &mut Log, reason: String) -> Result<Tables, OpenError> {
+        if !self.can_rebuild(log)? {
+            let text = format!("the state tables cannot be used ({reason}) and no snapshot replaces them");
+            self.refuse_lone_damaged(&text)?;
+            self.suspect(text)?;
+            log.restart_at(LogBase::default(), self.newest_membership());
+        }
+        if let Some(moved) = dir::move_aside(&self.folder.paths, &self.folder.paths.state())? {
+            self.findings.push(Finding::StateMoved { reason, moved });
+        }
+        let tables = Tables::open(&self.folder.context(self.room.clone()))?;
+        dir::sync_folder(&self.folder.paths.root)?;
+        Ok(tables.ok_or(StorageError::StateRecord { what: "applied" })?)
+    }
+
+    /// The newest snapshot, if the log can continue from it: it is not older than the log's base, and its last entry is
+    /// in the log or after its end.
+    fn meeting_snapshot(&self, log: &Log) -> Result<Option<SnapshotFile>, StorageError> {
+        let Some(file) = self.snapshots.latest_file() else {
+            return Ok(None);
+        };
+        let point = file.point();
+        let meets = point.id.index >= log.base.base.id.index
+            && log.point_at(point.id.index)?.is_none_or(|found| found == point);
+        Ok((meets && file.is_intact()?).then_some(file))
+    }
+
+    /// Completes an installation that was interrupted by a crash.
+    fn finish_install(&mut self, log: &mut Log, tables: Tables) -> Result<Tables, OpenError> {
+        let Some(point) = tables.installing()? else {
+            return Ok(tables);
+        };
+        match self.snapshots.latest_file() {
+            Some(file) if file.point().id.index >= point.id.index && file.is_intact()? => {
+                let installed = tables.install(&file)?;
+                self.findings.push(Finding::StateInstalled(installed.id.index));
+                Ok(tables)
+            }
+            _ => self.give_up_state(log, tables, "the snapshot they were being replaced by is gone"),
+        }
+    }
+
+    fn give_up_state(&mut self, log: &mut Log, tables: Tables, reason: &str) -> Result<Tables, OpenError> {
+        drop(tables);
+        self.replace_state(log, reason.to_owned())
+    }
+
+    /// Checks that the applied point is in the log.
+    fn meet_log(&mut self, log: &mut Log, tables: Tables) -> Result<Tables, OpenError> {
+        let applied = tables.applied();
+        let base = log.base.base;
+        if applied.id.index < base.id.index {
+            return self.catch_up_state(log, tables);
+        }
+        match log.point_at(applied.id.index)? {
+            Some(found) if found == applied => Ok(tables),
+            Some(_) => {
+                self.suspect(format!(
+                    "entry {} of the log is not the one applied",
+                    applied.id.index
+                ))?;
+                let tables = self.give_up_state(log, tables, "they hold another history than the log")?;
+                if tables.applied().id.index < log.base.base.id.index {
+                    return self.catch_up_state(log, tables);
+                }
+                Ok(tables)
+            }
+            None => {
+                // The tables contain entries that are missing at the end of the log.
+                self.suspect(format!(
+                    "the log ends at {} and the state tables are at {}",
+                    log.last().id.index,
+                    applied.id.index
+                ))?;
+                tables.sync()?;
+                self.restart_log(log, applied);
+                Ok(tables)
+            }
+        }
+    }
+
+    /// The tables end before the beginning of the log. A snapshot must fill the gap.
+    fn catch_up_state(&mut self, log: &mut Log, tables: Tables) -> Result<Tables, OpenError> {
+        if let Some(file) = self.meeting_snapshot(log)? {
+            let installed = tables.install(&file)?;
+            self.findings.push(Finding::StateInstalled(installed.id.index));
+            if installed.id.index > log.last().id.index {
+                // This snapshot is complete and was sent by a leader, so everything in it is committed. The entries
+                // before it are not needed any more.
+                self.restart_log(log, installed);
+            }
+            return Ok(tables);
+        }
+        let applied = tables.applied();
+        self.suspect(format!(
+            "the log starts after {} and the state tables are at {}, with no snapshot in between",
+            log.base.base.id.index, applied.id.index
+        ))?;
+        tables.sync()?;
+        self.restart_log(log, applied);
+        Ok(tables)
+    }
+
+    fn restart_log(&mut self, log: &mut Log, point: LogBase) {
+        // If this node may continue because it is the only voter, it remains so, even if the state has not reached the
+        // latest membership.
+        let is_lone = membership::is_lone(&self.memberships, self.mark.node_id);
+        let newest = self.memberships.last().map(|(_, configuration)| configuration);
+        let known = match newest.filter(|_| is_lone) {
+            Some(newest) => Some(newest.clone()),
+            None => membership::in_force_at(&self.memberships, point.id.index).cloned(),
+        };
+        let membership = known.map(|configuration| (point.id.index, configuration));
+        log.restart_at(point, membership.or_else(|| self.newest_membership()));
+        self.findings.push(Finding::LogRestarted(point.id.index));
+    }
+
+    fn newest_membership(&self) -> Option<(Index, Configuration)> {
+        self.memberships
+            .last()
+            .map(|(_, configuration)| (Index(0), configuration.clone()))
+    }
+}

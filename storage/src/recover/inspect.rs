@@ -1,0 +1,196 @@
+//! `rnacos recover inspect`: what a data folder contains, and what is wrong with it.
+
+use std::fmt;
+use std::path::Path;
+
+use raft::{Configuration, Index, Member, NodeId};
+
+use crate::database::Survey;
+use crate::dir::{self, Format, Paths};
+use crate::error::{OpenError, StorageError};
+use crate::folder::Folder;
+use crate::journal::{self, Database, FolderScan};
+use crate::mark::{Mark, Slots};
+use crate::membership::{self, Memberships};
+use crate::snapshot::SnapshotFile;
+
+/// Result of [`inspect`]. Its text says what would be lost.
+#[derive(Clone, Debug)]
+pub struct Inspection {
+    /// Contents of the FORMAT file, if it is readable.
+    pub format: Option<Format>,
+    /// Contents of the mark file.
+    pub slots: Slots,
+    /// Journals of the log.
+    pub log: FolderScan,
+    /// Journals of the state tables.
+    pub state: FolderScan,
+    /// A sentence for each damaged or missing table, manifest and snapshot.
+    pub damage: Vec<String>,
+    /// Number of tables and snapshots that were read.
+    pub verified: usize,
+    /// The names in `aside/`, oldest first.
+    pub aside: Vec<String>,
+    /// Highest index in the readable journals of the log. Table files are not considered.
+    pub journal_last: Option<Index>,
+    /// The members according to the copy beside the log.
+    pub members: Vec<Member>,
+    /// Whether this node is the only voter.
+    pub lone: bool,
+}
+
+/// Inspects a folder, and compares every file that has a checksum with it. Changes nothing except its lock.
+///
+/// # Errors
+/// The folder is in use, unreadable, or belongs to a newer version.
+pub fn inspect(dir: impl AsRef<Path>) -> Result<Inspection, OpenError> {
+    let folder = Folder::open_to_look(dir)?;
+    let paths = &folder.paths;
+    let log = journal::scan_folder(&paths.wal(), Database::Wal)?;
+    let state = journal::scan_folder(&paths.state(), Database::State)?;
+    let (damage, verified) = verify(paths)?;
+    let memberships = membership::load(&paths.members())?.unwrap_or_default();
+    let node = folder.identity().map_or(NodeId(0), |(node, _, _)| node);
+    Ok(Inspection {
+        format: folder.format,
+        slots: folder.slots,
+        log,
+        state,
+        damage,
+        verified,
+        aside: super::put_back::names(paths)?,
+        journal_last: last_in_journals(paths)?,
+        members: newest(&memberships)
+            .map(|it| it.members.values().cloned().collect())
+            .unwrap_or_default(),
+        lone: membership::is_lone(&memberships, node),
+    })
+}
+
+fn newest(memberships: &Memberships) -> Option<&Configuration> {
+    memberships.last().map(|(_, configuration)| configuration)
+}
+
+/// The damage in both databases and the snapshots, and the number of tables and snapshots.
+fn verify(paths: &Paths) -> Result<(Vec<String>, usize), StorageError> {
+    let (mut damage, mut verified) = (Vec::new(), 0);
+    for database in [Database::Wal, Database::State] {
+        let survey = Survey::of(&paths.of(database), database)?;
+        damage.extend(survey.verify()?);
+        verified += survey.tables.len();
+    }
+    for path in dir::list(&paths.snapshots())? {
+        if path.extension().is_none_or(|extension| extension != "snapshot") {
+            continue;
+        }
+        verified += 1;
+        match SnapshotFile::open(&path).and_then(|file| file.verify()) {
+            Err(error @ StorageError::SnapshotDamaged { .. }) => damage.push(error.to_string()),
+            checked => checked?,
+        }
+    }
+    Ok((damage, verified))
+}
+
+fn last_in_journals(paths: &Paths) -> Result<Option<Index>, StorageError> {
+    let mut last = None;
+    for (_, path) in journal::journals(&paths.wal())? {
+        let content = journal::read_content(&path)?;
+        journal::scan_items(&content, &mut |item| {
+            if let (Ok(key), false) = (<[u8; 8]>::try_from(item.key), item.removed) {
+                last = last.max(Some(Index(u64::from_be_bytes(key))));
+            }
+        });
+    }
+    Ok(last)
+}
+
+impl fmt::Display for Inspection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.format {
+            Some(format) => writeln!(
+                f,
+                "folder: format {}, node {}, cluster {}",
+                format.version, format.node_id, format.cluster_id
+            )?,
+            None => writeln!(f, "folder: the FORMAT file is missing or damaged")?,
+        }
+        match &self.slots {
+            Slots::Missing => writeln!(f, "mark: missing; votes and acknowledgements are forgotten")?,
+            Slots::Lost => {
+                writeln!(
+                    f,
+                    "mark: both slots unreadable; votes and acknowledgements are forgotten"
+                )?;
+            }
+            Slots::Read { mark, one_bad, .. } => fmt_mark(f, mark, *one_bad)?,
+        }
+        let members: Vec<String> = self
+            .members
+            .iter()
+            .map(|member| format!("{} ({})", member.id, member.address))
+            .collect();
+        writeln!(
+            f,
+            "members: {}{}",
+            members.join(", "),
+            if self.lone {
+                "; this node is the only voter"
+            } else {
+                ""
+            }
+        )?;
+        if let Some(last) = self.journal_last {
+            writeln!(f, "log: its journals hold entries up to {last}")?;
+        }
+        fmt_scan(f, "log", &self.log)?;
+        fmt_scan(f, "state", &self.state)?;
+        writeln!(
+            f,
+            "files: {} tables and snapshots were compared with their checksums",
+            self.verified
+        )?;
+        for damage in &self.damage {
+            writeln!(f, "files: DAMAGED: {damage}")?;
+        }
+        if !self.aside.is_empty() {
+            writeln!(f, "aside: {}", self.aside.join(", "))?;
+        }
+        Ok(())
+    }
+}
+
+fn fmt_mark(f: &mut fmt::Formatter<'_>, mark: &Mark, one_bad: bool) -> fmt::Result {
+    write!(
+        f,
+        "mark: boot {}, term {}, synced up to entry {} of term {}",
+        mark.boot, mark.term, mark.synced.id.index, mark.synced.id.term
+    )?;
+    if let Some(since) = mark.suspicion {
+        write!(
+            f,
+            "; SUSPECT since boot {since}: what was acknowledged may be missing"
+        )?;
+    }
+    writeln!(f, "{}", if one_bad { "; one slot is unreadable" } else { "" })
+}
+
+fn fmt_scan(f: &mut fmt::Formatter<'_>, name: &str, scan: &FolderScan) -> fmt::Result {
+    writeln!(f, "{name}: {} intact batches in its journals", scan.batches)?;
+    for cut in &scan.torn {
+        let bytes = cut.ends_at.saturating_sub(cut.offset);
+        writeln!(
+            f,
+            "{name}: {} ends in an unfinished write of {bytes} bytes; it is cut at the next start",
+            cut.path.display()
+        )?;
+    }
+    if scan.is_damaged() {
+        writeln!(
+            f,
+            "{name}: DAMAGED: {}; everything behind the damage would be lost",
+            scan.describe()
+        )?;
+    }
+    Ok(())
+}

@@ -1,0 +1,110 @@
+//! Saves the readable rows of damaged state tables into a snapshot, from which a start builds new tables.
+//!
+//! A damaged block hides a range of keys in all runs: it may have replaced or removed any row there. So the whole range is
+//! given up, and no outdated row comes back.
+
+use crate::error::{OpenError, StorageError};
+use crate::finding::Finding;
+use crate::table::{KEY_BYTES_MAX, Table, TablesView};
+use crate::{Opened, membership};
+
+/// Sorts after the keys of all rows, which are texts and numbers.
+const END: &[u8] = &[u8::MAX; 64];
+
+/// Returns a finding for each range that was given up.
+pub(super) fn make_snapshot(
+    opened: &Opened,
+    may_lose: &[(Table, &'static str)],
+) -> Result<Vec<Finding>, OpenError> {
+    let view = opened.tables.view();
+    let point = view.applied();
+    let memberships = &opened.recovered.configurations;
+    let configuration = membership::in_force_at(memberships, point.id.index).cloned();
+    let mut findings = Vec::new();
+    opened
+        .snapshots
+        .make_of(point, &configuration.unwrap_or_default(), |put| {
+            for table in (1..=u8::MAX).map(Table) {
+                let mut next = Some(Vec::new());
+                while let Some(from) = next.take() {
+                    let copied = copy(&view, table, from, &mut |key, value| {
+                        put(&[&[table.0], key].concat(), value)
+                    });
+                    let Some(unreadable) = copied? else { break };
+                    let Some((_, name)) = may_lose.iter().find(|(known, _)| *known == table) else {
+                        return Err(OpenError::NoSalvage { table: table.0 });
+                    };
+                    next = first_readable(&view, table, unreadable.clone())?;
+                    findings.push(Finding::RowsLost {
+                        table: name,
+                        from: text(&unreadable),
+                        to: next.as_deref().map_or_else(|| "the end".to_owned(), text),
+                    });
+                }
+            }
+            Ok(())
+        })?;
+    Ok(findings)
+}
+
+/// Copies the rows of a table from a key on. Returns the key from which they are unreadable, if they are.
+fn copy(
+    view: &TablesView,
+    table: Table,
+    mut from: Vec<u8>,
+    put: &mut crate::snapshot::PutRow<'_>,
+) -> Result<Option<Vec<u8>>, StorageError> {
+    for row in view.scan_range(table, from.clone().as_slice()..END) {
+        match row {
+            Ok((key, value)) => {
+                put(&key, &value)?;
+                from = [&key[..], &[0]].concat();
+            }
+            Err(error) if error.is_of_system() => return Err(error),
+            Err(_) => return Ok(Some(from)),
+        }
+    }
+    Ok(None)
+}
+
+/// The lowest key above `bad` at which a scan can begin; `None` if the damage reaches the end of the table.
+fn first_readable(
+    view: &TablesView,
+    table: Table,
+    mut bad: Vec<u8>,
+) -> Result<Option<Vec<u8>>, StorageError> {
+    // The lowest byte from `first` on that makes `prefix` a readable key.
+    let lowest = |prefix: &[u8], first: u16| {
+        for byte in (first..=255).map(|byte| byte as u8) {
+            match view
+                .scan_range(table, [prefix, &[byte]].concat().as_slice()..END)
+                .next()
+            {
+                Some(Err(error)) if error.is_of_system() => return Err(error),
+                Some(Err(_)) => {}
+                _ => return Ok(Some(byte)),
+            }
+        }
+        Ok(None)
+    };
+    // Leave the damage in ever larger steps, and then approach its end byte by byte.
+    let mut first = 0;
+    let mut found = loop {
+        if let Some(byte) = lowest(&bad, first)? {
+            break Some(byte);
+        }
+        let Some(last) = bad.pop() else { return Ok(None) };
+        first = u16::from(last) + 1;
+    };
+    while found != Some(0) && bad.len() < KEY_BYTES_MAX && found.is_none_or(|byte| u16::from(byte) > first) {
+        bad.push(found.map_or(u8::MAX, |byte| byte - 1));
+        (first, found) = (0, lowest(&bad, 0)?);
+    }
+    Ok(found.map(|byte| [&bad[..], &[byte]].concat()))
+}
+
+fn text(key: &[u8]) -> String {
+    let words = key.split(|byte| *byte == 0).filter(|word| !word.is_empty());
+    let words: Vec<String> = words.map(|word| word.escape_ascii().to_string()).collect();
+    format!("\"{}\"", words.join(" "))
+}

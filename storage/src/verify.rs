@@ -1,0 +1,236 @@
+//! Verifies the tables of a running node, so that damage is found while peers and backups still have a good copy.
+//!
+//! Most of the history is never read, and a merge may be months away. So a thread compares every table and manifest of
+//! both databases with its checksum: after a start, and then once a day. It uses 3 % of the disk's time. After a failed
+//! read it verifies at once and at full speed.
+//!
+//! Nothing is recorded on the disk. After a restart the same damage is found again.
+
+use std::ops::ControlFlow;
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::thread::JoinHandle;
+use std::time::{Duration, SystemTime};
+
+use crate::database::{Damage, Survey};
+use crate::dir::Paths;
+use crate::error::StorageError;
+use crate::journal::Database;
+
+/// Time between the beginnings of two passes.
+const EVERY: Duration = Duration::from_secs(24 * 3_600);
+
+/// The same after a pass that has failed or found damage. An operator may have put a good file back.
+const AGAIN_AFTER: Duration = Duration::from_secs(60);
+
+/// Interval at which the thread looks at the clock. The first pass begins this long after the start.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+/// After each piece, the thread pauses for this many times as long as the piece took.
+const PAUSE_FACTOR: u32 = 32;
+
+/// Time after which a finding is checked again. A merge may have replaced the file while it was being read.
+const RECHECK_AFTER: Duration = Duration::from_millis(100);
+
+/// What the newest pass has found.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Verdict {
+    /// A sentence for each damaged file of the log.
+    pub log: Vec<String>,
+    /// A sentence for each damaged file of the state.
+    pub state: Vec<String>,
+    /// When the last complete pass ended.
+    pub verified_at: Option<SystemTime>,
+}
+
+impl Verdict {
+    /// The sentences of both databases.
+    pub fn damage(&self) -> Vec<String> {
+        [self.log.clone(), self.state.clone()].concat()
+    }
+}
+
+/// The verification of a data folder. Clones share it.
+#[derive(Clone, Debug)]
+pub struct Verifier(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    paths: Paths,
+    progress: Mutex<Progress>,
+    changed: Condvar,
+}
+
+#[derive(Debug, Default)]
+struct Progress {
+    verdict: Verdict,
+    /// Set after a failed read, until a pass has ended.
+    is_urgent: bool,
+    is_closing: bool,
+}
+
+impl Verifier {
+    pub(crate) fn new(paths: Paths) -> Verifier {
+        Verifier(Arc::new(Shared {
+            paths,
+            progress: Mutex::default(),
+            changed: Condvar::new(),
+        }))
+    }
+
+    /// What the newest pass has found.
+    pub fn verdict(&self) -> Verdict {
+        self.progress().verdict.clone()
+    }
+
+    /// True if the state is known to have a damaged file.
+    pub fn is_state_damaged(&self) -> bool {
+        !self.progress().verdict.state.is_empty()
+    }
+
+    /// Finds out whether damage explains a failed read. Verifies everything at full speed, unless damage is known. Blocks.
+    pub fn confirm(&self) -> Verdict {
+        if !self.is_state_damaged() {
+            self.pass(&mut |_| ControlFlow::Continue(()));
+        }
+        self.verdict()
+    }
+
+    /// A read has failed. Lets the thread verify at once, unless damage is known.
+    pub(crate) fn hurry(&self) {
+        let mut progress = self.progress();
+        progress.is_urgent |= progress.verdict.state.is_empty();
+        self.0.changed.notify_all();
+    }
+
+    /// Starts the thread. It ends when the result is dropped.
+    pub(crate) fn start(&self) -> Result<Verifying, StorageError> {
+        let verifier = self.clone();
+        let builder = std::thread::Builder::new().name("verifier".into());
+        let thread = builder.spawn(move || verifier.run()).map_err(|source| {
+            StorageError::file(
+                "cannot start the thread that verifies",
+                &self.0.paths.root,
+                source,
+            )
+        })?;
+        Ok(Verifying {
+            verifier: self.clone(),
+            thread: Some(thread),
+        })
+    }
+
+    fn run(&self) {
+        // The wall clock counts, because it goes on while a machine is suspended. If it is set back, a pass is due.
+        let (mut begun, mut interval) = (SystemTime::UNIX_EPOCH, Duration::ZERO);
+        while self
+            .wait(LOOK_EVERY, |progress| progress.is_closing)
+            .is_continue()
+        {
+            let is_early = begun.elapsed().is_ok_and(|elapsed| elapsed < interval);
+            if is_early && !self.progress().is_urgent {
+                continue;
+            }
+            begun = SystemTime::now();
+            let is_hurried = |progress: &Progress| progress.is_closing || progress.is_urgent;
+            let is_clean = self.pass(&mut |took| self.wait(took * PAUSE_FACTOR, is_hurried));
+            self.progress().is_urgent = false;
+            interval = if is_clean { EVERY } else { AGAIN_AFTER };
+        }
+    }
+
+    /// Waits for this time or until `ends` holds. Breaks if the thread must end.
+    fn wait(&self, time: Duration, ends: impl Fn(&Progress) -> bool) -> ControlFlow<()> {
+        let waited = self
+            .0
+            .changed
+            .wait_timeout_while(self.progress(), time, |progress| !ends(progress));
+        match waited.unwrap_or_else(PoisonError::into_inner).0.is_closing {
+            true => ControlFlow::Break(()),
+            false => ControlFlow::Continue(()),
+        }
+    }
+
+    /// Verifies both databases. Returns whether all files were read and are intact.
+    fn pass(&self, pause: &mut dyn FnMut(Duration) -> ControlFlow<()>) -> bool {
+        let found = [Database::State, Database::Wal].map(|database| {
+            let found = self.damage_in(database, pause).inspect_err(|error| {
+                tracing::warn!(%error, "the tables could not be verified; this is tried again in a minute");
+            });
+            found.ok().map(|found| self.record(database, found))
+        });
+        if found.iter().all(Option::is_some) {
+            self.progress().verdict.verified_at = Some(SystemTime::now());
+        }
+        found == [Some(0); 2]
+    }
+
+    fn damage_in(
+        &self,
+        database: Database,
+        pause: &mut dyn FnMut(Duration) -> ControlFlow<()>,
+    ) -> Result<Vec<Damage>, StorageError> {
+        let survey = || Survey::of(&self.0.paths.of(database), database);
+        let first = survey()?;
+        let mut suspected = Vec::new();
+        for table in &first.tables {
+            if pause(Duration::ZERO).is_break() {
+                return Ok(Vec::new());
+            }
+            suspected.extend(table.verify_slowly(pause)?.map(|_| table));
+        }
+        if first.damage.is_empty() && suspected.is_empty() {
+            return Ok(Vec::new());
+        }
+        std::thread::sleep(RECHECK_AFTER);
+        let mut found = Vec::new();
+        for table in suspected {
+            found.extend(table.verify()?.map(|damage| (table, damage)));
+        }
+        // A table that is still listed afterwards was not replaced while it was read.
+        let second = survey()?;
+        let listed = found
+            .into_iter()
+            .filter(|(table, _)| second.tables.contains(table));
+        let lasting = first
+            .damage
+            .iter()
+            .filter(|damage| second.damage.contains(damage));
+        Ok(lasting.cloned().chain(listed.map(|(_, damage)| damage)).collect())
+    }
+
+    /// Logs new damage. Returns the number of damaged files.
+    fn record(&self, database: Database, found: Vec<Damage>) -> usize {
+        let verdict = &mut self.progress().verdict;
+        let known = match database {
+            Database::Wal => &mut verdict.log,
+            Database::State => &mut verdict.state,
+        };
+        for damage in found.iter().filter(|damage| !known.contains(damage)) {
+            tracing::error!(
+                "a file of this node is damaged: {damage}; `rnacos cluster status` says what to do"
+            );
+        }
+        *known = found;
+        known.len()
+    }
+
+    fn progress(&self) -> MutexGuard<'_, Progress> {
+        self.0.progress.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The thread of a [`Verifier`].
+pub(crate) struct Verifying {
+    verifier: Verifier,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Drop for Verifying {
+    fn drop(&mut self) {
+        self.verifier.progress().is_closing = true;
+        self.verifier.0.changed.notify_all();
+        if self.thread.take().is_some_and(|thread| thread.join().is_err()) {
+            tracing::error!("the thread that verifies the tables panicked: report this");
+        }
+    }
+}

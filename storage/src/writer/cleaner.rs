@@ -1,0 +1,72 @@
+//! Deletes tables of the log that contain only removed entries. This runs on another thread, because it waits for a
+//! running compaction, and the log writer must not.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::mpsc::{self, RecvTimeoutError, SyncSender};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use raft::Index;
+
+use crate::error::StorageError;
+use crate::log::Wal;
+
+/// Interval at which the thread looks again. Entries can reach a table after their removal, and a full volume can delay
+/// a deletion.
+const AGAIN_AFTER: Duration = Duration::from_secs(5);
+
+pub(super) struct Cleaner {
+    /// First index of the log.
+    first: Arc<AtomicU64>,
+    wake: Option<SyncSender<()>>,
+    thread: Option<JoinHandle<Result<(), StorageError>>>,
+}
+
+impl Cleaner {
+    pub(super) fn start(wal: Wal, base: Index) -> std::io::Result<Cleaner> {
+        let first = Arc::new(AtomicU64::new(base.next().0));
+        let (wake, woken) = mpsc::sync_channel(1);
+        let newest = Arc::clone(&first);
+        let work = move || {
+            loop {
+                wal.drop_before(Index(newest.load(Relaxed)))?;
+                if woken.recv_timeout(AGAIN_AFTER) == Err(RecvTimeoutError::Disconnected) {
+                    return Ok(());
+                }
+            }
+        };
+        let thread = std::thread::Builder::new()
+            .name("log-cleaner".into())
+            .spawn(work)?;
+        Ok(Cleaner {
+            first,
+            wake: Some(wake),
+            thread: Some(thread),
+        })
+    }
+
+    pub(super) fn clean_before(&self, first: Index) {
+        self.first.store(first.0, Relaxed);
+        if let Some(wake) = &self.wake {
+            // This fails if the thread is woken already, or has ended with a failure.
+            let _needless = wake.try_send(());
+        }
+    }
+
+    /// The error that has ended the thread early, if any.
+    pub(super) fn failure(&mut self) -> Option<StorageError> {
+        let thread = self.thread.take_if(|thread| thread.is_finished())?;
+        let panicked = |_| Some(StorageError::Panicked("the log cleaner panicked".into()));
+        thread.join().map_or_else(panicked, Result::err)
+    }
+}
+
+impl Drop for Cleaner {
+    fn drop(&mut self) {
+        self.wake = None;
+        if let Some(Ok(Err(error))) = self.thread.take().map(JoinHandle::join) {
+            tracing::warn!(%error, "old tables of the log could not be deleted; the next start deletes them");
+        }
+    }
+}

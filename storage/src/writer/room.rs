@@ -1,0 +1,153 @@
+//! The log writer on a volume that is full or nearly so.
+//!
+//! The core accepts no entries once it has heard that space is low. But another program can fill the volume between two
+//! checks, and then a write fails. That stops writes and nothing else: the log is opened again, and the writer waits
+//! until the same batch fits. Meanwhile the node answers reads.
+
+use std::path::Path;
+use std::sync::atomic::Ordering::{Relaxed, Release};
+use std::time::{Duration, Instant};
+
+use raft::Space;
+
+use super::{Completion, Writer};
+use crate::error::StorageError;
+use crate::log::WalChange;
+use crate::membership::{self, Memberships};
+use crate::space::SpaceWatch;
+
+/// Interval at which a write that waits for room checks the volume.
+const ROOM_POLL: Duration = Duration::from_millis(200);
+
+/// Upper estimate of what a batch adds to the journal for each row, besides an entry itself.
+const ROW_BYTES: u64 = 64;
+
+impl Writer<'_> {
+    /// Commits a batch whose entries have `bytes`.
+    pub(super) fn commit_with_room(&mut self, change: &WalChange, bytes: u64) -> Result<(), StorageError> {
+        let bytes = bytes + ROW_BYTES * (change.entries.len() + change.removed.len() + 2) as u64;
+        if self.state.space.level() != Space::Ample {
+            self.state.ballast.make_room(self.state.room.free_bytes(), bytes);
+        }
+        while let Err(error) = self.state.wal.commit(change) {
+            self.reopen_after(error, bytes)?;
+            self.wait_for_room(bytes)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn store_members_with_room(&mut self, memberships: &Memberships) -> Result<(), StorageError> {
+        loop {
+            match membership::store(&self.state.members_path, memberships, &self.state.faults) {
+                Err(error) if error.is_full() && self.state.room.explains_failure(0) => {
+                    self.wait_for_room(0)?
+                }
+                stored => return stored,
+            }
+        }
+    }
+
+    /// Opens the log again if a flush has filled the volume, and gives it its worker back when there is room.
+    pub(super) fn keep_log_open(&mut self) -> Result<(), StorageError> {
+        if let Err(error) = self.state.wal.check() {
+            return self.reopen_after(error, 0);
+        }
+        if !self.state.wal.has_worker() && self.has_room_to_flush() {
+            self.state.wal.reopen(true, &self.state.faults)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn has_room_to_flush(&self) -> bool {
+        let is_critical = self.state.space.level() == Space::Critical;
+        !is_critical && self.state.room.check_run(self.state.wal.pending_bytes()).is_ok()
+    }
+
+    /// Opens the log again without a worker, if a full volume explains the error. Returns the error otherwise.
+    fn reopen_after(&mut self, error: StorageError, bytes: u64) -> Result<(), StorageError> {
+        if !error.may_be_full()
+            || !self
+                .state
+                .room
+                .explains_failure(bytes + self.state.wal.pending_bytes())
+        {
+            return Err(error);
+        }
+        tracing::warn!(
+            folder = %self.folder().display(),
+            "the data volume has filled up during a write of the log: the write is repeated when there is room"
+        );
+        self.say_space();
+        self.state.wal.reopen(false, &self.state.faults)?;
+        self.raise_mark()
+    }
+
+    fn wait_for_room(&mut self, bytes: u64) -> Result<(), StorageError> {
+        loop {
+            if self.is_closing.load(Relaxed) {
+                return Err(crate::NoRoom::at_all(bytes).into());
+            }
+            std::thread::sleep(ROOM_POLL);
+            self.say_space();
+            if self.state.ballast.make_room(self.state.space.free_bytes(), bytes) {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Measures the free disk space, and reports its level if that has changed. Returns true after a report.
+    pub(super) fn say_space(&mut self) -> bool {
+        (self.looked_at, self.must_look) = (Instant::now(), false);
+        let store = self.state.tables.store();
+        // Rows are written twice: first as a run, then again when runs are merged.
+        let mut pending_bytes = self.state.wal.pending_bytes() + 2 * store.pending_bytes();
+        if store.is_held() {
+            // Whatever keeps the rows in memory, no further ones may be accepted.
+            pending_bytes = pending_bytes.max(self.state.room.free_bytes());
+        }
+        let changed = self.state.space.look(pending_bytes);
+        let (space, metrics) = (&self.state.space, &self.state.metrics);
+        metrics.free_bytes.store(space.free_bytes(), Relaxed);
+        metrics.missing_bytes.store(space.missing_bytes(), Relaxed);
+        let live = store.live();
+        let excess = live.map(|live| space.excess_bytes(self.state.tables.size_bytes(), live.bytes));
+        metrics.excess_bytes.store(excess.unwrap_or(0), Relaxed);
+        metrics
+            .excess_index
+            .store(live.map_or(0, |live| live.index.0), Release);
+        if space.level() == Space::Ample {
+            self.state.ballast.fill();
+        }
+        if let Some(level) = changed {
+            log_space(self.folder(), space);
+            (self.complete)(Completion::Space(level));
+        }
+        changed.is_some()
+    }
+}
+
+/// Logs which requests are refused for lack of disk space, and what to do.
+fn log_space(folder: &Path, space: &SpaceWatch) {
+    let (folder, free_bytes, needed_bytes) = (folder.display(), space.free_bytes(), space.wanted_bytes());
+    match space.level() {
+        Space::Ample => tracing::info!(
+            %folder,
+            free_bytes,
+            "the data volume has room again: writes are taken"
+        ),
+        Space::Low => tracing::warn!(
+            %folder,
+            free_bytes,
+            needed_bytes,
+            "the data volume is nearly full: writes are refused, reads and deletes go on; delete configs that are not \
+             needed, remove other files from the volume, or make it larger"
+        ),
+        Space::Critical => tracing::error!(
+            %folder,
+            free_bytes,
+            needed_bytes,
+            "the data volume is full: writes and deletes are refused, reads go on; remove other files from the volume, \
+             or make it larger"
+        ),
+    }
+}

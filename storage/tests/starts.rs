@@ -1,0 +1,297 @@
+//! A start destroys nothing, damaged tables are found, and an operator has a way on from each state.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use raft::{Index, Persist};
+use storage::recover::{accept_loss, inspect, is_whole, put_back};
+use storage::{Finding, Folder, OpenError, Options, Table};
+
+use crate::support::{Node, content, copy_folder, form, noise, open, options, temp_dir, wait_until};
+
+const LONE: &[u64] = &[1];
+const THREE: &[u64] = &[1, 2, 3];
+
+/// Entries after the first; each becomes a row of table 1.
+const ROWS: u64 = 400;
+
+/// A stopped node whose state has all entries in a table. With `is_cut`, its log cannot rebuild that state.
+fn sample(ids: &[u64], is_cut: bool) -> tempfile::TempDir {
+    let dir = temp_dir();
+    form(dir.path(), ids);
+    let mut node = Node::open(dir.path());
+    let payloads: Vec<_> = (0..ROWS).map(|row| noise(row, 1_000)).collect();
+    node.append(
+        1,
+        &payloads.iter().map(|payload| &payload[..]).collect::<Vec<_>>(),
+    )
+    .unwrap();
+    node.apply_to(ROWS + 1);
+    node.tables.sync().unwrap();
+    if is_cut {
+        let compact_to = Some(node.point(ROWS));
+        node.persist(Persist {
+            compact_to,
+            ..Persist::default()
+        })
+        .unwrap();
+    }
+    node.close();
+    dir
+}
+
+fn copy_of(sample: &Path) -> tempfile::TempDir {
+    let copy = temp_dir();
+    copy_folder(sample, copy.path());
+    copy
+}
+
+/// All files and folders below `dir`.
+fn walk(dir: &Path) -> Vec<PathBuf> {
+    let paths = std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
+    let with_content =
+        |path: PathBuf| [if path.is_dir() { walk(&path) } else { Vec::new() }, vec![path]].concat();
+    paths.flat_map(with_content).collect()
+}
+
+fn is_table(path: &Path) -> bool {
+    path.parent().unwrap().ends_with("tables")
+}
+
+fn table_contents(dir: &Path) -> BTreeSet<Vec<u8>> {
+    let is_ours = |path: &PathBuf| is_table(path) && !path.parent().unwrap().ends_with("0/tables");
+    walk(dir)
+        .into_iter()
+        .filter(is_ours)
+        .map(|path| content(&path))
+        .collect()
+}
+
+fn largest_table(database: &Path) -> PathBuf {
+    let tables = walk(database).into_iter().filter(|path| is_table(path));
+    tables.max_by_key(|path| path.metadata().unwrap().len()).unwrap()
+}
+
+fn flip_middle(path: &Path) {
+    let mut bytes = std::fs::read(path).unwrap();
+    let middle = bytes.len() / 2;
+    bytes[middle] ^= 4;
+    std::fs::write(path, bytes).unwrap();
+}
+
+fn readable_rows(tables: &storage::Tables) -> u64 {
+    tables.scan(Table(1), &[]).take_while(Result::is_ok).count() as u64
+}
+
+#[test]
+fn no_table_is_deleted_whichever_file_is_missing() {
+    for ids in [LONE, THREE] {
+        let sample = sample(ids, true);
+        for file in walk(sample.path()).into_iter().filter(|path| path.is_file()) {
+            let (copy, name) = (copy_of(sample.path()), file.strip_prefix(sample.path()).unwrap());
+            std::fs::remove_file(copy.path().join(name)).unwrap();
+            let before = table_contents(copy.path());
+            match open(copy.path()) {
+                Ok(opened) if opened.recovered.suspicion.is_none() => {
+                    assert_eq!(readable_rows(&opened.tables), ROWS + 1, "{name:?}");
+                }
+                Ok(_) => assert_eq!(ids, THREE, "{name:?}"),
+                Err(error) => assert_eq!(ids, LONE, "{name:?}: {error}"),
+            }
+            assert!(table_contents(copy.path()).is_superset(&before), "{name:?}");
+        }
+    }
+}
+
+#[test]
+fn a_lone_node_starts_again_once_its_missing_file_is_back() {
+    let dir = sample(LONE, true);
+    for name in [
+        "state/keyspaces/1/current",
+        "wal/keyspaces/0/current",
+        "wal/0.jnl",
+    ] {
+        let (path, kept) = (dir.path().join(name), dir.path().join("kept"));
+        std::fs::rename(&path, &kept).unwrap();
+        let error = open(dir.path()).err().expect(name);
+        assert!(matches!(error, OpenError::LoneDamaged { .. }), "{error}");
+        std::fs::rename(&kept, &path).unwrap();
+        assert_eq!(readable_rows(&open(dir.path()).unwrap().tables), ROWS + 1);
+    }
+    std::fs::remove_file(dir.path().join("state/keyspaces/1/current")).unwrap();
+    assert_eq!(accept_loss(dir.path(), &[]).unwrap().applied, Index(ROWS + 1));
+}
+
+/// A link to itself cannot be opened by any user, which a test cannot reach with rights.
+#[test]
+fn a_file_that_the_system_refuses_ends_the_start_and_changes_nothing() {
+    let dir = sample(THREE, true);
+    let kept = temp_dir();
+    let is_read = |path: &PathBuf| {
+        !path.ends_with("ballast") && !path.file_name().unwrap().to_string_lossy().starts_with('v')
+    };
+    for path in walk(dir.path()).into_iter().filter(is_read) {
+        std::fs::rename(&path, kept.path().join("it")).unwrap();
+        std::os::unix::fs::symlink(&path, &path).unwrap();
+        let error = open(dir.path()).err().unwrap_or_else(|| panic!("{path:?}"));
+        assert!(error.to_string().contains("os error"), "{path:?}: {error}");
+        std::fs::remove_file(&path).unwrap();
+        std::fs::rename(kept.path().join("it"), &path).unwrap();
+    }
+    let opened = open(dir.path()).unwrap();
+    assert_eq!((opened.recovered.suspicion, opened.findings), (None, Vec::new()));
+    assert!(!dir.path().join("aside").exists());
+}
+
+#[test]
+fn stray_files_are_kept_and_stop_nothing() {
+    let dir = sample(THREE, true);
+    let folders: Vec<PathBuf> = walk(dir.path())
+        .into_iter()
+        .filter(|path| path.is_dir())
+        .collect();
+    let names = [".nfs0001", "notes.txt", "version.bak", "old.jnl"];
+    for path in folders
+        .iter()
+        .flat_map(|folder| names.map(|name| folder.join(name)))
+    {
+        std::fs::write(path, "stray").unwrap();
+    }
+    let opened = open(dir.path()).unwrap();
+    assert_eq!(
+        (opened.recovered.suspicion, readable_rows(&opened.tables)),
+        (None, ROWS + 1)
+    );
+    let kept = walk(dir.path())
+        .into_iter()
+        .filter(|path| path.is_file() && content(path) == b"stray");
+    assert_eq!(kept.count(), folders.len() * names.len());
+}
+
+#[test]
+fn a_whole_log_rebuilds_a_state_with_a_flipped_bit() {
+    let dir = sample(LONE, false);
+    flip_middle(&largest_table(&dir.path().join("state")));
+    assert_eq!(inspect(dir.path()).unwrap().damage.len(), 1);
+    let opened = open(dir.path()).unwrap();
+    assert!(
+        matches!(opened.findings[..], [Finding::StateMoved { .. }]),
+        "{:?}",
+        opened.findings
+    );
+    let recovered = opened.recovered;
+    assert_eq!(
+        (recovered.suspicion, recovered.applied, recovered.last.index),
+        (None, Index(0), Index(ROWS + 1))
+    );
+}
+
+#[test]
+fn a_member_finds_a_flipped_bit_while_it_runs_and_keeps_its_files_when_it_repairs() {
+    let dir = sample(THREE, true);
+    let table = largest_table(&dir.path().join("state"));
+    flip_middle(&table);
+    let node = Node::open(dir.path());
+    assert_eq!(
+        node.recovered.suspicion, None,
+        "it waits until the others can do without it"
+    );
+    wait_until("the damage is found", || {
+        node.tables.verifier().is_state_damaged()
+    });
+    assert!(node.tables.verifier().verdict().state[0].contains(table.to_str().unwrap()));
+    node.close();
+    let repair = Options {
+        repairs_state: true,
+        ..options()
+    };
+    let opened = Folder::open(dir.path()).unwrap().start(repair).unwrap();
+    assert!(opened.recovered.suspicion.is_some());
+    assert_eq!(opened.recovered.last.index, Index(0));
+    drop(opened);
+
+    let unknown = put_back(dir.path(), &["000009-wal".to_owned()]).unwrap_err();
+    assert!(matches!(unknown, OpenError::NotAside { .. }), "{unknown}");
+    let back = put_back(dir.path(), &[]).unwrap();
+    assert!(back.is_suspect, "it may have acknowledged more in between");
+    assert_eq!(
+        (back.recovery.applied, back.recovery.last.index),
+        (Index(ROWS + 1), Index(ROWS + 1))
+    );
+    assert_eq!(inspect(dir.path()).unwrap().aside.len(), 2);
+}
+
+#[test]
+fn a_lone_node_goes_on_with_a_flipped_bit_and_can_give_up_just_that_block() {
+    let dir = sample(LONE, true);
+    flip_middle(&largest_table(&dir.path().join("state")));
+    let readable = readable_rows(&open(dir.path()).unwrap().tables);
+    assert!((1..ROWS).contains(&readable));
+    assert!(!is_whole(dir.path()).unwrap());
+    let refused = accept_loss(dir.path(), &[(Table(2), "others")]).unwrap_err();
+    assert!(matches!(refused, OpenError::NoSalvage { table: 1 }), "{refused}");
+    assert!(inspect(dir.path()).unwrap().aside.is_empty());
+
+    let report = accept_loss(dir.path(), &[(Table(1), "rows")]).unwrap();
+    assert!(
+        matches!(report.findings[0], Finding::RowsLost { table: "rows", .. }),
+        "{report}"
+    );
+    assert!(is_whole(dir.path()).unwrap());
+    let opened = open(dir.path()).unwrap();
+    assert_eq!(opened.recovered.applied, Index(ROWS + 1));
+    // A block has 16 rows.
+    assert!((ROWS - 20..ROWS).contains(&readable_rows(&opened.tables)));
+    for row in opened.tables.scan(Table(1), &[]).skip(1) {
+        let (key, value) = row.unwrap();
+        assert_eq!(
+            value,
+            noise(u64::from_be_bytes(key[..].try_into().unwrap()) - 2, 1_000)
+        );
+    }
+}
+
+#[test]
+fn a_damaged_log_table_below_the_applied_point_loses_nothing() {
+    let dir = temp_dir();
+    form(dir.path(), LONE);
+    let mut node = Node::open(dir.path());
+    // Enough for a second journal, so that the first entries are only in tables.
+    (0..90).for_each(|entry| node.append(1, &[&noise(entry, 1 << 20)]).unwrap());
+    node.apply_to(88);
+    node.tables.sync().unwrap();
+    wait_until("the first journal is gone", || {
+        !dir.path().join("wal/0.jnl").exists()
+    });
+    node.close();
+    let tables = walk(&dir.path().join("wal/keyspaces/1/tables"));
+    let number = |path: &&PathBuf| {
+        path.file_name()
+            .unwrap()
+            .to_str()
+            .unwrap()
+            .parse::<u64>()
+            .unwrap()
+    };
+    flip_middle(tables.iter().min_by_key(number).unwrap());
+    let node = Node::open(dir.path());
+    assert!(
+        matches!(node.findings[..], [Finding::LogMoved { .. }]),
+        "{:?}",
+        node.findings
+    );
+    assert_eq!(
+        (node.recovered.suspicion, node.recovered.base.id.index),
+        (None, Index(88))
+    );
+    assert_eq!(node.payloads(), [87, 88, 89].map(|entry| noise(entry, 1 << 20)));
+    assert_eq!(
+        node.recovered
+            .sizes
+            .last()
+            .map(|(index, bytes)| (index.0, bytes >> 20)),
+        Some((91, 3))
+    );
+    node.close();
+    assert!(inspect(dir.path()).unwrap().damage.is_empty());
+}
