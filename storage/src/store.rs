@@ -36,7 +36,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use fjall::Snapshot;
@@ -84,6 +84,9 @@ const RUNS_FREEING_MAX: usize = 40;
 const SAMPLES_BUSY: usize = 32;
 const SAMPLES_QUIET: usize = 2_048;
 
+/// A node whose writes never pause counts as quiet if no gather has become full for this long.
+const QUIET_AFTER: Duration = Duration::from_secs(60);
+
 /// Pause after a run has filled the volume.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
@@ -127,8 +130,10 @@ struct Layers {
     durable: LogBase,
     /// Set if there is not enough disk space for the sealed gather.
     held: Option<NoRoom>,
-    /// False from a full gather until the next pause.
+    /// False from the start, and from a full gather, until the next pause.
     is_quiet: bool,
+    /// When `is_quiet` last became false.
+    busy_at: Instant,
     /// Set when a pause has begun, until the thread has decided whether the gather is worth a run.
     must_rest: bool,
     /// Set if there is a new run, or space has become low.
@@ -247,7 +252,8 @@ impl Store {
                 },
                 durable: LogBase::default(),
                 held: None,
-                is_quiet: true,
+                is_quiet: false,
+                busy_at: Instant::now(),
                 must_rest: false,
                 has_merge_work: false,
                 stuck: None,
@@ -337,7 +343,7 @@ impl Store {
         layers.gathered_bytes = layers.gathering.put(changes);
         layers.applied = point;
         if layers.gathered_bytes >= GATHER_BYTES && layers.storing.is_none() {
-            layers.is_quiet = false;
+            (layers.is_quiet, layers.busy_at) = (false, Instant::now());
             layers.seal();
             self.changed.notify_all();
         }
@@ -430,7 +436,8 @@ impl Store {
     }
 
     pub(crate) fn is_quiet(&self) -> bool {
-        self.layers().is_quiet
+        let layers = self.layers();
+        layers.is_quiet || layers.busy_at.elapsed() >= QUIET_AFTER
     }
 
     pub(crate) fn is_closing(&self) -> bool {
