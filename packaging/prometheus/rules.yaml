@@ -19,6 +19,14 @@ groups:
           summary: "members hold different data; some clients read wrong data"
           description: "follow Nodes hold different data"
           runbook: docs/operations.md#alarms
+      - alert: RnacosTablesDamaged
+        expr: "rnacos_tables_damaged > 0"
+        labels:
+          severity: critical
+        annotations:
+          summary: "a file of the node is missing or does not match its checksum"
+          description: "A table is damaged"
+          runbook: docs/operations.md#alarms
       - alert: RnacosLogConflict
         expr: "rnacos_raft_conflict == 1"
         labels:
@@ -142,6 +150,15 @@ groups:
         annotations:
           summary: "a node does not catch up"
           description: "rnacos cluster status; check its disk and network"
+          runbook: docs/operations.md#alarms
+      - alert: RnacosTablesUnverified
+        expr: "time() - rnacos_tables_verified_timestamp_seconds > 2 * 86400"
+        for: 6h
+        labels:
+          severity: warning
+        annotations:
+          summary: "the node has not verified its tables for two days"
+          description: "read the log; check the disk and the rights of the data folder"
           runbook: docs/operations.md#alarms
       - alert: RnacosDataNotCompared
         expr: "time() - rnacos_state_compared_timestamp_seconds > 300 and ignoring (kind) rnacos_raft_members{kind=\"voter\"} > 1"
