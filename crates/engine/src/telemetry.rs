@@ -53,6 +53,7 @@ pub fn start(filter: &str, format: LogFormat) -> Result<Guard, String> {
         }
     }
     .map_err(|error| error.to_string())?;
+    limit_libraries();
     let levels = Levels {
         text: text.to_owned(),
         set: BTreeMap::new(),
@@ -60,6 +61,11 @@ pub fn start(filter: &str, format: LogFormat) -> Result<Guard, String> {
     };
     *LEVELS.lock().unwrap_or_else(PoisonError::into_inner) = Some(levels);
     Ok(guard)
+}
+
+/// Of libraries that use the crate `log`, only errors are logged. Nothing else tells why a thread of fjall has failed.
+fn limit_libraries() {
+    log::set_max_level(log::LevelFilter::Error);
 }
 
 type Reload = dyn Fn(EnvFilter) -> Result<(), tracing_subscriber::reload::Error> + Send;
@@ -134,6 +140,7 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
     let text = set.fold(levels.text.clone(), |text, one| format!("{text},{one}"));
     let filter = EnvFilter::try_new(with_defaults(&text)).map_err(|error| error.to_string())?;
     (levels.reload)(filter).map_err(|error| error.to_string())?;
+    limit_libraries();
     levels.set = changed;
     tracing::warn!(name, level, "the level of a logger was changed on this node");
     Ok(())
