@@ -87,10 +87,8 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     let mut year = Year::begin(server, scratch, plan).await?;
     for day in 1..=plan.days {
         if let Err(error) = year.pass(day, plan).await {
-            report.violate(format!(
-                "day {day}: {error:#}; the node said:\n{}",
-                tail(&year.node.said())
-            ));
+            let said = fs::read_to_string(year.node.spec.directory.join("output.log"))?;
+            report.violate(format!("day {day}: {error:#}; the node said:\n{}", tail(&said)));
             break;
         }
     }
@@ -133,6 +131,8 @@ impl Year {
             ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
             // On a busy machine, a large write can take longer than the default.
             ("RNACOS_WRITE_TIMEOUT_MS", "60000"),
+            // A week lasts seconds here, so a stop can meet a merge that would have ended days ago.
+            ("RNACOS_SHUTDOWN_TIMEOUT_SECOND", "80"),
         ]
         .map(|(name, value)| (name.to_owned(), value.to_owned()));
         spec.extra = settings.into();
