@@ -18,7 +18,7 @@ use crate::api::{Client, Outcome};
 use crate::cluster::{Cluster, START_PATIENCE};
 use crate::image::{self, is_end_of_journal, is_table};
 use crate::ledger::{Ledger, Said, Writers};
-use crate::node::{Node, POLL};
+use crate::node::{Node, POLL, tail};
 use crate::verdict::{Report, tell};
 
 /// Number of clients that write large configs as fast as they can.
@@ -77,7 +77,12 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     {
         sleep(POLL * 5).await;
     }
-    report.demand(node.runs(), || "the older node ended by itself".to_owned());
+    // On a full volume the server gives up its history, which would look like a loss.
+    anyhow::ensure!(
+        node.runs() && !node.said().contains("volume is nearly full"),
+        "the older node has ended, or its volume is full; it said:\n{}",
+        tail(&node.said())
+    );
     node.kill()?;
     small.stop().await;
     let written = large.join_all().await.concat();
@@ -94,6 +99,17 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
         "no small write was acknowledged".to_owned()
     });
     node.spec.server = server.to_owned();
+    open_twice(node, &ledger, (&written, &contents), report).await
+}
+
+/// Starts the node, checks all writes, and kills it again.
+async fn open_twice(
+    mut node: Node,
+    ledger: &Arc<Ledger>,
+    (written, contents): (&[Written], &Contents),
+    mut report: Report,
+) -> anyhow::Result<Report> {
+    let (address, folder) = (node.spec.address(), node.spec.data.clone());
     for start in ["first", "second"] {
         node.start()?;
         match node.wait_until_it_writes(START_PATIENCE * 2).await {
@@ -105,10 +121,10 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
         }
         ledger.check(&[address], &mut report).await;
         let mut client = node.client(START_PATIENCE);
-        for written in &written {
+        for written in written {
             let key = key(written.config);
             let found = (client.get(&key, false).await, client.times_written(&key).await);
-            if let Err(wrong) = judge(written, &contents, found) {
+            if let Err(wrong) = judge(written, contents, found) {
                 report.violate(format!("after the {start} start, {key} {wrong}"));
             }
         }
