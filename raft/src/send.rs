@@ -35,7 +35,7 @@ pub(crate) struct Sending {
     patience: u32,
     /// The offset to which `sent` was last set back. A second rejection because of the same missing piece is ignored.
     rewound: Option<u64>,
-    /// Offsets of the unanswered pieces and queries, in order. Version 0.1.0 does not say which one it answers, but
+    /// Offsets of the unanswered pieces and queries, in order. Version 0.1 does not say which one it answers, but
     /// answers each one in order.
     unanswered: VecDeque<u64>,
 }

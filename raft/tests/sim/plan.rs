@@ -63,7 +63,7 @@ pub(crate) struct Plan {
     /// The transport refuses a peer of another incarnation than the one meant (R33). Without it the core
     /// has to tell them apart alone.
     pub(crate) handshake: bool,
-    /// Messages lack the fields that nodes of version 0.1.0 do not know.
+    /// Messages lack the fields that nodes of version 0.1 do not know.
     pub(crate) is_old: bool,
     /// How often a sender is told that its message got lost.
     pub(crate) unreachable_ppm: u32,

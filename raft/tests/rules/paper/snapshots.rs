@@ -178,7 +178,7 @@ struct SlowLink {
     waiting: VecDeque<(NodeId, Message)>,
     busy_for: u32,
     pieces: u64,
-    /// The receiver does not say which piece it answers, like nodes of version 0.1.0.
+    /// The receiver does not say which piece it answers, like nodes of version 0.1.
     is_receiver_old: bool,
 }
 
