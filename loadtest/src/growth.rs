@@ -171,6 +171,21 @@ impl Grown {
         let new: Vec<u32> = (self.filled..configs).collect();
         let insert_us = self.write(&new, 0).await?;
         self.filled = configs;
+        Ok(Step {
+            insert_us,
+            ..self.measure().await?
+        })
+    }
+
+    /// Goes on with another process, which has the same configs.
+    pub fn move_to(&mut self, name: String, address: SocketAddr, pid: u32) {
+        (self.name, self.address) = (name, address);
+        (self.plan.addresses, self.plan.pids) = (vec![address.to_string()], vec![pid]);
+    }
+
+    /// Measures all costs but that of an insert.
+    pub async fn measure(&self) -> anyhow::Result<Step> {
+        let configs = self.filled;
         self.settle().await?;
         let rss_bytes = procfs::usage(&self.plan.pids)?.rss_bytes;
         let dice = RefCell::new(Dice::new(u64::from(configs)));
@@ -188,7 +203,7 @@ impl Grown {
         Ok(Step {
             name: self.name.clone(),
             configs,
-            insert_us,
+            insert_us: 0.0,
             update_us,
             first_page_us: self.page(any, 1, total).await?,
             middle_page_us: self.page(any, total / PAGE / 2, total).await?,

@@ -1,5 +1,6 @@
 //! The subcommand `growth`: starts servers, fills them in turn, and checks whether their costs grow.
 
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -7,7 +8,7 @@ use anyhow::Context as _;
 use clap::Args;
 use loadtest::growth::{GROWTH_MAX, Grown, Step, grown};
 use loadtest::ports;
-use loadtest::process::{Child, Scratch};
+use loadtest::process::{Child, Program, Scratch};
 use loadtest::run::{Check, Plan, Work};
 
 use crate::{SYNC_METRIC, lone_node, say, serving};
@@ -57,8 +58,14 @@ pub(super) async fn growth(arguments: GrowthArguments) -> anyhow::Result<()> {
             format!("told of {cores} cores")
         };
         let folder = Scratch::new(Some(scratch.path()), "run")?;
-        let steps = fill(&arguments, folder.path(), preload.as_deref(), &told).await?;
+        let (steps, restored) = fill(&arguments, folder.path(), preload.as_deref(), &told).await?;
         failures.extend(grown(&steps).into_iter().map(|what| format!("{told}: {what}")));
+        let steps: Vec<Step> = steps.into_iter().take(1).chain([restored]).collect();
+        failures.extend(
+            grown(&steps)
+                .into_iter()
+                .map(|what| format!("{told}, restored: {what}")),
+        );
     }
     anyhow::ensure!(
         failures.is_empty(),
@@ -70,13 +77,13 @@ pub(super) async fn growth(arguments: GrowthArguments) -> anyhow::Result<()> {
     Ok(say("PASSED: nothing grows with the number of configs")?)
 }
 
-/// Returns the results of the server that is checked.
+/// Returns the results of the server that is checked: of each step, and after a restore of its backup.
 async fn fill(
     arguments: &GrowthArguments,
     folder: &Path,
     preload: Option<&Path>,
     told: &str,
-) -> anyhow::Result<Vec<Step>> {
+) -> anyhow::Result<(Vec<Step>, Step)> {
     let binaries = [Some(&arguments.server), arguments.beside.as_ref()];
     let mut servers = Vec::new();
     for (number, binary) in binaries.into_iter().flatten().enumerate() {
@@ -88,17 +95,56 @@ async fn fill(
     for configs in (step..=arguments.configs).step_by(step as usize) {
         for (number, (server, _child, _folder)) in servers.iter_mut().enumerate() {
             let found = server.grow(configs).await?;
-            say(&if arguments.json {
-                serde_json::to_string(&found)?
-            } else {
-                found.to_string()
-            })?;
+            report(arguments, &found)?;
             if number == 0 {
                 steps.push(found);
             }
         }
     }
-    Ok(steps)
+    let (mut server, child, scratch) = servers.swap_remove(0);
+    let (file, port) = (
+        folder.join("backup"),
+        server.plan.addresses[0].parse::<SocketAddr>()?.port(),
+    );
+    command(&node(&arguments.server, port, &scratch, None)?, "backup", &file)?;
+    drop((child, scratch, servers));
+    let (scratch, port) = (Scratch::new(Some(folder), "restored")?, ports::pairs(1)?[0]);
+    let program = node(&arguments.server, port, &scratch, preload)?;
+    command(&program, "restore", &file)?;
+    let address = SocketAddr::from(([127, 0, 0, 1], port));
+    let child = serving(&program, &address.to_string()).await?;
+    server.move_to(format!("restored, {told}"), address, child.pid());
+    let restored = server.measure().await?;
+    report(arguments, &restored)?;
+    Ok((steps, restored))
+}
+
+fn report(arguments: &GrowthArguments, step: &Step) -> anyhow::Result<()> {
+    Ok(say(&if arguments.json {
+        serde_json::to_string(step)?
+    } else {
+        step.to_string()
+    })?)
+}
+
+fn node(binary: &Path, port: u16, scratch: &Scratch, preload: Option<&Path>) -> anyhow::Result<Program> {
+    let mut program = lone_node(binary, port, scratch)?;
+    let preload = preload.map(|path| ("LD_PRELOAD".to_owned(), path.to_string_lossy().into_owned()));
+    program.environment.extend(preload);
+    Ok(program)
+}
+
+/// Runs a command of the server's program on a file, with the settings of this node.
+fn command(node: &Program, name: &str, file: &Path) -> anyhow::Result<()> {
+    let mut command = Command::new(&node.path);
+    command.arg(name).arg(file).envs(node.environment.clone());
+    let output = command.current_dir(&node.directory).output()?;
+    anyhow::ensure!(
+        output.status.success(),
+        "{name}: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    Ok(())
 }
 
 async fn start(
@@ -111,11 +157,7 @@ async fn start(
     let scratch = Scratch::new(Some(folder), "server")?;
     let port = ports::pairs(1)?[0];
     let address = format!("127.0.0.1:{port}");
-    let mut program = lone_node(binary, port, &scratch)?;
-    if let Some(preload) = preload {
-        let preload = preload.to_string_lossy().into_owned();
-        program.environment.push(("LD_PRELOAD".to_owned(), preload));
-    }
+    let program = node(binary, port, &scratch, preload)?;
     let child = serving(&program, &address).await?;
     let server = Grown::new(Plan {
         name,
