@@ -86,14 +86,14 @@ fn next_step(members: &[MemberState], here: NodeId, voters: &Configuration) -> S
         .iter()
         .filter(|member| member.role == "leader")
         .max_by_key(|member| member.term);
-    let Some(leader) = leader.filter(|_| are_majority && !is_any_catching_up) else {
-        return Step::Wait;
-    };
+    let Some(leader) = leader else { return Step::Wait };
+    // Also without a majority of others: a new member needs a leader that can send its tables.
     if leader.id == here.0 {
         let intact = other_voters().find(|member| counts(member) && !is_damaged(member));
         return intact.map_or(Step::Wait, |member| Step::HandOver(NodeId(member.id)));
     }
-    if is_damaged(leader) || others().any(|member| is_damaged(member) && member.id < here.0) {
+    let is_next = !others().any(|member| is_damaged(member) && member.id < here.0);
+    if !are_majority || is_any_catching_up || is_damaged(leader) || !is_next {
         return Step::Wait;
     }
     let is_any_silent = other_voters().any(|member| !member.is_reachable);
@@ -143,6 +143,7 @@ mod tests {
         }
         assert_eq!(step("D", 1), Step::Wait);
         assert_eq!(step("Ddi", 1), Step::HandOver(NodeId(3)));
+        assert_eq!(step("Di", 1), Step::HandOver(NodeId(2)));
         assert_eq!(step("Ddd", 1), Step::Wait);
     }
 
