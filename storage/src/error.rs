@@ -269,8 +269,8 @@ pub enum OpenError {
     /// The only voter of a cluster cannot use its log or its state. No other node could restore them.
     #[error(
         "this node is the only voter, and its data are damaged: {reason}; nothing was deleted; if you have a good copy \
-             of these files, put it back; otherwise run `rnacos recover inspect`, then restore a backup, or run \
-             `rnacos recover accept-loss` to go on with what is readable"
+             of these files, put it back; otherwise run `rnacos recover inspect`, which says what is at stake, then restore a backup or run \
+             `rnacos recover accept-loss`"
     )]
     LoneDamaged {
         /// What was found.
@@ -292,6 +292,14 @@ pub enum OpenError {
         folder: PathBuf,
         /// What was looked for.
         what: String,
+    },
+    /// What would be put back is damaged.
+    #[error("what lies aside is damaged ({reason}); nothing was changed: {hint}")]
+    AsideDamaged {
+        /// What was found.
+        reason: String,
+        /// Whether there is a way to use it.
+        hint: &'static str,
     },
     /// An error of the store while it was being opened.
     #[error(transparent)]

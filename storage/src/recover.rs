@@ -269,6 +269,13 @@ impl fmt::Display for Recovery {
             f,
             "it now ends at entry {} of term {}; the state holds entry {}",
             self.last.index, self.last.term, self.applied
-        )
+        )?;
+        if self.last.index == Index(0) {
+            write!(
+                f,
+                "\nthis node is EMPTY now, without configs, users and permissions; its old files are in aside/"
+            )?;
+        }
+        Ok(())
     }
 }

@@ -169,6 +169,24 @@ fn stray_files_are_kept_and_stop_nothing() {
 }
 
 #[test]
+fn an_operator_is_told_before_and_after_a_loss_of_everything() {
+    let dir = sample(LONE, true);
+    std::fs::remove_file(largest_table(&dir.path().join("state"))).unwrap();
+    assert!(
+        inspect(dir.path())
+            .unwrap()
+            .to_string()
+            .contains("gives up ALL configs")
+    );
+    assert!(
+        accept_loss(dir.path(), &[])
+            .unwrap()
+            .to_string()
+            .contains("is EMPTY now")
+    );
+}
+
+#[test]
 fn a_whole_log_rebuilds_a_state_with_a_flipped_bit() {
     let dir = sample(LONE, false);
     flip_middle(&largest_table(&dir.path().join("state")));
@@ -212,7 +230,9 @@ fn a_member_finds_a_flipped_bit_while_it_runs_and_keeps_its_files_when_it_repair
 
     let unknown = put_back(dir.path(), &["000009-wal".to_owned()]).unwrap_err();
     assert!(matches!(unknown, OpenError::NotAside { .. }), "{unknown}");
-    let back = put_back(dir.path(), &[]).unwrap();
+    let damaged = put_back(dir.path(), &[]).unwrap_err();
+    assert!(matches!(damaged, OpenError::AsideDamaged { .. }), "{damaged}");
+    let back = put_back(dir.path(), &inspect(dir.path()).unwrap().aside).unwrap();
     assert!(back.is_suspect, "it may have acknowledged more in between");
     assert_eq!(
         (back.recovery.applied, back.recovery.last.index),

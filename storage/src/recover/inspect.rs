@@ -27,6 +27,8 @@ pub struct Inspection {
     pub state: FolderScan,
     /// A sentence for each damaged or missing table, manifest and snapshot.
     pub damage: Vec<String>,
+    /// Whether a table of the state is missing, or is damaged so that none of its rows can be read.
+    pub is_state_unreadable: bool,
     /// Number of tables and snapshots that were read.
     pub verified: usize,
     /// The names in `aside/`, oldest first.
@@ -49,6 +51,8 @@ pub fn inspect(dir: impl AsRef<Path>) -> Result<Inspection, OpenError> {
     let log = journal::scan_folder(&paths.wal(), Database::Wal)?;
     let state = journal::scan_folder(&paths.state(), Database::State)?;
     let (damage, verified) = verify(paths)?;
+    let mut survey = Survey::of(&paths.state(), Database::State)?;
+    survey.check_ends()?;
     let memberships = membership::load(&paths.members())?.unwrap_or_default();
     let node = folder.identity().map_or(NodeId(0), |(node, _, _)| node);
     Ok(Inspection {
@@ -57,6 +61,7 @@ pub fn inspect(dir: impl AsRef<Path>) -> Result<Inspection, OpenError> {
         log,
         state,
         damage,
+        is_state_unreadable: survey.damage.len() > survey.without_manifest.len(),
         verified,
         aside: super::put_back::names(paths)?,
         journal_last: last_in_journals(paths)?,
@@ -152,6 +157,13 @@ impl fmt::Display for Inspection {
         )?;
         for damage in &self.damage {
             writeln!(f, "files: DAMAGED: {damage}")?;
+        }
+        if self.is_state_unreadable && self.lone {
+            writeln!(
+                f,
+                "state: none of it can be read without these files; unless a start rebuilds it from the log, accepting the \
+                 loss gives up ALL configs, users and permissions: restore a backup instead"
+            )?;
         }
         if !self.aside.is_empty() {
             writeln!(f, "aside: {}", self.aside.join(", "))?;

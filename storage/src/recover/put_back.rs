@@ -6,9 +6,11 @@ use std::path::{Path, PathBuf};
 use raft::Boot;
 
 use super::{Recovery, report};
+use crate::database::Survey;
 use crate::dir::{self, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::folder::Folder;
+use crate::journal::Database;
 use crate::mark::{Mark, MarkFile, Slots};
 use crate::open::{self, Mode};
 use crate::{Options, membership};
@@ -31,11 +33,19 @@ pub struct PutBack {
 /// their places goes to `aside/`. A member of a cluster is suspect afterwards, because it may have acknowledged more.
 ///
 /// # Errors
-/// The folder is in use or has no readable mark, or `aside/` has no such log or state. Nothing is changed then.
+/// The folder is in use or has no readable mark, or `aside/` has no such log or state, or a damaged one. Nothing is changed then.
 pub fn put_back(dir: impl AsRef<Path>, wanted: &[String]) -> Result<PutBack, OpenError> {
     let folder = Folder::open(dir)?;
     let paths = folder.paths.clone();
     let chosen = choose(&paths, wanted)?;
+    for (source, place) in &chosen {
+        let database = if *place == paths.wal() {
+            Database::Wal
+        } else {
+            Database::State
+        };
+        refuse_damaged(source, database, !wanted.is_empty())?;
+    }
     let Slots::Read { mark, sequence, .. } = folder.slots else {
         return Err(OpenError::MarkLost { folder: paths.root });
     };
@@ -67,6 +77,24 @@ pub fn put_back(dir: impl AsRef<Path>, wanted: &[String]) -> Result<PutBack, Ope
         recovery: report(&opened, Some(mark.synced.id.index)),
         is_suspect: opened.recovered.suspicion.is_some(),
     })
+}
+
+/// Most of what lies aside is really damaged. A database that can at least be opened is taken if the operator has named it.
+fn refuse_damaged(source: &Path, database: Database, is_named: bool) -> Result<(), OpenError> {
+    let mut survey = Survey::of(source, database)?;
+    survey.check_ends()?;
+    let (damage, hint) = match survey.damage.is_empty() {
+        false => (survey.damage, "it cannot be opened"),
+        true if is_named => return Ok(()),
+        true => (survey.verify()?, "name it to put it back all the same"),
+    };
+    match damage.is_empty() {
+        true => Ok(()),
+        false => Err(OpenError::AsideDamaged {
+            reason: damage.join("; "),
+            hint,
+        }),
+    }
 }
 
 /// The folders in `aside/`, each with its place.
