@@ -73,8 +73,13 @@ fn newest(backups: &Backups, plan: &Plan) -> i64 {
 /// The backups of a node, oldest first.
 fn own(dir: &Path, node: u64) -> Vec<PathBuf> {
     let beginning = format!("rnacos-node{node}-");
-    let Ok(entries) = fs::read_dir(dir) else {
-        return Vec::new();
+    let entries = match fs::read_dir(dir) {
+        Ok(entries) => entries,
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Vec::new(),
+        Err(error) => {
+            tracing::warn!(%error, folder = %dir.display(), "the backups cannot be listed, so old ones are not removed");
+            return Vec::new();
+        }
     };
     let mut found: Vec<PathBuf> = entries
         .flatten()
