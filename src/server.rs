@@ -123,7 +123,7 @@ impl Server {
             connections.has_token(),
         );
         drop(node.spawn(core.run()));
-        let removed = upkeep::start(&settings, &connections, (&handle, &reader), &node);
+        let removed = upkeep::start(&settings, &connections, &handle, &reader, &node);
         observers.start(&handle, &reader, &settings.naming, &node);
 
         let foundation = Foundation {

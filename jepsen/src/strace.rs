@@ -9,7 +9,7 @@ use std::process::Command;
 pub struct Call {
     /// Id of the thread that made it.
     pub thread: u32,
-    /// Its name.
+    /// Name of the system call.
     pub name: String,
     /// Arguments in strace's format, including the paths of file descriptors.
     pub arguments: String,

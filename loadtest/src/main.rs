@@ -211,10 +211,10 @@ struct FootprintArguments {
     /// Address of a running node, `host:port`; with --pid and --dir. Without one, --server is started.
     #[arg(long, requires_all = ["pid", "dir"])]
     address: Option<String>,
-    /// Its process id.
+    /// Process id of that server.
     #[arg(long)]
     pid: Option<u32>,
-    /// Its data folder.
+    /// Data folder of that server.
     #[arg(long)]
     dir: Option<PathBuf>,
     /// Server binary to start on a fresh folder, one node with default settings, and to start again.

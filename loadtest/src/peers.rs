@@ -64,7 +64,7 @@ fn default_check() -> Check {
 /// A started server. Its processes end when this is dropped.
 #[derive(Debug)]
 pub struct Running {
-    /// Its description.
+    /// Description of the server.
     pub peer: Peer,
     /// HTTP `host:port` of each node.
     pub addresses: Vec<String>,

@@ -1,7 +1,7 @@
 //! Types of all messages and stored rows.
 //!
 //! [`command`], [`cluster`], [`naming`] and [`tables`] are generated from the `.proto` files next to this crate's
-//! `Cargo.toml`. The generated code is checked in, so a build needs no `protoc`. `fuzz/tests/generated.rs` compares
+//! `Cargo.toml`. The generated code is checked in, so a build needs no `protoc`. `proto/tests/generated.rs` compares
 //! it with the `.proto` files, and can generate it again.
 //!
 //! [`nacos`] has the messages of Nacos SDKs: a generated envelope, and JSON messages written by hand. [`grpc`] is the

@@ -54,7 +54,7 @@ pub enum ConfigError {
     LimitTooSmall {
         /// The setting.
         name: &'static str,
-        /// Its minimum value.
+        /// Minimum value of the setting.
         minimum: usize,
     },
     /// The election timeout is less than twice the heartbeat interval, or a time is out of range.

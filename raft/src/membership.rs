@@ -10,7 +10,7 @@ use crate::types::{Incarnation, Index, NodeId};
 /// A member of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Member {
-    /// Its id.
+    /// Id of the member.
     pub id: NodeId,
     /// Its incarnation. Messages of another incarnation are not from this member.
     pub incarnation: Incarnation,

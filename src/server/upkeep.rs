@@ -16,7 +16,8 @@ use engine::shutdown::Shutdown;
 pub(super) fn start(
     settings: &Settings,
     connections: &PeerConnections,
-    (handle, reader): (&Handle, &Arc<Reader>),
+    handle: &Handle,
+    reader: &Arc<Reader>,
     node: &Shutdown,
 ) -> watch::Receiver<Option<Removal>> {
     let (removal, removed) = watch::channel(None);

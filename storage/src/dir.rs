@@ -145,7 +145,7 @@ impl Lock {
     }
 
     /// Takes the lock for read-only access. A volume that is mounted read-only needs no lock.
-    pub(crate) fn take_to_look(paths: &Paths) -> Result<Lock, OpenError> {
+    pub(crate) fn take_read_only(paths: &Paths) -> Result<Lock, OpenError> {
         match Lock::take(paths) {
             Err(OpenError::Io { source, .. }) if source.kind() == io::ErrorKind::ReadOnlyFilesystem => {
                 Ok(Lock::held(None, paths))
@@ -260,7 +260,7 @@ pub struct Format {
     pub cluster_id: ClusterId,
     /// The node.
     pub node_id: NodeId,
-    /// Its incarnation.
+    /// The incarnation of the node.
     pub incarnation: Incarnation,
 }
 

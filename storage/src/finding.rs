@@ -57,9 +57,9 @@ pub enum Finding {
     /// A file of another program lay within a database.
     #[error("{path} is not a file of this server; it was moved to {moved}")]
     Stray {
-        /// Its previous path.
+        /// The previous path.
         path: PathBuf,
-        /// Its new path.
+        /// The new path.
         moved: PathBuf,
     },
     /// A snapshot file cannot be used.
@@ -81,7 +81,7 @@ pub enum Finding {
     LogMoved {
         /// The reason.
         reason: String,
-        /// Its new path.
+        /// The new path.
         moved: PathBuf,
     },
     /// Rows in a damaged block of the state were given up.

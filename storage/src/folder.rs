@@ -60,7 +60,7 @@ pub enum Stage {
     Begun {
         /// The node.
         node_id: NodeId,
-        /// Its random incarnation.
+        /// The random incarnation of the node.
         incarnation: Incarnation,
         /// The cluster; `None` if a joining node does not know it yet.
         cluster_id: Option<ClusterId>,
@@ -100,12 +100,12 @@ impl Folder {
     ///
     /// # Errors
     /// As [`Folder::open`]. A missing folder is not created.
-    pub(crate) fn open_to_look(dir: impl AsRef<Path>) -> Result<Folder, OpenError> {
+    pub(crate) fn open_read_only(dir: impl AsRef<Path>) -> Result<Folder, OpenError> {
         let paths = Paths {
             root: dir.as_ref().to_owned(),
         };
         dir::refuse_foreign(&paths)?;
-        let lock = Lock::take_to_look(&paths)?;
+        let lock = Lock::take_read_only(&paths)?;
         Folder::locked(paths, lock, Faults::default())
     }
 

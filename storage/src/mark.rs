@@ -39,7 +39,7 @@ pub struct Mark {
     pub cluster_id: Option<ClusterId>,
     /// This node.
     pub node_id: NodeId,
-    /// Its incarnation.
+    /// The incarnation of the node.
     pub incarnation: Incarnation,
     /// Number of the newest start; 0 while the folder is being created.
     pub boot: Boot,
@@ -169,7 +169,7 @@ pub enum Slots {
     Read {
         /// The mark in the newer readable slot.
         mark: Mark,
-        /// Its sequence number.
+        /// Sequence number of the slot.
         sequence: u64,
         /// Whether the other slot is unreadable, because a write was interrupted or the data are damaged.
         one_bad: bool,

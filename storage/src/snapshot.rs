@@ -196,13 +196,13 @@ impl Snapshots {
         let out = SteadyFile::new(File::create(tmp).map_err(error)?);
         let out = BufWriter::with_capacity(BLOCK_BYTES, out);
         let mut writer = SnapshotWriter::new(out, point, configuration).map_err(error)?;
-        let mut unlooked_bytes = 0;
+        let mut unchecked_bytes = 0;
         fill(&mut |key, value| {
-            unlooked_bytes += (key.len() + value.len()) as u64;
-            if unlooked_bytes >= LOOK_BYTES {
+            unchecked_bytes += (key.len() + value.len()) as u64;
+            if unchecked_bytes >= LOOK_BYTES {
                 // Other parts of the server write to the disk as well.
                 self.0.room.check_snapshot(LOOK_BYTES)?;
-                unlooked_bytes = 0;
+                unchecked_bytes = 0;
             }
             writer.row(key, value).map_err(error)
         })?;
@@ -534,7 +534,7 @@ impl SnapshotFile {
         &self.meta
     }
 
-    /// Its log position.
+    /// Log position of the snapshot.
     pub fn point(&self) -> LogBase {
         LogBase {
             id: self.meta.last,

@@ -117,14 +117,14 @@ impl Merges {
 
 /// Result of checking the volume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Look {
+struct Measurement {
     free_bytes: u64,
     /// Size written by the next merge, and by what is still in memory.
     needed_bytes: u64,
     reserve_bytes: u64,
 }
 
-impl Look {
+impl Measurement {
     fn spare_bytes(self) -> u64 {
         self.free_bytes.saturating_sub(self.needed_bytes)
     }
@@ -145,20 +145,20 @@ impl Room {
     /// Checks whether there is space for a merge that writes this many bytes. Half of the reserve must remain, because
     /// the log continues in the meantime and deletions must not be refused.
     pub(crate) fn check_merge(&self, bytes: u64) -> Result<(), NoRoom> {
-        self.check(bytes, |look, _| (look.free_bytes, look.reserve_bytes / 2))
+        self.check(bytes, |seen, _| (seen.free_bytes, seen.reserve_bytes / 2))
     }
 
     /// Checks whether there is space for a run of rows besides the current merge.
     pub(crate) fn check_run(&self, bytes: u64) -> Result<(), NoRoom> {
-        self.check(bytes, |look, merges| {
-            let left = merges.left_bytes(look.free_bytes);
-            (look.free_bytes.saturating_sub(left), look.reserve_bytes / 4)
+        self.check(bytes, |seen, merges| {
+            let left = merges.left_bytes(seen.free_bytes);
+            (seen.free_bytes.saturating_sub(left), seen.reserve_bytes / 4)
         })
     }
 
     /// Checks whether there is space for a snapshot, or for the rows it contains, besides the next merge.
     pub(crate) fn check_snapshot(&self, bytes: u64) -> Result<(), NoRoom> {
-        self.check(bytes, |look, _| (look.spare_bytes(), look.reserve_bytes / 2))
+        self.check(bytes, |seen, _| (seen.spare_bytes(), seen.reserve_bytes / 2))
     }
 
     /// If the free space cannot be determined, nothing is refused. The write will then report the problem with the
@@ -166,10 +166,12 @@ impl Room {
     fn check(
         &self,
         needed_bytes: u64,
-        usable_and_kept: impl FnOnce(Look, &Merges) -> (u64, u64),
+        usable_and_kept: impl FnOnce(Measurement, &Merges) -> (u64, u64),
     ) -> Result<(), NoRoom> {
-        let Some(look) = self.look(0) else { return Ok(()) };
-        let (free_bytes, kept_bytes) = usable_and_kept(look, &self.merges());
+        let Some(seen) = self.measure(0) else {
+            return Ok(());
+        };
+        let (free_bytes, kept_bytes) = usable_and_kept(seen, &self.merges());
         if free_bytes >= needed_bytes.saturating_add(kept_bytes) {
             return Ok(());
         }
@@ -196,7 +198,7 @@ impl Room {
 
     /// Free bytes. If they cannot be determined, a very large number.
     pub(crate) fn free_bytes(&self) -> u64 {
-        self.look(0).map_or(u64::MAX, |look| look.free_bytes)
+        self.measure(0).map_or(u64::MAX, |seen| seen.free_bytes)
     }
 
     /// Sets the maximum size written by the next merge.
@@ -233,13 +235,13 @@ impl Room {
     }
 
     /// Checks the volume. `pending_bytes` are in memory and will be written in any case.
-    fn look(&self, pending_bytes: u64) -> Option<Look> {
+    fn measure(&self, pending_bytes: u64) -> Option<Measurement> {
         let volume = (self.probe)().ok()?;
         let free_bytes = volume.free_bytes;
         self.free_bytes.store(free_bytes, Ordering::Relaxed);
         let merges = self.merges();
         let due_bytes = merges.due_bytes.saturating_sub(merges.written_bytes(free_bytes));
-        Some(Look {
+        Some(Measurement {
             free_bytes,
             needed_bytes: due_bytes.saturating_add(pending_bytes),
             reserve_bytes: self.reserve(volume),
@@ -288,7 +290,7 @@ impl NoRoom {
 pub(crate) struct SpaceWatch {
     room: Arc<Room>,
     level: Space,
-    seen: Look,
+    seen: Measurement,
 }
 
 impl SpaceWatch {
@@ -296,7 +298,7 @@ impl SpaceWatch {
         SpaceWatch {
             room,
             level: Space::Ample,
-            seen: Look {
+            seen: Measurement {
                 free_bytes: 0,
                 needed_bytes: 0,
                 reserve_bytes: 0,
@@ -306,8 +308,8 @@ impl SpaceWatch {
 
     /// Checks again. Returns the level if it has changed. If the free space cannot be determined, the level stays, and
     /// the next write will report the problem with the disk.
-    pub(crate) fn look(&mut self, pending_bytes: u64) -> Option<Space> {
-        self.seen = self.room.look(pending_bytes)?;
+    pub(crate) fn measure(&mut self, pending_bytes: u64) -> Option<Space> {
+        self.seen = self.room.measure(pending_bytes)?;
         let level = next_level(self.level, self.seen);
         let changed = level != self.level;
         self.level = level;
@@ -335,7 +337,7 @@ impl SpaceWatch {
     /// Size of the rows that must be removed so that writes are accepted after the next merge. `live_bytes` of the
     /// `tables_bytes` survive a merge. A removed row counts twice: it frees its space, and no merge needs space for it.
     pub(crate) fn excess_bytes(&self, tables_bytes: u64, live_bytes: u64) -> u64 {
-        let Look {
+        let Measurement {
             free_bytes,
             needed_bytes,
             reserve_bytes,
@@ -359,7 +361,7 @@ impl SpaceWatch {
 
 /// The level after `level`. It only becomes critical when the volume is really almost full. At the low level there is
 /// still space for a merge, and deletions must be accepted.
-fn next_level(level: Space, seen: Look) -> Space {
+fn next_level(level: Space, seen: Measurement) -> Space {
     let (free, spare, reserve) = (seen.free_bytes, seen.spare_bytes(), seen.reserve_bytes);
     let quarter = reserve / 4;
     match level {
@@ -397,7 +399,7 @@ mod tests {
         ];
         let mut level = Space::Ample;
         for (free, expected) in steps {
-            level = next_level(level, look(free, free));
+            level = next_level(level, measure(free, free));
             assert_eq!(level, expected, "with {free} free");
         }
     }
@@ -410,8 +412,8 @@ mod tests {
         assert!(!is_full(Errno::IO));
     }
 
-    fn look(free_bytes: u64, spare_bytes: u64) -> Look {
-        Look {
+    fn measure(free_bytes: u64, spare_bytes: u64) -> Measurement {
+        Measurement {
             free_bytes,
             needed_bytes: free_bytes - spare_bytes,
             reserve_bytes: 1_000,
@@ -421,17 +423,17 @@ mod tests {
     /// Deletions must be accepted as long as there is space for the merge that they need.
     #[test]
     fn room_for_a_merge_makes_it_low_and_never_critical() {
-        assert_eq!(next_level(Space::Ample, look(50_000, 900)), Space::Low);
-        assert_eq!(next_level(Space::Ample, look(50_000, 0)), Space::Low);
-        assert_eq!(next_level(Space::Low, look(50_000, 1_250)), Space::Ample);
-        assert_eq!(next_level(Space::Ample, look(249, 0)), Space::Critical);
+        assert_eq!(next_level(Space::Ample, measure(50_000, 900)), Space::Low);
+        assert_eq!(next_level(Space::Ample, measure(50_000, 0)), Space::Low);
+        assert_eq!(next_level(Space::Low, measure(50_000, 1_250)), Space::Ample);
+        assert_eq!(next_level(Space::Ample, measure(249, 0)), Space::Critical);
     }
 
     #[test]
     fn only_rows_that_no_merge_can_remove_are_in_excess() {
         let room = Room::new(statvfs(Path::new(".")), None);
         let mut watch = SpaceWatch::new(Arc::new(room));
-        watch.seen = look(2_900, 900);
+        watch.seen = measure(2_900, 900);
         assert_eq!(watch.excess_bytes(2_000, 300), 0, "the merge alone makes room");
         assert_eq!(watch.excess_bytes(2_000, 2_000), 175);
         watch.seen.free_bytes = 600;
@@ -457,7 +459,7 @@ mod tests {
         room.merge_is_due(6_000);
         let mut watch = SpaceWatch::new(Arc::clone(&room));
         let spare = |watch: &mut SpaceWatch| {
-            assert_eq!(watch.look(0), None);
+            assert_eq!(watch.measure(0), None);
             watch.seen.spare_bytes()
         };
         assert_eq!(spare(&mut watch), 4_000);

@@ -76,7 +76,7 @@ pub(crate) fn sync_new_tables<T>(tables: &Path, merge: impl FnOnce() -> T) -> T 
                 files: Vec::new(),
             };
             while ended.recv_timeout(LOOK_EVERY) == Err(RecvTimeoutError::Timeout) {
-                growing.look(tables);
+                growing.measure(tables);
             }
         });
         if let Err(error) = started {
@@ -104,7 +104,7 @@ struct Growing {
 }
 
 impl Growing {
-    fn look(&mut self, tables: &Path) {
+    fn measure(&mut self, tables: &Path) {
         for number in self.next..self.next + GAP {
             if let Ok(file) = File::open(tables.join(number.to_string())) {
                 self.files.push((file, 0));
@@ -137,11 +137,11 @@ mod tests {
             next: 8,
             files: Vec::new(),
         };
-        growing.look(folder.path());
+        growing.measure(folder.path());
         assert!(growing.files.is_empty());
         fs::write(table(9), vec![1; PIECE_BYTES]).unwrap();
         fs::write(table(10), "new").unwrap();
-        growing.look(folder.path());
+        growing.measure(folder.path());
         let synced: Vec<u64> = growing.files.iter().map(|(_, synced)| *synced).collect();
         assert_eq!((growing.next, synced), (11, vec![PIECE_BYTES as u64, 0]));
         assert_eq!(sync_new_tables(folder.path(), || 5), 5);

@@ -77,7 +77,7 @@ const IDLE: Duration = Duration::from_millis(100);
 
 /// Minimum interval between two measurements of free disk space. A busy writer commits thousands of batches a second,
 /// and no disk can lose its whole reserve within this time.
-const SPACE_LOOK: Duration = Duration::from_millis(10);
+const MEASURE_EVERY: Duration = Duration::from_millis(10);
 
 /// Length of a pause after which the memtables are flushed.
 const REST_AFTER: Duration = Duration::from_secs(10);
@@ -300,9 +300,9 @@ struct Writer<'a> {
     /// Whether the tables were told of the present pause.
     is_resting: bool,
     /// When the free disk space was last measured.
-    looked_at: Instant,
+    measured_at: Instant,
     /// True if a batch was written after the last measurement of free disk space.
-    must_look: bool,
+    must_measure: bool,
 }
 
 impl<'a> Writer<'a> {
@@ -324,8 +324,8 @@ impl<'a> Writer<'a> {
             commit: state.hard.commit,
             busy_at: Instant::now(),
             is_resting: false,
-            looked_at: Instant::now(),
-            must_look: true,
+            measured_at: Instant::now(),
+            must_measure: true,
             state,
         })
     }
@@ -342,7 +342,7 @@ impl<'a> Writer<'a> {
                 Ok(first) => self.turn(first, queue)?,
                 Err(RecvTimeoutError::Timeout) => {
                     self.raise_mark()?;
-                    if self.must_look {
+                    if self.must_measure {
                         self.say_space();
                     }
                 }
@@ -365,10 +365,10 @@ impl<'a> Writer<'a> {
             // pause before.
             self.marked_at = Instant::now();
         }
-        if self.looked_at.elapsed() >= SPACE_LOOK {
+        if self.measured_at.elapsed() >= MEASURE_EVERY {
             self.say_space();
         } else {
-            self.must_look = true;
+            self.must_measure = true;
         }
         let mut fold = Fold::new(&self.state);
         let mut bytes = size_bytes(&first);

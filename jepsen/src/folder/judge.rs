@@ -58,7 +58,7 @@ pub struct Start {
     pub served: Served,
     /// Whether it ended.
     pub end: End,
-    /// Its output.
+    /// What the server printed.
     pub said: String,
 }
 
@@ -91,7 +91,7 @@ pub enum End {
 pub struct Inspection {
     /// True if it ended in time.
     pub has_ended: bool,
-    /// Its output.
+    /// What the command printed.
     pub said: String,
     /// True if a table in use is damaged.
     pub must_find: bool,

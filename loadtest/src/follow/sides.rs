@@ -25,7 +25,7 @@ pub(super) const GROUP: &str = crate::naming::GROUP;
 /// A server binary: ours, or that of r-nacos.
 #[derive(Debug, Clone)]
 pub struct Server {
-    /// Its path.
+    /// Path of the program.
     pub path: PathBuf,
     /// Whether it is r-nacos.
     pub is_r_nacos: bool,

@@ -56,7 +56,7 @@ pub struct Host<'a> {
     /// IP address.
     #[serde(borrow)]
     pub ip: Cow<'a, str>,
-    /// Its port.
+    /// Port of the instance.
     pub port: u16,
     /// Health as the server knows it.
     #[serde(default)]

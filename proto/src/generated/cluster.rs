@@ -343,7 +343,7 @@ pub struct Cleared {
     #[prost(uint64, tag = "2")]
     pub boot: u64,
 }
-/// Why the core refused; numbers in crates/engine/src/cluster/wire/refusal.rs.
+/// Why the core refused; numbers in crates/engine/src/cluster/wire/part.rs.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Refusal {
     #[prost(uint32, tag = "1")]

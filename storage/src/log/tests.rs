@@ -8,8 +8,8 @@ use super::*;
 use crate::dir::Paths;
 
 impl Wal {
-    fn look<T>(&self, look: impl FnOnce(&Keyspaces) -> T) -> T {
-        self.with(|open| Ok(look(open))).unwrap()
+    fn read<T>(&self, read: impl FnOnce(&Keyspaces) -> T) -> T {
+        self.with(|open| Ok(read(open))).unwrap()
     }
 }
 
@@ -19,13 +19,13 @@ fn memtables_are_bounded_while_flushes_stand_still() {
     use fjall::AbstractTree;
     let dir = tempfile::tempdir().unwrap();
     let wal = open(dir.path());
-    let keyspace = wal.look(|open| open.log.keyspace.clone());
+    let keyspace = wal.read(|open| open.log.keyspace.clone());
     let flushes = keyspace.tree.get_flush_lock();
     let writing = std::thread::spawn({
         let wal = wal.clone();
         move || write_and_watch(&wal, 64)
     });
-    while !writing.is_finished() && wal.look(|open| open.log.sealed_memtables()) <= SEALED_MAX {
+    while !writing.is_finished() && wal.read(|open| open.log.sealed_memtables()) <= SEALED_MAX {
         std::thread::yield_now();
     }
     drop(flushes);
@@ -44,7 +44,7 @@ fn a_pause_frees_memtables_and_sealed_journals() {
     let wal = open(dir.path());
     // The first flush after 64 MB completes a journal.
     write_and_watch(&wal, 80);
-    while wal.look(|open| open.db.journal_count() > 1 || open.log.memtable_bytes() > 0) {
+    while wal.read(|open| open.db.journal_count() > 1 || open.log.memtable_bytes() > 0) {
         wal.check().unwrap();
         wal.rest().unwrap();
         std::thread::yield_now();
@@ -78,8 +78,8 @@ fn write_and_watch(wal: &Wal, batches: u64) -> (u64, usize) {
             ..WalChange::default()
         };
         wal.commit(&change).unwrap();
-        seen.0 = seen.0.max(wal.look(|open| open.log.memtable_bytes()));
-        seen.1 = seen.1.max(wal.look(|open| open.log.sealed_memtables()));
+        seen.0 = seen.0.max(wal.read(|open| open.log.memtable_bytes()));
+        seen.1 = seen.1.max(wal.read(|open| open.log.sealed_memtables()));
     }
     seen
 }

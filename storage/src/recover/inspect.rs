@@ -46,7 +46,7 @@ pub struct Inspection {
 /// # Errors
 /// The folder is in use, unreadable, or belongs to a newer version.
 pub fn inspect(dir: impl AsRef<Path>) -> Result<Inspection, OpenError> {
-    let folder = Folder::open_to_look(dir)?;
+    let folder = Folder::open_read_only(dir)?;
     let paths = &folder.paths;
     let log = journal::scan_folder(&paths.wal(), Database::Wal)?;
     let state = journal::scan_folder(&paths.state(), Database::State)?;

@@ -97,7 +97,7 @@ impl Writer<'_> {
 
     /// Measures the free disk space, and reports its level if that has changed. Returns true after a report.
     pub(super) fn say_space(&mut self) -> bool {
-        (self.looked_at, self.must_look) = (Instant::now(), false);
+        (self.measured_at, self.must_measure) = (Instant::now(), false);
         let store = self.state.tables.store();
         // Rows are written twice: first as a run, then again when runs are merged.
         let mut pending_bytes = self.state.wal.pending_bytes() + 2 * store.pending_bytes();
@@ -105,7 +105,7 @@ impl Writer<'_> {
             // Whatever keeps the rows in memory, no further ones may be accepted.
             pending_bytes = pending_bytes.max(self.state.room.free_bytes());
         }
-        let changed = self.state.space.look(pending_bytes);
+        let changed = self.state.space.measure(pending_bytes);
         let (space, metrics) = (&self.state.space, &self.state.metrics);
         metrics.free_bytes.store(space.free_bytes(), Relaxed);
         metrics.missing_bytes.store(space.missing_bytes(), Relaxed);

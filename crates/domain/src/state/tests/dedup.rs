@@ -30,7 +30,7 @@ fn as_operation(log: &mut Log, node: u64, boot: u64, counter: u64, command: Comm
 }
 
 #[test]
-fn r17_a_repeated_operation_is_answered_and_not_applied_again() {
+fn a_repeated_operation_is_answered_and_not_applied_again() {
     let (mut node, mut log) = Node::with_session();
     let first = apply(&mut node, as_operation(&mut log, 1, 1, 2, put("d", "one", 1)));
     let second = apply(&mut node, as_operation(&mut log, 1, 1, 3, put("d", "two", 2)));

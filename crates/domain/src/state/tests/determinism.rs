@@ -41,7 +41,7 @@ fn apply_cut(
 }
 
 #[test]
-fn r16_however_the_log_is_cut_tables_and_outcomes_are_the_same() {
+fn however_the_log_is_cut_tables_and_outcomes_are_the_same() {
     for seed in 0..SEEDS {
         let (one, applied, events) = apply_cut(seed, seed, 1, None);
         for longest in [7, ENTRIES as u64] {
@@ -95,7 +95,7 @@ fn heads_in_memory_are_those_of_the_tables() {
 }
 
 #[test]
-fn r16_a_restart_after_any_range_changes_nothing() {
+fn a_restart_after_any_range_changes_nothing() {
     for seed in 0..3 {
         let (one, applied, events) = apply_cut(seed, seed, 20, None);
         let (other, other_applied, other_events) = apply_cut(seed, seed, 20, Some(4));
