@@ -362,7 +362,16 @@ impl OidcLogins {
     fn program_of(&self, claims: &Claims, audience: &str) -> Result<Program, token::Invalid> {
         let name = claims.of_program(audience)?;
         let mut groups = groups_of(claim(&claims.0, &self.settings.groups_claim));
-        let person = (!subject::is_client_itself(&claims.0, name)).then(|| self.person_of(claims));
+        // Tokens of programs have these two claims as well.
+        let mut user_claims = self
+            .settings
+            .user_claims
+            .iter()
+            .map(|name| &**name)
+            .filter(|name| !matches!(*name, "sub" | "oid"));
+        let names_user = user_claims.any(|name| claim(&claims.0, name).is_some_and(|value| !value.is_null()));
+        let person =
+            (!subject::is_client_itself(&claims.0, name, names_user)).then(|| self.person_of(claims));
         if person.is_none() {
             groups.push(format!("{CLIENT}{name}"));
         }

@@ -13,22 +13,28 @@
 use serde_json::Value;
 
 /// Claims that only a person, or the login of a person, has.
-const OF_PERSONS: [&str; 11] = [
+const OF_PERSONS: [&str; 17] = [
     "amr",
     "auth_time",
     "email",
+    "family_name",
+    "given_name",
+    "middle_name",
     "name",
+    "nickname",
+    "phone_number",
     "preferred_username",
     "session_state",
     "sid",
     "uid",
     "unique_name",
     "upn",
+    "user_name",
     "username",
 ];
 
-/// Whether `client` has got this token for itself.
-pub(super) fn is_client_itself(claims: &Value, client: &str) -> bool {
+/// Whether `client` has got this token for itself. `names_user`: it has a claim that the settings take for a user's name.
+pub(super) fn is_client_itself(claims: &Value, client: &str, names_user: bool) -> bool {
     let has = |name: &str| !claims[name].is_null();
     // Keycloak called the claim `clientId` before its version 21.
     let repeats_client =
@@ -41,12 +47,12 @@ pub(super) fn is_client_itself(claims: &Value, client: &str) -> bool {
     if has("idtyp") {
         return claims["idtyp"] == "app";
     }
-    if OF_PERSONS.into_iter().any(has) {
+    if names_user || OF_PERSONS.into_iter().any(has) {
         return false;
     }
     let is_keycloak = claims["typ"] == "Bearer";
-    let is_entra = has("tid") || has("oid");
-    if is_entra && has("scp") {
+    let is_entra = has("tid") && has("oid");
+    if is_entra && (has("scp") || has("scope")) {
         return false;
     }
     let subject = &claims["sub"];
@@ -80,7 +86,7 @@ mod tests {
             json!({"client_id": "Shop", "sub": "Shop", "scope": "nacos"}),
             json!({"client_id": "Shop"}),
         ] {
-            assert!(is_client_itself(&claims, "Shop"), "{claims}");
+            assert!(is_client_itself(&claims, "Shop", false), "{claims}");
         }
     }
 
@@ -101,10 +107,19 @@ mod tests {
             json!({"azp": "shop", "sub": "auth0|7", "gty": "password"}),
             json!({"azp": "shop", "sub": "other@clients"}),
             json!({"client_id": "shop", "sub": "b2"}),
+            json!({"client_id": "shop", "user_name": "bob"}),
+            json!({"azp": "shop", "sub": "shop", "given_name": "Bob"}),
+            json!({"azp": "shop", "sub": "b2", "tid": "t"}),
+            json!({"azp": "shop", "sub": "b2", "oid": "b3", "tid": "t", "scope": "openid"}),
             json!({"client_id": "shop", "azp": "shop", "sub": "b2"}),
             json!({"client_id": "shop", "sub": "shop", "auth_time": 1}),
         ] {
-            assert!(!is_client_itself(&claims, "shop"), "{claims}");
+            assert!(!is_client_itself(&claims, "shop", false), "{claims}");
         }
+        assert!(!is_client_itself(
+            &json!({"client_id": "shop", "login": "bob"}),
+            "shop",
+            true
+        ));
     }
 }
