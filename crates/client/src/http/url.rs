@@ -48,11 +48,8 @@ impl Url {
 
     /// As [`Url::parse`], with another default port for `http`.
     pub(crate) fn parse_with_port(text: &str, http_port: u16) -> Result<Url> {
-        let wrong = || {
-            // A password must not get into messages.
-            let public = text.rsplit_once('@').map_or(text, |(_, public)| public);
-            HttpError::NotUrl(public.to_owned())
-        };
+        // A password must not get into messages.
+        let wrong = || HttpError::NotUrl(domain::model::without_login(text));
         let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
         let is_tls = scheme.eq_ignore_ascii_case("https");
         // The parser would drop some of these characters silently.
