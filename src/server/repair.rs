@@ -70,6 +70,11 @@ pub(super) async fn watch(
     }
 }
 
+/// The damaged tables stay in `aside/`. Beside them, the volume must hold a snapshot and the new tables.
+fn has_room_for_copy(member: &MemberState) -> bool {
+    member.space == "ample" && member.free_bytes >= 3 * member.stored_bytes
+}
+
 fn next_step(members: &[MemberState], here: NodeId, voters: &Configuration) -> Step {
     let counts = |member: &MemberState| member.folder.as_ref().is_some_and(|folder| folder.counts);
     let is_damaged = |member: &MemberState| {
@@ -93,7 +98,10 @@ fn next_step(members: &[MemberState], here: NodeId, voters: &Configuration) -> S
         return intact.map_or(Step::Wait, |member| Step::HandOver(NodeId(member.id)));
     }
     let is_next = !others().any(|member| is_damaged(member) && member.id < here.0);
-    if !are_majority || is_any_catching_up || is_damaged(leader) || !is_next {
+    let has_room = members
+        .iter()
+        .any(|member| member.id == here.0 && has_room_for_copy(member));
+    if !has_room || !are_majority || is_any_catching_up || is_damaged(leader) || !is_next {
         return Step::Wait;
     }
     let is_any_silent = other_voters().any(|member| !member.is_reachable);
@@ -109,11 +117,12 @@ mod tests {
     use super::*;
     use crate::service::cluster::members::FolderState;
 
-    /// One letter for each member from node 1 on: intact, damaged, catching up, silent. The leader has a capital.
+    /// One letter for each member from node 1 on: intact, damaged, damaged and full, catching up, silent. The leader has a capital.
     fn step(letters: &str, here: u64) -> Step {
         let member = |(id, letter): (u64, char)| MemberState {
             id,
             is_reachable: letter != 's',
+            space: if letter == 'f' { "low" } else { "ample" }.to_owned(),
             role: if letter.is_uppercase() {
                 "leader"
             } else {
@@ -122,7 +131,7 @@ mod tests {
             .to_owned(),
             folder: (letter != 's').then(|| FolderState {
                 counts: letter != 'c',
-                damage: Vec::from_iter(matches!(letter, 'd' | 'D').then(String::new)),
+                damage: Vec::from_iter(matches!(letter, 'd' | 'D' | 'f').then(String::new)),
                 ..FolderState::default()
             }),
             ..MemberState::default()
@@ -138,7 +147,7 @@ mod tests {
     #[test]
     fn a_member_repairs_only_beside_a_majority_with_an_intact_leader() {
         assert_eq!(step("Idi", 2), Step::Repair(LOOKS_MIN));
-        for letters in ["Ids", "Idc", "Ddi", "idi", "Id"] {
+        for letters in ["Ifi", "Ids", "Idc", "Ddi", "idi", "Id"] {
             assert_eq!(step(letters, 2), Step::Wait, "{letters}");
         }
         assert_eq!(step("D", 1), Step::Wait);

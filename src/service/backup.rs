@@ -137,6 +137,19 @@ impl Backups {
         self.state.stored_bytes()
     }
 
+    /// Checks what would otherwise break off a backup in the middle.
+    ///
+    /// # Errors
+    /// A table of this node is damaged.
+    pub fn check_tables(&self) -> engine::error::Result<()> {
+        match self.state.verifier().verdict().state.first() {
+            Some(damage) => Err(engine::error::Error::Unavailable(format!(
+                "this node cannot make a backup, because a file is damaged ({damage}): see `rnacos cluster status`"
+            ))),
+            None => Ok(()),
+        }
+    }
+
     /// Writes a backup. Blocks for the disk and for `out`.
     ///
     /// # Errors

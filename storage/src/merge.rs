@@ -131,7 +131,7 @@ impl Store {
     fn merge_for_room(&self, counted: &mut Option<Count>) -> Result<Option<Stuck>, StorageError> {
         let (index, levels) = (self.stored_index(), self.tree.levels());
         let mut cost_bytes = levels.all_bytes();
-        if self.room.check_merge(cost_bytes).is_err() {
+        if cost_bytes > 0 && self.room.check_merge(cost_bytes).is_err() {
             // Most of the data may be removed rows, in which case far less is written.
             let Count {
                 stored_bytes, live, ..

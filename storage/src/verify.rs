@@ -171,15 +171,19 @@ impl Verifier {
     ) -> Result<Vec<Damage>, StorageError> {
         let survey = || Survey::of(&self.0.paths.of(database), database);
         let first = survey()?;
-        let mut suspected = Vec::new();
+        let (mut suspected, mut unreadable) = (Vec::new(), None);
         for table in &first.tables {
             if pause(Duration::ZERO).is_break() {
                 return Ok(Vec::new());
             }
-            suspected.extend(table.verify_slowly(pause)?.map(|_| table));
+            // A table that cannot be read must not hide damage in the others.
+            match table.verify_slowly(pause) {
+                Ok(damage) => suspected.extend(damage.map(|_| table)),
+                Err(error) => unreadable = Some(error),
+            }
         }
         if first.damage.is_empty() && suspected.is_empty() {
-            return Ok(Vec::new());
+            return unreadable.map_or(Ok(Vec::new()), Err);
         }
         std::thread::sleep(RECHECK_AFTER);
         let mut found = Vec::new();

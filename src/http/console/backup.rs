@@ -33,6 +33,7 @@ fn backup(call: Call<'_>) -> Result<Answer> {
         users: call.params.flag("users")?.unwrap_or(true),
         secrets: call.params.flag("secrets")?.unwrap_or(true),
     };
+    call.services.operation.backups.check_tables()?;
     let services = Arc::clone(call.services);
     Ok(Answer::later(async move { Ok(file(services, scope).await) }))
 }

@@ -150,7 +150,9 @@ impl Cluster {
                 "export the configs, then stop the node and run `rnacos recover accept-loss`, which says what is lost, or restore a backup"
             }
             2 => "add a third node, or replace this one",
-            _ => "it repairs itself as soon as the other members are a healthy majority",
+            _ => {
+                "it repairs itself as soon as the other members are a healthy majority, and its volume has room for three times its tables"
+            }
         };
         Some(format!(
             "node {} has a damaged file ({damage}): {next}",

@@ -303,9 +303,8 @@ impl Handle {
                 Ok(Err(_closed)) => Err(self.closed_reason()),
                 Err(_late) => Err(self.closed_reason()),
             },
-            // No leader is known, and this node has too little disk space to stand for election. Waiting would not
-            // help.
-            Ok(_) = status.wait_for(|status| status.lacks_room_to_lead()) => Err(ProposeError::LowOnSpace),
+            // The session cannot be opened before there is room. Waiting would not help.
+            Ok(_) = status.wait_for(|status| status.is_full()) => Err(ProposeError::LowOnSpace),
         }
     }
 

@@ -53,9 +53,9 @@ impl NodeStatus {
         self.raft.role == RoleKind::Leader
     }
 
-    /// True if no leader is known and this node has too little disk space to become one.
-    pub fn lacks_room_to_lead(&self) -> bool {
-        self.space == Space::Critical && self.raft.leader.is_none()
+    /// True if this node has too little disk space to append any entry.
+    pub fn is_full(&self) -> bool {
+        self.space == Space::Critical
     }
 
     /// Leader of the current term, if known.
