@@ -107,6 +107,8 @@ export const changes: Record<string, string> = {
   '{{count}} clients listen to it': '{{count}} 个客户端正在监听',
   'No change needs an approval any more.': '变更不再需要批准。',
   '{{count}} others must approve changes of {{name}}': '更改 {{name}} 须由 {{count}} 人批准',
+  'The proposal was changed after you opened it.': '该提案在你打开后已被修改。',
+  'Show the new revision': '查看新修订',
   'Reject…': '拒绝…',
   'Withdraw…': '撤回…',
   'Change the time…': '更改时间…',

@@ -1,6 +1,6 @@
 // One proposal: the differences, who would get them, what others say, and the next step.
 
-import { useQuery } from '@tanstack/react-query';
+import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
@@ -30,8 +30,9 @@ export function ProposalPage() {
   const { t } = useTranslation();
   const { id = '' } = useParams();
   const query = useProposals();
+  const [readings, setReadings] = useState(0);
   const found = query.data?.find(one => String(one.id) === id);
-  if (found) return <One proposal={found} />;
+  if (found) return <One key={`${id}/${readings}`} proposal={found} onReadAgain={() => setReadings(before => before + 1)} />;
   return (
     <>
       <Head title={t('Proposal {{number}}', { number: id })} path={<Link to="/proposals">{t('Proposals')}</Link>} />
@@ -40,13 +41,30 @@ export function ProposalPage() {
   );
 }
 
-function One({ proposal }: { proposal: Proposal }) {
+/** The texts of one revision. The server answers with the newest ones, so the revision is checked afterwards. */
+function useTexts(id: number, revision: number, enabled: boolean) {
+  const { t } = useTranslation();
+  const client = useQueryClient();
+  const queryFn = async (): Promise<ProposedText[]> => {
+    const texts = await get<ProposedText[]>(`${PROPOSALS}/texts`, { id });
+    const now = await get<Proposal[]>(PROPOSALS, { id });
+    if (now.some(one => one.id === id && one.revision === revision)) return texts;
+    void client.invalidateQueries({ queryKey: ['proposals'] });
+    throw new Error(t('The proposal was changed after you opened it.'));
+  };
+  return useQuery({ queryKey: ['proposal', id, revision], queryFn, enabled });
+}
+
+/** Stays with the revision that it was opened with. `onReadAgain` opens it anew. */
+function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () => void }) {
   const { t } = useTranslation();
   const [stateOf, titleOf] = [useStateOf(), useTitleOf()];
-  const [revises, setRevises] = useState(false);
+  const [revised, setRevised] = useState<{ proposal: Proposal; texts: ProposedText[] } | null>(null);
   const { id, revision, schedule, rules } = proposal;
   const isOpen = proposal.phase === 'open';
-  const query = useQuery({ queryKey: ['proposal', id, revision], queryFn: () => get<ProposedText[]>(`${PROPOSALS}/texts`, { id }), enabled: isOpen && !rules });
+  const [seen] = useState(revision);
+  const isChanged = isOpen && revision !== seen;
+  const query = useTexts(id, seen, isOpen && !rules && !isChanged);
   return (
     <>
       <Head
@@ -59,8 +77,8 @@ function One({ proposal }: { proposal: Proposal }) {
           </>
         }
       >
-        {isOpen && !rules && query.data && (
-          <button type="button" className="button" onClick={() => setRevises(true)}>
+        {isOpen && !rules && !isChanged && query.data && (
+          <button type="button" className="button" onClick={() => setRevised({ proposal, texts: query.data })}>
             {proposal.isOutdated ? t('Propose again…') : t('Edit…')}
           </button>
         )}
@@ -86,8 +104,11 @@ function One({ proposal }: { proposal: Proposal }) {
       )}
       <div className="split">
         <div className="fill">
-          {rules && <Rules proposal={proposal} />}
-          {isOpen && !rules ? (
+          {isChanged ? (
+            <Changed onReadAgain={onReadAgain} />
+          ) : rules ? (
+            <Rules proposal={proposal} />
+          ) : isOpen ? (
             <Loaded query={query}>
               {texts => texts.map((one, at) => <Change key={at} name={proposal.configs[at]!} text={one} isShown={at < SHOWN_MAX} />)}
             </Loaded>
@@ -99,10 +120,22 @@ function One({ proposal }: { proposal: Proposal }) {
             ))
           )}
         </div>
-        <Side proposal={proposal} />
+        <Side proposal={proposal} seen={seen} isShown={!isChanged && (rules !== null || query.data !== undefined)} onRevised={onReadAgain} />
       </div>
-      {revises && query.data && <Revise proposal={proposal} texts={query.data} onClose={() => setRevises(false)} />}
+      {revised && <Revise {...revised} onRevised={onReadAgain} onClose={() => setRevised(null)} />}
     </>
+  );
+}
+
+function Changed({ onReadAgain }: { onReadAgain: () => void }) {
+  const { t } = useTranslation();
+  return (
+    <div className="note warn" role="alert">
+      <p>{t('The proposal was changed after you opened it.')}</p>
+      <button type="button" className="button" onClick={onReadAgain}>
+        {t('Show the new revision')}
+      </button>
+    </div>
   );
 }
 
@@ -175,8 +208,16 @@ function Rules({ proposal: { rules } }: { proposal: Proposal }) {
   );
 }
 
+interface Reading {
+  proposal: Proposal;
+  /** The revision that the page was opened with. Each decision is about this one. */
+  seen: number;
+  /** The user has made a new revision. */
+  onRevised: () => void;
+}
+
 /** Beside the differences: who has approved, what others say, and the buttons. */
-function Side({ proposal }: { proposal: Proposal }) {
+function Side({ proposal, seen, isShown, onRevised }: Reading & { isShown: boolean }) {
   const { t } = useTranslation();
   const { user } = useSession();
   const [asked, setAsked] = useState<Action | null>(null);
@@ -197,6 +238,7 @@ function Side({ proposal }: { proposal: Proposal }) {
     withdraw: author === user,
   };
   const isMain = (action: Action): boolean => (action === 'publish' ? isApproved : action === 'approve' && !isApproved);
+  const isBarred = (action: Action): boolean => (!isShown && action !== 'reject' && action !== 'withdraw') || (action === 'publish' && (!isApproved || isOutdated));
   const actions = (Object.keys(isPossible) as Action[]).filter(action => isOpen && isPossible[action]);
   return (
     <div className="aside">
@@ -210,14 +252,14 @@ function Side({ proposal }: { proposal: Proposal }) {
       {actions.length > 0 && (
         <section className="stack">
           {actions.map(action => (
-            <button key={action} type="button" className={`button wide ${isMain(action) ? 'main' : ''}`} disabled={action === 'publish' && (!isApproved || isOutdated)} onClick={() => setAsked(action)}>
+            <button key={action} type="button" className={`button wide ${isMain(action) ? 'main' : ''}`} disabled={isBarred(action)} onClick={() => setAsked(action)}>
               {names[action]}
             </button>
           ))}
         </section>
       )}
       <Comments proposal={proposal} />
-      {asked && <Ask proposal={proposal} action={asked} title={names[asked].replace('…', '')} onClose={() => setAsked(null)} />}
+      {asked && <Ask proposal={proposal} seen={seen} onRevised={onRevised} action={asked} title={names[asked].replace('…', '')} onClose={() => setAsked(null)} />}
     </div>
   );
 }
@@ -260,10 +302,10 @@ function Comments({ proposal: { id, comments } }: { proposal: Proposal }) {
   );
 }
 
-function Ask({ proposal, action, title, onClose }: { proposal: Proposal; action: Action; title: string; onClose: () => void }) {
+function Ask({ proposal, seen, onRevised, action, title, onClose }: Reading & { action: Action; title: string; onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
-  const { id, revision, configs, schedule } = proposal;
+  const { id, configs, schedule } = proposal;
   return (
     <FormDialog
       title={title}
@@ -271,8 +313,9 @@ function Ask({ proposal, action, title, onClose }: { proposal: Proposal; action:
       danger={action === 'reject'}
       onClose={onClose}
       onDo={async form => {
-        await put(PROPOSALS, { id, revision, action, text: text(form, 'text') || undefined, atMs: timeOf(form) });
+        await put(PROPOSALS, { id, revision: seen, action, text: text(form, 'text') || undefined, atMs: timeOf(form) });
         await refresh();
+        if (action === 'schedule') onRevised();
       }}
     >
       {action === 'approve' && <p className="second">{t('You approve exactly these texts. Whoever changes them needs new approvals.')}</p>}

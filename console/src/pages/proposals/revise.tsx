@@ -16,7 +16,7 @@ const Editor = part(() => import('../../ui/editor'), 'Editor');
 /** Texts that can be edited at once. */
 const EDITED_MAX = 20;
 
-export function Revise({ proposal, texts, onClose }: { proposal: Proposal; texts: ProposedText[]; onClose: () => void }) {
+export function Revise({ proposal, texts, onRevised, onClose }: { proposal: Proposal; texts: ProposedText[]; onRevised: () => void; onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const [drafts, setDrafts] = useState(() => texts.map(one => renewed(one, { mine: t('proposed'), theirs: t('published') })));
@@ -43,6 +43,7 @@ export function Revise({ proposal, texts, onClose }: { proposal: Proposal; texts
         const { id, revision } = proposal;
         await postJson(PROPOSALS, {}, { id, revision, reason: text(form, 'reason'), changes: changesOf(proposal.configs, texts, next) });
         await refresh();
+        onRevised();
       }}
     >
       <p className="second">
