@@ -21,6 +21,8 @@ export interface Proposal {
   configs: Proposed[];
   /** Set if it changes rules instead of configs. */
   rules: { namespaceId: string; rules: Rule[] } | null;
+  /** The rules that there were when it was opened. */
+  oldRules: Rule[];
   /** Whoever has written a part of it; they cannot approve it. */
   editors: string[];
   approvals: string[];
@@ -57,6 +59,8 @@ export interface ProposedText {
   /** What an outdated text was made from, if the history still has it. */
   base: string | null;
   attributes: Params | null;
+  /** The attributes that get another value; an empty value is none. Nodes of version 0.3 do not send them. */
+  changedAttributes?: { name: string; live: string; proposed: string }[];
   isOutdated: boolean;
 }
 

@@ -5,8 +5,8 @@ import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
 import { get, put } from '../../api';
-import { plain } from '../../lib/ends';
 import { text } from '../../lib/form';
+import { revealed, withReturnsMarked } from '../../lib/hidden';
 import { part } from '../../lib/part';
 import { PROPOSALS, type Proposal, type Proposed, type ProposedText, canApprove } from '../../lib/proposals';
 import { useRefresh, useSession } from '../../session';
@@ -16,6 +16,7 @@ import { Field, FormDialog, Head, Time } from '../../ui/parts';
 import type { Readers } from '../config/readers';
 import { configPath } from '../configs';
 import { useProposals, useStateOf, useTitleOf } from '../proposals';
+import { Attributes, Rules } from './effects';
 import { Revise } from './revise';
 import { TimeField, timeOf } from './time';
 
@@ -142,16 +143,17 @@ function Changed({ onReadAgain }: { onReadAgain: () => void }) {
 function ConfigTitle({ name }: { name: Proposed }) {
   return (
     <h2>
-      <Link to={configPath(name)}>{name.dataId}</Link>{' '}
+      <Link to={configPath(name)}>{revealed(name.dataId)}</Link>{' '}
       <span className="second">
-        <NamespaceName id={name.namespaceId} />, {[name.groupName, name.grayName].filter(Boolean).join(', ')}
+        <NamespaceName id={name.namespaceId} />, {revealed([name.groupName, name.grayName].filter(Boolean).join(', '))}
       </span>
     </h2>
   );
 }
 
-function Change({ name, text: { content, live, base, type, isOutdated }, isShown }: { name: Proposed; text: ProposedText; isShown: boolean }) {
+function Change({ name, text: proposed, isShown }: { name: Proposed; text: ProposedText; isShown: boolean }) {
   const { t } = useTranslation();
+  const { content, live, base, type, isOutdated } = proposed;
   const [shows, setShows] = useState(isShown);
   // What others have published since is not a part of the change.
   const before = isOutdated ? (base ?? live) : live;
@@ -161,17 +163,18 @@ function Change({ name, text: { content, live, base, type, isOutdated }, isShown
         <ConfigTitle name={name} />
         {shows && <Reached name={name} />}
       </div>
-      {!shows ? (
+      <Attributes text={proposed} isVariant={name.grayName !== ''} />
+      {content === null ? (
+        <p className="pad bad">{t('This config would be deleted.')}</p>
+      ) : !shows ? (
         <p className="pad">
           <button type="button" className="button" onClick={() => setShows(true)}>
             {t('Show the difference')}
           </button>
         </p>
-      ) : content === null ? (
-        <p className="pad bad">{t('This config would be deleted.')}</p>
       ) : (
         <Suspense fallback={<div className="editor" />}>
-          <Difference before={plain(before ?? '')} after={plain(content)} type={type ?? 'text'} labels={[isOutdated ? t('Made from') : t('Published'), t('Proposed')]} />
+          <Difference before={withReturnsMarked(before ?? '')} after={withReturnsMarked(content)} type={type ?? 'text'} labels={[isOutdated ? t('Made from') : t('Published'), t('Proposed')]} />
         </Suspense>
       )}
     </section>
@@ -188,23 +191,6 @@ function Reached({ name: { namespaceId, groupName, dataId } }: { name: Proposed 
     <p>
       <Link to={`${configPath(name)}/readers`}>{t('{{count}} clients listen to it', { count: data.listening })}</Link>
     </p>
-  );
-}
-
-function Rules({ proposal: { rules } }: { proposal: Proposal }) {
-  const { t } = useTranslation();
-  return (
-    <div className="pad stack">
-      <h2>
-        <NamespaceName id={rules!.namespaceId} />
-      </h2>
-      {rules!.rules.length === 0 && <p>{t('No change needs an approval any more.')}</p>}
-      {rules!.rules.map((rule, at) => (
-        <p key={at}>
-          {t('{{count}} others must approve changes of {{name}}', { count: rule.approvals, name: `${rule.groupName || '*'}/${rule.dataId || '*'}` })}
-        </p>
-      ))}
-    </div>
   );
 }
 
