@@ -12,12 +12,13 @@ import { lintGutter, setDiagnostics } from '@codemirror/lint';
 import { MergeView, unifiedMergeView } from '@codemirror/merge';
 import { highlightSelectionMatches, search, searchKeymap } from '@codemirror/search';
 import { Annotation, Compartment, EditorState, type Extension } from '@codemirror/state';
-import { EditorView, highlightActiveLine, keymap, lineNumbers } from '@codemirror/view';
+import { EditorView, highlightActiveLine, highlightSpecialChars, keymap, lineNumbers } from '@codemirror/view';
 import { tags } from '@lezer/highlight';
 import { type RefObject, useEffect, useMemo, useRef } from 'react';
 import { useTranslation } from 'react-i18next';
 import { inOwnWords } from '../i18n/server';
 import type { Mistake } from '../lib/checker';
+import { HIDDEN, markOf } from '../lib/hidden';
 
 /** Puts what is in the editor into a text. Large ones take milliseconds, so this is not done for each key. */
 export type Read = () => string;
@@ -69,10 +70,16 @@ function usePhrases(): Extension {
   );
 }
 
+const hiddenCharacters = highlightSpecialChars({
+  specialChars: HIDDEN,
+  render: code => Object.assign(document.createElement('span'), { className: 'cm-specialChar', textContent: markOf(code) }),
+});
+
 const basics = (type: string): Extension[] => [
   lineNumbers(),
   foldGutter(),
   bracketMatching(),
+  hiddenCharacters,
   syntaxHighlighting(colours),
   language.of(inLanguage(type)),
   // Nothing is out of sight, also where two texts share the window.
