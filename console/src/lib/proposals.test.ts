@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { type Proposal, type ProposedText, changesOf, renewed, waitsFor } from './proposals';
 
 const proposal = (changes: Partial<Proposal>): Proposal => ({
-  ...{ id: 7, revision: 7, author: 'ann', reason: '', openedMs: 0, configs: [], rules: null, editors: ['ann'], approvals: [], comments: [] },
+  ...{ id: 7, revision: 7, author: 'ann', reason: '', openedMs: 0, configs: [], rules: null, oldRules: [], editors: ['ann'], approvals: [], comments: [] },
   ...{ schedule: null, phase: 'open', endedBy: '', endedMs: 0, error: '', needed: 1, given: 0, isApproved: false, isOutdated: false, canPublish: true },
   ...changes,
 });

@@ -71,3 +71,79 @@ test('where a rule asks for it, a colleague approves a change before it is publi
   await until('it is published', async () => (await at.server.read('guarded.yaml')) === 'size: 10');
   assert.deepEqual([...wrong, ...mei.wrong], []);
 });
+
+const PROPOSALS = '/v3/console/rnacos/proposals';
+
+const known = async id => (await at.server.ask('GET', PROPOSALS)).find(one => one.id === id);
+
+/** Makes a user who may write every config. Returns the `proposer` of this user. */
+async function author(username) {
+  await at.server.ask('POST', '/v3/auth/user', { username, password: PASSWORD });
+  await at.server.ask('POST', '/v3/auth/role', { role: `role-${username}`, username });
+  await at.server.ask('POST', '/v3/auth/permission', { role: `role-${username}`, resource: '*:*:*', action: 'rw' });
+  const { accessToken } = JSON.parse((await at.server.call('POST', '/nacos/v1/auth/login', { username, password: PASSWORD })).text);
+  return proposer(accessToken);
+}
+
+/** A function that opens or revises a proposal with this token, and returns its number. */
+function proposer(accessToken) {
+  return async proposal => {
+    const response = await fetch(`${at.server.address}${PROPOSALS}`, { method: 'POST', headers: { accessToken, 'Content-Type': 'application/json' }, body: JSON.stringify(proposal) });
+    const text = await response.text();
+    assert.equal(response.status, 200, text);
+    return JSON.parse(text).data.id;
+  };
+}
+
+test('an approver decides on the revision that was shown, although the author revises meanwhile', async () => {
+  const name = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'guarded-pool.yaml', type: 'yaml' };
+  await at.server.ask('PUT', '/v3/console/rnacos/approvals', { namespaceId: 'public', rules: JSON.stringify([{ groupName: '', dataId: 'guarded*', approvals: 1 }]) });
+  const propose = await author('rita');
+  const id = await propose({ reason: 'first', changes: [{ ...name, content: 'pool: 20' }] });
+  const { page, wrong } = await visit(at, `proposals/${id}`);
+  await page.locator('.cm-merge-b').getByText('pool: 20').waitFor();
+  await page.getByRole('button', { name: 'Approve' }).click();
+  await propose({ id, revision: (await known(id)).revision, reason: 'second', changes: [{ ...name, content: 'db: elsewhere' }] });
+  // The page learns of the new revision while the dialog is open.
+  await page.locator('h1', { hasText: 'second' }).waitFor();
+  const answered = page.waitForResponse(response => response.request().method() === 'PUT');
+  await page.getByRole('dialog').getByRole('button', { name: 'Approve' }).click();
+  await answered;
+  assert.deepEqual((await known(id)).approvals, []);
+  await page.getByRole('dialog').getByText('the proposal was changed meanwhile').waitFor();
+  await confirm(page, 'Cancel');
+  assert.ok(await page.getByRole('button', { name: 'Approve' }).isDisabled());
+  await page.getByRole('button', { name: 'Show the new revision' }).click();
+  await page.locator('.cm-merge-b').getByText('db: elsewhere').waitFor();
+  await page.getByRole('button', { name: 'Approve' }).click();
+  await confirm(page, 'Approve');
+  assert.deepEqual((await known(id)).approvals, ['nacos']);
+
+  // An own revision is shown without a question.
+  await page.getByRole('button', { name: 'Edit…' }).click();
+  await typeAtEnd(page, name.dataId, '2');
+  await confirm(page, 'Propose');
+  await page.locator('.cm-merge-b').getByText('db: elsewhere2').waitFor();
+  assert.deepEqual(wrong, []);
+});
+
+test('a proposal shows the rule of a variant, attributes, hidden characters and the rules that it drops', async () => {
+  const name = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'shown.txt', type: 'text' };
+  await at.server.publish(name.dataId, 'a', { type: 'text', desc: 'old' });
+  const propose = await author('omar');
+  const variant = { ...name, dataId: 'tried.txt', content: 'b', grayName: 'beta', grayType: 'beta', grayRuleExp: '10.0.0.7' };
+  const id = await propose({ reason: 'all of it', changes: [{ ...name, content: 'a\u202eb\u2060c\u{e0041}\rd', desc: 'new\u200b' }, variant] });
+  const { page, wrong } = await visit(at, `proposals/${id}`);
+  await page.getByText('desc: "old" → "new<U+200B>"').waitFor();
+  await page.getByText('grayRuleExp: "" → "10.0.0.7"').waitFor();
+  await page.locator('.cm-merge-b').getByText('a<U+202E>b<U+2060>c<U+E0041><U+000D>').waitFor();
+  await isAccessible(page);
+  await shoot(page, 'proposal-attributes');
+
+  await at.server.ask('PUT', '/v3/console/rnacos/approvals', { namespaceId: 'public', rules: JSON.stringify([{ groupName: '', dataId: 'guarded*', approvals: 1 }]) });
+  const dropping = await proposer(at.server.token)({ reason: 'no rules', rules: { namespaceId: 'public', rules: [] } });
+  await go(page, `proposals/${dropping}`);
+  await page.getByRole('region', { name: 'Rules before' }).getByText('*/guarded*').waitFor();
+  await page.getByRole('region', { name: 'Proposed rules' }).getByText('No change needs an approval any more.').waitFor();
+  assert.deepEqual(wrong, []);
+});
