@@ -100,6 +100,7 @@ export const server: Record<string, string> = {
   'client {} subscribes to more services than another node can list: ask the node that it is connected to': '客户端 {1} 订阅的服务过多，其他节点无法列出：请在它所连接的节点上查询',
   'clientId [ {} ] not exist': '客户端 {1} 不存在',
   'the cluster has no leader': '集群没有领导者',
+  'this node cannot make a backup, because a file is damaged ({}): see `rnacos cluster status`': '此节点有文件损坏（{1}），无法备份：请查看 `rnacos cluster status`',
   'the leader did not answer: look whether it was done': '领导者没有响应：请检查操作是否已完成',
   'server is STARTING now, it has not caught up with its leader, please try again later!': '服务器正在启动，尚未与领导者同步，请稍后再试',
   'variants by label need feature level {}: every node of the cluster must run this version': '按标签发布灰度版本需要功能级别 {1}：集群的所有节点都须运行此版本',
