@@ -265,17 +265,16 @@ async fn the_last_of_a_burst_reaches_every_subscriber() {
         subscriber.ask(&subscribe("shop", "")).await;
         subscribers.push(subscriber);
     }
-    for count in 1..=200 {
-        let set: Vec<i32> = (1..=count).collect();
-        publisher.ask(&batch("shop", &set)).await;
-        // Each subscriber sends something now and then, like an SDK. The server closes silent connections.
-        let subscriber = &mut subscribers[count as usize % 10];
-        subscriber.ask_as("HealthCheckRequest", b"{}").await;
-    }
+    let burst = async {
+        for count in 1..=200 {
+            let set: Vec<i32> = (1..=count).collect();
+            publisher.ask(&batch("shop", &set)).await;
+        }
+    };
+    // The subscribers answer meanwhile, like SDKs. On a slow machine, the server would otherwise close their connections.
     let all: Vec<i64> = (1..=200).collect();
-    for subscriber in &mut subscribers {
-        subscriber.told_of(&all).await;
-    }
+    let told = subscribers.iter_mut().map(|subscriber| subscriber.told_of(&all));
+    tokio::join!(burst, futures_util::future::join_all(told));
     node.stop().await;
 }
 

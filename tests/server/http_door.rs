@@ -215,11 +215,11 @@ async fn what_is_no_request_is_refused_in_words() {
             400,
             "%22",
         ),
-        ("nonsense\r\n\r\n".to_owned(), 400, "no HTTP request"),
+        ("nonsense\r\n\r\n".to_owned(), 400, "not an HTTP request"),
         (
             format!("GET {CONFIGS} HTTP/1.1\r\nhost x\r\n\r\n"),
             400,
-            "no HTTP request",
+            "not an HTTP request",
         ),
         (
             format!("GET /{} HTTP/1.1\r\nhost: x\r\n\r\n", "a".repeat(70_000)),

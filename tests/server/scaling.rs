@@ -100,7 +100,7 @@ async fn a_dead_node_is_removed_and_comes_back_wiped() {
 
     cluster.done(ClusterAction::Remove { id: 3 }).await;
     let again = cluster.refused(ClusterAction::Remove { id: 3 }).await;
-    assert!(again.contains("no member"), "{again}");
+    assert!(again.contains("not a member"), "{again}");
     let back = wiped.try_start().await.expect("it joins after the removal");
     cluster.add(back);
     cluster.has_voters(&[1, 2, 3]).await;

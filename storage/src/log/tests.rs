@@ -1,3 +1,5 @@
+//! The log in fjall: its memory, and its content through cuts and reopening.
+
 use std::collections::BTreeMap;
 
 use raft::EntryKind;

@@ -293,6 +293,6 @@ fn a_zip_file_goes_out_and_comes_in() {
     let done = report(folder, &["import", "zip", "all.zip", "-n", "dev"]);
     assert_eq!(with(&done, "created"), ["config dev/g/a.yaml", "namespace dev"]);
     let told = String::from_utf8(try_run(folder, &["import", "zip", "a.yaml"]).stderr).expect("text");
-    assert!(told.contains("no readable zip file"), "{told}");
+    assert!(told.contains("not a readable zip file"), "{told}");
     node.stop();
 }

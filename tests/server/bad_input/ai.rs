@@ -272,7 +272,7 @@ fn of_prompts() -> Routes {
         case(
             "promptKey=a&template=x&targetVersion=1",
             400,
-            "no semantic version",
+            "not a semantic version",
         ),
     ];
     draft.push(case(long, 400, "promptKey must have"));

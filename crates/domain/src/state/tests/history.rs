@@ -306,7 +306,7 @@ fn no_more_history_is_chosen_than_frees_the_wanted_space() {
     let mut dice = super::support::Random(7);
     for day in 0..6 {
         let text: String = (0..5_000).map(|_| format!("{:016x}", dice.next())).collect();
-        let _outcome = run(&mut node, &mut log, put_keeping(&text, day * DAY_MS, 100));
+        let _outcome = run(&mut node, &mut log, put("d", &text, day * DAY_MS));
     }
     node.state().sync().expect("synced");
     // The first row has no content of its own, and each later one has 80,000 bytes.
