@@ -80,6 +80,9 @@ pub(crate) fn step_for(error: &io::Error) -> &'static str {
             "check that all files of the data folder belong to the server's user (`chown -R`), and that its volume is not \
              read-only"
         }
+        Some(Errno::NOTDIR | Errno::EXIST) => {
+            "check that the folder exists or can be made, and that no file has its name"
+        }
         _ => CHECK_DISK,
     }
 }

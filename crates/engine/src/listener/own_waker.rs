@@ -10,7 +10,7 @@ use std::task::{Wake, Waker};
 
 /// The task runs.
 const RUNS: u8 = 1;
-/// The task was woken since [`Self::clear_wakeups`].
+/// The task was woken since [`OwnWaker::clear_wakeups`].
 const WOKEN: u8 = 2;
 
 /// See the module.
