@@ -151,6 +151,13 @@ impl SmallVolume {
         Ok(Self { path })
     }
 
+    /// Makes the volume larger by this size, as an operator would.
+    pub fn grow(&self, bytes: u64) -> anyhow::Result<()> {
+        let stat = statvfs(&self.path)?;
+        let options = format!("remount,size={}", stat.f_blocks * stat.f_frsize + bytes);
+        call(Command::new("mount").args(["-o", &options]).arg(&self.path))
+    }
+
     /// Mount point.
     #[must_use]
     pub fn path(&self) -> &Path {

@@ -108,6 +108,18 @@ async fn fill_and_empty(
         anyhow::ensure!(nodes[0].runs(), "the node has ended: {}", nodes[0].said());
         fitted.push(count);
     }
+    // History is only given up for writes. If it leaves no room for a snapshot, the node must say so, and go on with more.
+    if nodes[0]
+        .said()
+        .contains("no snapshot of the state could be written")
+    {
+        let said = nodes[0].said();
+        anyhow::ensure!(
+            said.contains("make room on the volume"),
+            "the cause is not named: {said}"
+        );
+        volume.grow(1 << 30)?;
+    }
     nodes[1].wait_until_it_writes(HEAL_PATIENCE).await?;
     anyhow::ensure!(nodes[1].runs(), "the second node has ended: {}", nodes[1].said());
     Ok(fitted)
