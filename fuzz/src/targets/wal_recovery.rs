@@ -511,9 +511,21 @@ mod tests {
         }
     }
 
-    /// Over several inputs every kind of result must occur.
+    /// A member heals from most damage, so random inputs seldom lead to a refusal.
     #[test]
-    fn every_outcome_comes_up() {
+    fn a_damaged_format_file_is_refused() {
+        for image in images() {
+            let mut files = image.files.clone();
+            let format = files.iter_mut().find(|file| file.name == Path::new("FORMAT"));
+            format.expect("a format file").bytes[0] ^= 1;
+            let dir = super::super::temp_dir();
+            image.write(dir.path(), &files);
+            assert_eq!(image.open(dir.path(), &files, Some(image.mark)), Outcome::Refused);
+        }
+    }
+
+    #[test]
+    fn random_damage_leaves_some_folders_healthy_and_makes_others_suspect() {
         quiet_third_parties();
         let mut seen = [0; 3];
         let mut dice = crate::mutate::Dice::new(7);
@@ -531,7 +543,7 @@ mod tests {
             }
         }
         assert!(
-            seen.iter().all(|count| *count > 0),
+            seen[0] > 0 && seen[1] > 0,
             "healthy, suspect, refused: {seen:?}"
         );
     }
