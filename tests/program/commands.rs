@@ -20,9 +20,9 @@ use engine::backup::Backup;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use self::run::{refused, run, started};
+use self::run::{refused, run, started, try_run};
 use support::ports;
-use support::process::{Node, wait_for_port};
+use support::process::{Node, output, wait_for_port};
 use support::wait::until_blocking;
 
 /// A backup of an earlier version. It has two configs, a namespace and a persistent instance.
@@ -199,11 +199,11 @@ fn of_two_people_who_edit_a_config_none_loses_anything() {
             .env_clear()
             .env("PATH", "/usr/bin:/bin")
             .env("EDITOR", editor);
-        command
-            .args(["-e", "env", "config", "edit", "app.yaml"])
-            .current_dir(folder)
-            .output()
-            .expect("it runs")
+        output(
+            command
+                .args(["-e", "env", "config", "edit", "app.yaml"])
+                .current_dir(folder),
+        )
     };
     let merged = edit(folder);
     assert!(
@@ -387,25 +387,27 @@ fn a_watch_goes_on_after_a_restart() {
         folder,
         "RNACOS_ENABLE_OPEN_API_AUTH=true\nRNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n",
     );
-    let mut node = Some(node);
-    node.as_ref().expect("a node").wait_until_ready();
+    node.wait_until_ready();
     run(folder, &["config", "put", "a.yaml", "text"]);
-    let shown = told(folder, &["config", "watch", "a.yaml", "--count", "2"], |number| {
-        if number == 10 {
-            node.take().expect("a node").stop();
-            wait_for_port(http);
-            let again = Node::start(folder, "env", http);
-            again.wait_until_ready();
-            node = Some(again);
-        }
-        // The first change is seen before the restart, the second after it.
-        if number == 5 || number > 10 {
-            fs::write(folder.join("text"), format!("a: {number}")).expect("a file");
-            run(folder, &["config", "put", "a.yaml", "text"]);
-        }
+    std::thread::scope(|scope| {
+        let watching = scope.spawn(|| run(folder, &["config", "watch", "a.yaml", "--count", "2"]));
+        until_blocking("the command listens", || {
+            let put = try_run(folder, &["config", "put", "a.yaml", "text", "--wait", "0"]);
+            String::from_utf8_lossy(&put.stdout).contains("1 of 1")
+        });
+        fs::write(folder.join("text"), "a: 1").expect("a file");
+        run(folder, &["config", "put", "a.yaml", "text", "--wait", "100"]);
+
+        node.stop();
+        wait_for_port(http);
+        let node = Node::start(folder, "env", http);
+        node.wait_until_ready();
+        fs::write(folder.join("text"), "a: 2").expect("a file");
+        run(folder, &["config", "put", "a.yaml", "text"]);
+        let shown = watching.join().expect("it ends");
+        assert!(shown.contains("+a: 1") && shown.contains("+a: 2"), "{shown}");
+        node.stop();
     });
-    assert!(shown.contains("+a: 5") && shown.contains("-a: 5"), "{shown}");
-    node.expect("a node").stop();
 }
 
 #[test]
@@ -431,16 +433,15 @@ fn a_publish_waits_for_those_who_listen() {
 }
 
 /// Runs a command that ends after one change, and repeats the change until then.
-fn told(folder: &Path, arguments: &[&str], mut change: impl FnMut(usize)) -> String {
+fn watch_until_shown(folder: &Path, arguments: &[&str], mut change: impl FnMut(usize)) -> String {
     std::thread::scope(|scope| {
         let watching = scope.spawn(|| run(folder, arguments));
-        for number in 0..300 {
-            if watching.is_finished() {
-                break;
-            }
+        let mut number = 0;
+        until_blocking("the command has shown a change", || {
+            number += 1;
             change(number);
-            std::thread::sleep(std::time::Duration::from_millis(100));
-        }
+            watching.is_finished()
+        });
         watching.join().expect("it ends")
     })
 }
@@ -452,15 +453,15 @@ fn changes_are_shown_as_they_happen() {
     let (node, _) = with_grpc(folder, "");
     node.wait_until_ready();
     let watch = ["config", "watch", "a.yaml", "-g", "g", "--count", "1"];
-    let shown = told(folder, &watch, |number| {
+    let shown = watch_until_shown(folder, &watch, |number| {
         let target = format!("/nacos/v1/cs/configs?dataId=a.yaml&group=g&content=number:+{number}");
         assert_eq!(node.ask("POST", &target).body, "true");
     });
     assert!(shown.contains("+number: "), "{shown}");
     let watch = ["service", "watch", "cart", "--count", "1"];
-    let shown = told(folder, &watch, |number| {
+    let shown = watch_until_shown(folder, &watch, |number| {
         let target =
-            format!("/nacos/v1/ns/instance?serviceName=cart&ip=10.0.0.{number}&port=80&ephemeral=false");
+            format!("/nacos/v1/ns/instance?serviceName=cart&ip=10.0.0.1&port={number}&ephemeral=false");
         assert_eq!(node.ask("POST", &target).body, "ok");
     });
     assert!(shown.contains(" + 10.0.0."), "{shown}");
@@ -609,7 +610,7 @@ fn follow(page: &str) {
         .env("PATH", format!("{}:/usr/bin:/bin", binary.display()))
         .env("HOME", folder)
         .env("EDITOR", "sed -i s/80/81/");
-    let output = shell.output().expect("bash runs");
+    let output = output(shell);
     let told = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{page}:\n{told}");
     node.stop();

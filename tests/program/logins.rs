@@ -9,7 +9,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use support::ports;
-use support::process::Node;
+use support::process::{Node, output_of};
 use support::wait::until_blocking;
 
 const ADMINISTRATOR: &str = "username=nacos&password=Str0ng-and-long-1";
@@ -106,7 +106,7 @@ fn run(folder: &Path, arguments: &[&str], input: &str) -> String {
         .expect("a pipe")
         .write_all(input.as_bytes())
         .expect("it reads");
-    let output = running.wait_with_output().expect("it ends");
+    let output = output_of(running);
     let told = [output.stdout, output.stderr]
         .map(|text| String::from_utf8(text).expect("text"))
         .concat();

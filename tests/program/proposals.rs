@@ -5,6 +5,7 @@ use std::process::{Command, Output, Stdio};
 use serde_json::{Value, json};
 use support::accounts::{guarded, post, token, user};
 use support::door::Door;
+use support::process::{output, output_of};
 
 const PROPOSALS: &str = "/nacos/v3/console/rnacos/proposals";
 const CONFIGS: &str = "/nacos/v1/cs/configs";
@@ -70,11 +71,7 @@ impl Site {
     /// Runs `rnacos config …` as a script does.
     fn try_run(&self, token: &str, arguments: &str) -> Output {
         let mut command = self.command(env!("CARGO_BIN_EXE_rnacos"), token);
-        command
-            .arg("config")
-            .args(arguments.split(' '))
-            .stdin(Stdio::null());
-        command.output().expect("it runs")
+        output(command.arg("config").args(arguments.split(' ')))
     }
 
     #[track_caller]
@@ -161,7 +158,7 @@ async fn a_terminal_shows_the_proposal_and_asks() {
             .expect("it runs");
         let mut input = child.stdin.take().expect("a pipe");
         input.write_all(answer.as_bytes()).expect("written");
-        let shown = child.wait_with_output().expect("it ends").stdout;
+        let shown = output_of(child).stdout;
         let shown = String::from_utf8_lossy(&shown);
         assert!(shown.contains("+second"), "{shown}");
         assert_eq!(site.live(), live);

@@ -16,7 +16,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::upgrades::{has_all, program, start};
-use support::process::{FIXTURES, Node, unpack, wait_for_port};
+use support::process::{FIXTURES, Node, output, unpack, wait_for_port};
 use support::wait::until_blocking;
 
 /// The commits that are in use, oldest first.
@@ -67,10 +67,7 @@ fn the_backup_of_level_3_is_restored_whole() {
     let folder = unpacked.path().join("one");
     fs::remove_dir_all(folder.join("db1")).expect("the folder of the node");
     let (mut restore, _) = program(&folder, &[]);
-    let restored = restore
-        .args(["restore", "level-3.backup"])
-        .output()
-        .expect("it runs");
+    let restored = output(restore.args(["restore", "level-3.backup"]));
     assert!(restored.status.success(), "{restored:?}");
     // A restored cluster does nothing by itself: its webhooks are off, and its proposals have lost their times.
     let file = folder.join("answers.json");
@@ -101,7 +98,7 @@ fn words(value: &Value) -> impl Iterator<Item = &str> {
 fn every_setting_and_flag_of_each_release_is_there() {
     let help = |arguments: &[&str]| {
         let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
-        program.args(arguments).arg("--help").output().expect("it runs")
+        output(program.args(arguments).arg("--help"))
     };
     let all = String::from_utf8(help(&[]).stdout).expect("text");
     let surfaces: Vec<Value> = surfaces().collect();

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use support::ports;
-use support::process::Node;
+use support::process::{Node, output};
 use support::wait::until_blocking;
 use tempfile::TempDir;
 
@@ -44,10 +44,7 @@ fn printed(output: &Output) -> String {
 
 #[track_caller]
 fn run(folder: &Path, arguments: &str) -> String {
-    let output = command(folder)
-        .args(arguments.split(' '))
-        .output()
-        .expect("it runs");
+    let output = output(command(folder).args(arguments.split(' ')));
     assert!(output.status.success(), "{arguments}: {}", printed(&output));
     printed(&output)
 }
@@ -135,21 +132,19 @@ fn errors_and_help_do_not_repeat_a_login() {
             format!("config get a --url {url}"),
             format!("--http-proxy {url} --oidc-issuer {url} --ldap-url {url} --print-settings"),
         ] {
-            let output = command(folder.path())
-                .args(arguments.split(' '))
-                .output()
-                .expect("it runs");
+            let output = output(command(folder.path()).args(arguments.split(' ')));
             let said = printed(&output);
             assert!(
                 !output.status.success() && !said.contains(IN_URL),
                 "{arguments}: {said}"
             );
         }
-        let help = command(folder.path())
-            .env("RNACOS_URL", &url)
-            .args(["config", "get", "--help"])
-            .output();
-        let help = printed(&help.expect("it runs"));
+        let help = output(
+            command(folder.path())
+                .env("RNACOS_URL", &url)
+                .args(["config", "get", "--help"]),
+        );
+        let help = printed(&help);
         assert!(help.contains("RNACOS_URL") && !help.contains(IN_URL), "{help}");
     }
 }

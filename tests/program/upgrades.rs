@@ -9,7 +9,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use support::ports;
-use support::process::{Node, unpack, wait_for_port};
+use support::process::{Node, output, unpack, wait_for_port};
 
 const RELEASE: &str = "3f045f5";
 
@@ -38,7 +38,7 @@ pub(crate) fn start(folder: &Path, environment: &[(&str, &str)]) -> Node {
 
 /// Starts a server that must refuse to run. Returns the reason.
 fn refused(folder: &Path, environment: &[(&str, &str)]) -> String {
-    let output = program(folder, environment).0.output().expect("it runs");
+    let output = output(&mut program(folder, environment).0);
     assert!(!output.status.success(), "it must not start");
     String::from_utf8(output.stderr).expect("text")
 }
@@ -171,7 +171,7 @@ fn a_password_that_was_stored_with_quotes_keeps_them() {
     let command = command
         .env("RNACOS_USER", "\"nacos\"")
         .env("RNACOS_PASSWORD", "\"Long-enough-1\"");
-    assert!(command.status().expect("it runs").success());
+    assert!(output(command).status.success());
     node.stop();
     assert!(log(&folder).contains("the password of nacos begins and ends with a quote"));
 }
@@ -205,7 +205,7 @@ fn variables_of_nacos_that_ask_for_logins_stop_only_new_clusters() {
         let status = status
             .env_clear()
             .args(["-e", "env1", "cluster", "status", "--at", &address]);
-        let status = status.current_dir(&folder).output().expect("it runs").stdout;
+        let status = output(status.current_dir(&folder)).stdout;
         let status = String::from_utf8(status).expect("text");
         assert!(status.contains(sentence), "{status}");
         node.stop();

@@ -318,7 +318,7 @@ async fn command(door: &Door, folder: &str, token: Option<&str>, arguments: &[&s
             .env("RNACOS_TOKEN", token)
             .env("RNACOS_URL", format!("http://{address}"));
     }
-    let output = tokio::task::block_in_place(|| command.output()).expect("it runs");
+    let output = tokio::task::block_in_place(|| support::process::output(&mut command));
     String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
 }
 

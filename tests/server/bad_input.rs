@@ -24,6 +24,7 @@ use tokio::net::TcpStream;
 
 use self::cases::{CONTENT_MAX, Row, rows};
 use support::door::{Answer, Door, read_answer};
+use support::wait::within;
 
 const FORM: &str = "application/x-www-form-urlencoded";
 
@@ -110,7 +111,7 @@ async fn send(door: &Door, request: &[u8]) -> Answer {
     if answer.header("connection") == Some("close") {
         let mut rest = Vec::new();
         // A reset is acceptable: it happens if the client was still sending data that the server no longer reads.
-        drop(socket.read_to_end(&mut rest).await);
+        drop(within("the connection ends", socket.read_to_end(&mut rest)).await);
         assert!(rest.is_empty(), "something follows {answer:?}");
     } else {
         let next = "GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\n\r\n";

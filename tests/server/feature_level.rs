@@ -11,7 +11,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use support::cluster::{Cluster, Node};
-use support::wait::until;
+use support::wait::{until, within};
 
 const OLD: u32 = FEATURE_LEVEL_MAX - 1;
 const NEW: u32 = FEATURE_LEVEL_MAX;
@@ -29,7 +29,9 @@ async fn level(http: SocketAddr) -> u32 {
     let request = "GET /metrics HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
     socket.write_all(request.as_bytes()).await.expect("it takes it");
     let mut page = String::new();
-    socket.read_to_string(&mut page).await.expect("an answer");
+    within("an answer", socket.read_to_string(&mut page))
+        .await
+        .expect("an answer");
     let line = page
         .lines()
         .find_map(|line| line.strip_prefix("rnacos_feature_level "));

@@ -446,6 +446,7 @@ async fn who_reads_a_large_list_slowly_is_sent_it_once() {
     publisher.ask(&batch("shop", &all[1..])).await;
     slow.ask(&subscribe("shop", "")).await;
     publisher.ask(&batch("shop", &all)).await;
+    // The client stays silent for longer than the server waits for an acknowledgement.
     tokio::time::sleep(WITHOUT_READING).await;
     assert_eq!(ports(&slow.told().await).len(), all.len());
     let again = tokio::time::timeout(WITHOUT_READING / 4, slow.told()).await;

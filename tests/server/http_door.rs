@@ -7,6 +7,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use support::door::{Door, read_answer};
+use support::wait::within;
 
 const CONFIGS: &str = "/nacos/v1/cs/configs";
 
@@ -309,7 +310,7 @@ async fn bodies_come_whole_in_pieces_and_in_chunks_and_requests_may_be_pipelined
         .unwrap();
     let mut bytes = Vec::new();
     while !bytes.ends_with(b"\r\n\r\n2") {
-        assert!(socket.read_buf(&mut bytes).await.unwrap() > 0);
+        assert!(within("an answer", socket.read_buf(&mut bytes)).await.unwrap() > 0);
     }
     let text = String::from_utf8_lossy(&bytes);
     let bodies: Vec<_> = text
@@ -435,7 +436,8 @@ async fn a_stop_closes_idle_connections_and_lets_requests_end() {
     assert_eq!(read_answer(&mut idle).await.status, 200);
     let address = door.address();
     door.close().await;
-    assert_eq!(idle.read(&mut [0; 1]).await.unwrap_or(0), 0, "closed");
+    let read = within("the connection ends", idle.read(&mut [0; 1])).await;
+    assert_eq!(read.unwrap_or(0), 0, "closed");
     assert!(TcpStream::connect(address).await.is_err(), "nobody listens");
 }
 

@@ -18,7 +18,7 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use support::certificates::{Authority, Files, Order};
 use support::door::Door;
-use support::wait::until;
+use support::wait::{until, within};
 
 fn fixture(name: &str) -> PathBuf {
     [env!("CARGO_MANIFEST_DIR"), "tests/fixtures/tls", name]
@@ -36,7 +36,7 @@ async fn ask(door: &Door, own: Option<&str>) -> io::Result<String> {
     let request = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
     stream.write_all(request).await?;
     let mut answer = vec![0; 15];
-    stream.read_exact(&mut answer).await?;
+    within("an answer", stream.read_exact(&mut answer)).await?;
     Ok(String::from_utf8_lossy(&answer).into_owned())
 }
 
@@ -226,7 +226,7 @@ async fn live(open: &mut TlsStream<TcpStream>) {
         .expect("the connection is still open");
     let mut answer = Vec::new();
     while !answer.ends_with(b"\r\n\r\nOK") {
-        answer.push(open.read_u8().await.expect("an answer"));
+        answer.push(within("an answer", open.read_u8()).await.expect("an answer"));
     }
     assert!(answer.starts_with(b"HTTP/1.1 200 OK"));
 }

@@ -9,13 +9,15 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use support::cluster::Cluster;
-use support::wait::until;
+use support::wait::{until, within};
 
 async fn exchange(http: SocketAddr, request: &str) -> String {
     let mut socket = TcpStream::connect(http).await.expect("a connection");
     socket.write_all(request.as_bytes()).await.expect("it takes it");
     let mut answer = String::new();
-    socket.read_to_string(&mut answer).await.expect("an answer");
+    within("an answer", socket.read_to_string(&mut answer))
+        .await
+        .expect("an answer");
     answer
 }
 

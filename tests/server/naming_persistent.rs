@@ -10,7 +10,7 @@ use domain::state::{Command, NamingCommand, Outcome};
 use engine::clock;
 use engine::settings::Settings;
 use rnacos::server::Server;
-use support::wait::{PATIENCE, until};
+use support::wait::{PATIENCE, until, within};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -64,7 +64,9 @@ async fn list_of(http: SocketAddr, name: &str) -> Option<Vec<(u64, f64, bool)>> 
     );
     socket.write_all(request.as_bytes()).await.expect("it takes it");
     let mut answer = String::new();
-    socket.read_to_string(&mut answer).await.expect("an answer");
+    within("an answer", socket.read_to_string(&mut answer))
+        .await
+        .expect("an answer");
     let (head, body) = answer.split_once("\r\n\r\n").expect("a head");
     if !head.starts_with("HTTP/1.1 200") {
         return None;

@@ -316,8 +316,8 @@ async fn command(arguments: &[&str]) -> (i32, String, String) {
         .args(arguments)
         .env_clear()
         .current_dir(std::env::temp_dir());
-    let output = tokio::task::spawn_blocking(move || command.output()).await;
-    let output = output.expect("a thread").expect("the binary runs");
+    let output = tokio::task::spawn_blocking(move || support::process::output(&mut command)).await;
+    let output = output.expect("a thread");
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("text");
     (
         output.status.code().unwrap_or(-1),

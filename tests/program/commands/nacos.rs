@@ -40,7 +40,7 @@ impl User<'_> {
             .env("TMPDIR", self.folder)
             .args(arguments)
             .args(["--url", self.url]);
-        command.current_dir(self.folder).output().expect("it runs")
+        support::process::output(command.current_dir(self.folder))
     }
 
     fn run(&self, arguments: &[&str]) -> String {

@@ -45,7 +45,7 @@ fn a_reader_that_stops_is_no_failure() {
             let mut command = Command::new(env!("CARGO_BIN_EXE_rnacos"));
             let command = command.env_clear().args(["-e", "env"]).args(arguments.split(' '));
             let command = command.current_dir(folder.path()).stdin(Stdio::null());
-            command.stdout(out).stderr(errors).output().expect("it runs")
+            support::process::output_of(command.stdout(out).stderr(errors).spawn().expect("it runs"))
         };
         // Each is run twice. The second time some refuse, such as `user add`.
         let output = run(unread().into(), Stdio::piped());

@@ -5,7 +5,7 @@ use std::process::{Command, Output};
 
 use tempfile::TempDir;
 
-use support::process::Node;
+use support::process::{Node, output};
 
 /// Runs `rnacos` in the folder of a node, like its operator.
 pub(crate) fn try_run(folder: &Path, arguments: &[&str]) -> Output {
@@ -15,7 +15,7 @@ pub(crate) fn try_run(folder: &Path, arguments: &[&str]) -> Output {
         .env("PATH", "/usr/bin:/bin")
         .args(["-e", "env"])
         .args(arguments);
-    command.current_dir(folder).output().expect("it runs")
+    output(command.current_dir(folder))
 }
 
 pub(crate) fn run(folder: &Path, arguments: &[&str]) -> String {

@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, TcpListener};
 use tempfile::TempDir;
 
 use super::run::{refused, run};
-use super::told;
+use super::watch_until_shown;
 use support::certificates::{Authority, Files, Order};
 use support::ports;
 use support::process::Node;
@@ -61,7 +61,7 @@ fn the_command_line_shows_its_certificate() {
     // Changes come over gRPC.
     let server = &with(&["--cert-file", "both.pem"])[2..];
     let watch = [&["config", "watch", "a.yaml", "-g", "g", "--count", "1"], server].concat();
-    let shown = told(folder, &watch, |number| {
+    let shown = watch_until_shown(folder, &watch, |number| {
         let target = format!("/nacos/v1/cs/configs?dataId=a.yaml&group=g&content=number:+{number}");
         assert_eq!(node.ask("POST", &target).body, "true");
     });

@@ -3,9 +3,10 @@
 //! `newest.json` has a request and its expected answer in each line. Only what the line contains is compared. In it, `~`
 //! at the beginning of a text means that the answer contains the rest, and null that there is no such field.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::Value;
+use support::wait::at_most;
 
 use super::replay::{Answer, Body, Case, Pass};
 
@@ -18,16 +19,18 @@ pub(crate) async fn differences(list: &str, pass: &mut Pass) -> Vec<String> {
     let cases = lists[list].as_array().expect("a list of cases");
     let mut found = Vec::new();
     for case in cases.iter().cloned().map(Case) {
-        let started = Instant::now();
-        let difference = loop {
-            let answer = pass.send(&case, |_| true).await;
-            let difference = difference(&case.0, &answer);
-            if difference.is_none() || case.0["until"] != true || started.elapsed() > SOON {
-                break difference;
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
+        let limit = if case.0["until"] == true {
+            SOON
+        } else {
+            Duration::ZERO
         };
-        found.extend(difference.map(|difference| format!("{}: {difference}", case.name())));
+        let compared = at_most(limit, async || {
+            let answer = pass.send(&case, |_| true).await;
+            difference(&case.0, &answer).map_or(Ok(()), Err)
+        });
+        if let Err(difference) = compared.await {
+            found.push(format!("{}: {difference}", case.name()));
+        }
     }
     found
 }

@@ -10,7 +10,7 @@ use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
-use support::wait::until;
+use support::wait::{at_most, until};
 use tokio::net::TcpStream;
 
 /// A case of `cases_base.json` or another suite.
@@ -23,7 +23,7 @@ impl Case {
         self.0["name"].as_str().unwrap_or_default()
     }
 
-    /// Its group.
+    /// Group of cases to which this one belongs.
     pub(crate) fn group(&self) -> &str {
         self.0["group"].as_str().unwrap_or_default()
     }
@@ -141,15 +141,13 @@ impl Pass {
         } else {
             Duration::ZERO
         };
-        let started = Instant::now();
-        loop {
+        let (Ok(answer) | Err(answer)) = at_most(settle, async || {
             let answer = self.send_once(case).await;
-            if good(&answer) || started.elapsed() >= settle {
-                self.save(case, &answer);
-                return answer;
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+            if good(&answer) { Ok(answer) } else { Err(answer) }
+        })
+        .await;
+        self.save(case, &answer);
+        answer
     }
 
     async fn send_once(&self, case: &Case) -> Answer {
@@ -160,6 +158,7 @@ impl Pass {
         });
         let beside = async {
             if let Some((after, request)) = background {
+                // The delay is part of the recorded case, whose answer says how long the main request has waited.
                 tokio::time::sleep(Duration::from_secs_f64(after)).await;
                 drop(exchange(self.address, request).await);
             }

@@ -60,7 +60,9 @@ async fn readiness(address: SocketAddr, program: &str) -> u16 {
     );
     socket.write_all(request.as_bytes()).await.expect("it is sent");
     let mut answer = String::new();
-    socket.read_to_string(&mut answer).await.expect("an answer");
+    within("an answer", socket.read_to_string(&mut answer))
+        .await
+        .expect("an answer");
     let status = answer.split_whitespace().nth(1).expect("a status");
     status.parse().expect("a number")
 }

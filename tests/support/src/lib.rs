@@ -5,7 +5,7 @@
 //! | a server in its own process, and HTTP requests | [`door`]; with logins, [`accounts`] |
 //! | clients that act like SDKs over gRPC | [`grpc_node`]; single frames, [`grpc_client`] |
 //! | a cluster in its own process | [`cluster`] |
-//! | the program `rnacos` as a child process | [`process`] |
+//! | the program `rnacos` as a child process: a server or a command | [`process`] |
 //! | an LDAP directory or an identity provider | [`directory`], [`provider`] |
 //! | to wait for something | [`wait`] |
 

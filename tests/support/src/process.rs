@@ -7,7 +7,8 @@ use std::fs::File;
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, Output, Stdio};
+use std::sync::mpsc;
 
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
@@ -34,6 +35,26 @@ pub fn program() -> PathBuf {
             .with_file_name("../rnacos")
     };
     std::env::var_os("CARGO_BIN_EXE_rnacos").map_or_else(beside, PathBuf::from)
+}
+
+/// Runs a command without input, and returns what it has printed. See [`output_of`] for the time limit.
+#[track_caller]
+pub fn output(command: &mut Command) -> Output {
+    let command = command.stdin(Stdio::null()).stdout(Stdio::piped());
+    output_of(command.stderr(Stdio::piped()).spawn().expect("it starts"))
+}
+
+/// Waits until a process ends. If that takes longer than [`PATIENCE`], it is killed and the test fails.
+#[track_caller]
+pub fn output_of(process: Child) -> Output {
+    let id = Pid::from_child(&process);
+    let (ended, end) = mpsc::channel();
+    std::thread::spawn(move || ended.send(process.wait_with_output()));
+    let Ok(output) = end.recv_timeout(PATIENCE) else {
+        let killed = kill_process(id, Signal::KILL);
+        panic!("not within {PATIENCE:?}: the command ends; killed: {killed:?}");
+    };
+    output.expect("its output")
 }
 
 pub struct Node {

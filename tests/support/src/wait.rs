@@ -72,6 +72,19 @@ pub async fn until<C: Check>(what: &str, mut check: impl AsyncFnMut() -> C) -> C
     }
 }
 
+/// Repeats `check` until it succeeds or `limit` has passed, and returns its last result. For tests that collect their
+/// failures and go on.
+pub async fn at_most<T, E>(limit: Duration, mut check: impl AsyncFnMut() -> Result<T, E>) -> Result<T, E> {
+    let begun = Instant::now();
+    loop {
+        let result = within("the end of a check", check()).await;
+        if result.is_ok() || begun.elapsed() >= limit {
+            return result;
+        }
+        tokio::time::sleep(POLL).await;
+    }
+}
+
 /// [`until`] for tests without a runtime.
 #[track_caller]
 pub fn until_blocking<C: Check>(what: &str, mut check: impl FnMut() -> C) -> C::Found {
