@@ -839,7 +839,7 @@ fn nodes_agree_whatever_happens_on_the_way() {
 }
 
 /// Seeds that found bugs which most seeds miss. They are tried first, because a search takes minutes.
-const FIRST_SEEDS: [u64; 3] = [251, 14, 19];
+const FIRST_SEEDS: [u64; 6] = [251, 14, 19, 8, 7, 0];
 
 #[test]
 fn mistakes_made_on_purpose_are_found() {
