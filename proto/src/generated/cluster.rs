@@ -12,10 +12,10 @@ pub struct Hello {
     /// 32 random bytes of the caller.
     #[prost(bytes = "bytes", tag = "3")]
     pub nonce: ::prost::bytes::Bytes,
-    /// Who calls. A joiner has no cluster id yet, an operator none of it.
+    /// Identity of the caller. A joiner has no cluster id yet, and an operator has no identity.
     #[prost(message, optional, tag = "4")]
     pub caller: ::core::option::Option<Identity>,
-    /// Whom it means to reach: 0 and empty mean "whoever answers".
+    /// The node that the caller means to reach; 0 and empty stand for any node.
     #[prost(bytes = "bytes", tag = "5")]
     pub target_cluster_id: ::prost::bytes::Bytes,
     #[prost(uint64, tag = "6")]
@@ -28,7 +28,7 @@ pub struct Hello {
     #[prost(fixed64, tag = "9")]
     pub target_process: u64,
 }
-/// A node, one life of it.
+/// A node, with its incarnation and its present start.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Identity {
     /// 16 bytes, or empty before the node belongs to a cluster.
@@ -40,10 +40,10 @@ pub struct Identity {
     pub incarnation: u64,
     #[prost(uint64, tag = "4")]
     pub boot: u64,
-    /// Newest feature level of the replicated state that its binary supports.
+    /// Newest feature level of the replicated state that the node's binary supports.
     #[prost(uint32, tag = "5")]
     pub feature_level: u32,
-    /// host:port of its own peer door.
+    /// Address at which other nodes reach this one, as host:port.
     #[prost(string, tag = "6")]
     pub address: ::prost::alloc::string::String,
     /// Version of the binary, for people.
@@ -86,7 +86,7 @@ pub struct Refused {
     /// Numbers in docs/peer-protocol.md.
     #[prost(uint32, tag = "1")]
     pub reason: u32,
-    /// Who answered, where that tells the operator what to change.
+    /// Identity of the node that refused, if that tells the operator what to change.
     #[prost(message, optional, tag = "2")]
     pub door: ::core::option::Option<Identity>,
     #[prost(uint32, tag = "3")]
@@ -226,7 +226,7 @@ pub struct Heartbeat {
     /// The last entry that the receiver has acknowledged in this term; absent when there is none. Term 0: not known.
     #[prost(message, optional, tag = "3")]
     pub held: ::core::option::Option<EntryId>,
-    /// Which life of the receiver's node id has acknowledged it.
+    /// Incarnation of the receiver that has acknowledged `held`.
     #[prost(fixed64, tag = "4")]
     pub held_incarnation: u64,
     /// Every member has the log up to this index. 0: not known.
@@ -444,7 +444,7 @@ pub mod call_reply {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Done {
-    /// Where the change stands in the log; absent when nothing had to change.
+    /// Log entry of the change; absent if nothing had to change.
     #[prost(message, optional, tag = "1")]
     pub at: ::core::option::Option<EntryId>,
     #[prost(bytes = "bytes", tag = "2")]
@@ -539,18 +539,18 @@ pub struct Conflict {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Divergence {
-    /// A member whose data differ from those of these.
+    /// A member whose data differ from those of the members in `from`.
     #[prost(uint64, tag = "1")]
     pub node: u64,
     #[prost(uint64, repeated, tag = "2")]
     pub from: ::prost::alloc::vec::Vec<u64>,
-    /// They are a majority of the voters, or hold what one holds.
+    /// The members in `from` are a majority of the voters, or hold the data of a majority.
     #[prost(bool, tag = "3")]
     pub from_majority: bool,
-    /// First log entry after which they are known to differ.
+    /// First log entry after which the data are known to differ.
     #[prost(uint64, tag = "4")]
     pub since: u64,
-    /// Last one after which they are known to have been equal; 0: none.
+    /// Last log entry after which the data are known to have been equal; 0: none.
     #[prost(uint64, tag = "5")]
     pub equal: u64,
 }

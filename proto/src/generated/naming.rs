@@ -44,7 +44,7 @@ pub struct Delta {
     pub port: u32,
     #[prost(string, tag = "3")]
     pub cluster: ::prost::alloc::string::String,
-    /// Id of the connection that keeps it alive; empty: beats do.
+    /// Id of the connection that keeps the instance alive; empty: heartbeats do.
     #[prost(string, tag = "4")]
     pub connection: ::prost::alloc::string::String,
     #[prost(uint64, tag = "5")]
@@ -136,10 +136,10 @@ pub struct Hello {
     pub knows_origin: ::core::option::Option<Origin>,
     #[prost(uint64, tag = "3")]
     pub knows_revision: u64,
-    /// It cannot tell what there is: it asks others, or waits for its clients.
+    /// The sender does not know all instances: it still asks other nodes, or waits for its clients.
     #[prost(bool, tag = "4")]
     pub lacks: bool,
-    /// Its clients bring back what it knew for so long, ms.
+    /// Remaining time for which the sender expects its clients to register again, ms.
     #[prost(uint64, tag = "5")]
     pub awaits_ms: u64,
 }
@@ -158,16 +158,16 @@ pub struct Heard {
     pub origin: ::core::option::Option<Origin>,
     #[prost(uint64, tag = "2")]
     pub known: u64,
-    /// One for each bucket.
+    /// Digest of the records, one number for each bucket.
     #[prost(fixed64, repeated, tag = "3")]
     pub sums: ::prost::alloc::vec::Vec<u64>,
-    /// Nobody hears it, for so long, ms.
+    /// Time for which no node has been connected to the origin, ms; absent while the sender is.
     #[prost(uint64, optional, tag = "4")]
     pub absent_ms: ::core::option::Option<u64>,
-    /// The newest change that is there, if it came before others and is above `known`.
+    /// Revision of the newest known change, if it arrived ahead of others and is above `known`.
     #[prost(uint64, tag = "5")]
     pub newest: u64,
-    /// The sender hears it, and did so long ago, ms.
+    /// Time since the sender last received something from the origin, while they are connected, ms.
     #[prost(uint64, tag = "6")]
     pub silent_ms: u64,
 }
@@ -178,7 +178,7 @@ pub struct Verify {
     /// The sender's logical time, of what it lists and of what clients do.
     #[prost(uint64, tag = "2")]
     pub clock: u64,
-    /// These three as in Hello.
+    /// This field and `awaits_ms` are as in Hello.
     #[prost(bool, tag = "3")]
     pub lacks: bool,
     #[prost(bool, tag = "4")]
@@ -204,7 +204,7 @@ pub struct Ask {
     pub origin: ::core::option::Option<Origin>,
     #[prost(uint32, repeated, tag = "2")]
     pub buckets: ::prost::alloc::vec::Vec<u32>,
-    /// Of one bucket: what stands behind this record.
+    /// For one bucket: only the records after this one.
     #[prost(message, optional, tag = "3")]
     pub after: ::core::option::Option<RecordName>,
 }
@@ -278,13 +278,13 @@ pub mod act {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Deregister {
-    /// If it is not in the cluster, from whatever clusters it is in: the client has named none.
+    /// The client has named no cluster. If the instance is not in the given one, it is removed from all others.
     #[prost(bool, tag = "1")]
     pub anywhere: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Beat {
-    /// Of a full beat.
+    /// The instance, if the heartbeat is a full one.
     #[prost(message, optional, tag = "1")]
     pub full: ::core::option::Option<Instance>,
 }
@@ -292,10 +292,10 @@ pub struct Beat {
 pub struct Done {
     #[prost(enumeration = "Outcome", tag = "1")]
     pub outcome: i32,
-    /// Of BEAT: when the next one is asked for, ms.
+    /// For BEAT: time until the client's next heartbeat, ms.
     #[prost(uint64, tag = "2")]
     pub interval_ms: u64,
-    /// What the node that did it says of the instance now: one change, and whose it is.
+    /// The node that carried out the act. `word` is its newest change of the instance.
     #[prost(message, optional, tag = "3")]
     pub origin: ::core::option::Option<Origin>,
     #[prost(message, optional, tag = "4")]
@@ -306,7 +306,7 @@ pub struct Done {
 pub struct Forward {
     #[prost(uint64, tag = "1")]
     pub id: u64,
-    /// Of an act: the sender's logical time when it was asked, and the highest stamp of the instance that it knows.
+    /// For an act: the sender's logical time when it was asked. `above` is the highest stamp of the instance that it knows.
     #[prost(uint64, tag = "4")]
     pub asked: u64,
     #[prost(uint64, tag = "5")]

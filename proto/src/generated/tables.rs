@@ -9,7 +9,7 @@ pub struct ConfigRow {
     /// UTF-8 text.
     #[prost(bytes = "bytes", tag = "2")]
     pub content: ::prost::bytes::Bytes,
-    /// 16 bytes.
+    /// MD5 of `content`, 16 bytes.
     #[prost(bytes = "bytes", tag = "3")]
     pub md5: ::prost::bytes::Bytes,
     /// Format of the content.
@@ -42,17 +42,17 @@ pub struct ConfigRow {
     /// Opaque to the server.
     #[prost(string, tag = "13")]
     pub encrypted_data_key: ::prost::alloc::string::String,
-    /// Who published last.
+    /// User who published last.
     #[prost(string, tag = "14")]
     pub user: ::prost::alloc::string::String,
-    /// From where.
+    /// Address of the client that published last.
     #[prost(string, tag = "15")]
     pub ip: ::prost::alloc::string::String,
 }
 /// Where a config's history rows are: exactly the sequence numbers oldest..next exist.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HistoryHead {
-    /// The first row there is.
+    /// Number of the oldest row.
     #[prost(uint64, tag = "1")]
     pub oldest: u64,
     /// The next row gets this number.
@@ -71,7 +71,7 @@ pub struct GrayRow {
     /// UTF-8 text.
     #[prost(bytes = "bytes", tag = "2")]
     pub content: ::prost::bytes::Bytes,
-    /// 16 bytes.
+    /// MD5 of `content`, 16 bytes.
     #[prost(bytes = "bytes", tag = "3")]
     pub md5: ::prost::bytes::Bytes,
     /// Format of the content.
@@ -89,13 +89,13 @@ pub struct GrayRow {
     /// Opaque to the server.
     #[prost(string, tag = "8")]
     pub encrypted_data_key: ::prost::alloc::string::String,
-    /// Who published last.
+    /// User who published last.
     #[prost(string, tag = "9")]
     pub user: ::prost::alloc::string::String,
-    /// From where.
+    /// Address of the client that published last.
     #[prost(string, tag = "10")]
     pub ip: ::prost::alloc::string::String,
-    /// Who sees it.
+    /// Rule that selects the clients who get this variant.
     #[prost(message, optional, tag = "11")]
     pub rule: ::core::option::Option<super::command::GrayRule>,
     /// Absent in rows from before level 3: the variant has none of them.
@@ -127,13 +127,13 @@ pub struct HistoryRow {
     /// Number of the row in the whole cluster, made from the log index.
     #[prost(uint64, tag = "1")]
     pub nid: u64,
-    /// Id of the config (or variant) it tells of.
+    /// Id of the config or variant that was changed.
     #[prost(uint64, tag = "2")]
     pub config_id: u64,
-    /// What happened.
+    /// Kind of change.
     #[prost(enumeration = "Operation", tag = "3")]
     pub operation: i32,
-    /// Set when it happened to a gray variant.
+    /// Set if a gray variant was changed.
     #[prost(message, optional, tag = "4")]
     pub variant: ::core::option::Option<super::command::Variant>,
     /// See Operation.
@@ -151,16 +151,16 @@ pub struct HistoryRow {
     /// Opaque to the server.
     #[prost(string, tag = "9")]
     pub encrypted_data_key: ::prost::alloc::string::String,
-    /// When it happened, milliseconds since the epoch.
+    /// Time of the change, milliseconds since the epoch.
     #[prost(int64, tag = "10")]
     pub at_ms: i64,
-    /// Who did it.
+    /// User who made the change.
     #[prost(string, tag = "11")]
     pub user: ::prost::alloc::string::String,
-    /// From where.
+    /// Address of the client that made the change.
     #[prost(string, tag = "12")]
     pub ip: ::prost::alloc::string::String,
-    /// What the author said about it.
+    /// The author's reason for the change.
     #[prost(string, tag = "13")]
     pub message: ::prost::alloc::string::String,
     /// Day (of the epoch, UTC) after which the row may be trimmed by age: that of at_ms, but never before
@@ -197,37 +197,37 @@ pub struct NamespaceRow {
 /// What is set for a service.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct NamingServiceRow {
-    /// Its settings.
+    /// Settings of the service.
     #[prost(message, optional, tag = "1")]
     pub settings: ::core::option::Option<super::command::ServiceSettings>,
-    /// Log index of the newest change to them, or to those of one of its clusters.
+    /// Log index of the newest change to the settings of the service or of one of its clusters.
     #[prost(uint64, tag = "2")]
     pub changed_index: u64,
 }
 /// What is set for a cluster of a service.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct NamingClusterRow {
-    /// Its settings.
+    /// Settings of the cluster.
     #[prost(message, optional, tag = "1")]
     pub settings: ::core::option::Option<super::command::ClusterSettings>,
 }
 /// A persistent instance.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct NamingInstanceRow {
-    /// What it is.
+    /// Attributes of the instance.
     #[prost(message, optional, tag = "1")]
     pub instance: ::core::option::Option<super::command::Instance>,
 }
 /// What operators have set over what the client says of an instance.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct NamingOverrideRow {
-    /// Absent: the client's word.
+    /// Absent: the client's value counts.
     #[prost(double, optional, tag = "1")]
     pub weight: ::core::option::Option<f64>,
-    /// Absent: the client's word.
+    /// Absent: the client's value counts.
     #[prost(bool, optional, tag = "2")]
     pub enabled: ::core::option::Option<bool>,
-    /// Covers the client's, name by name.
+    /// Metadata that hides the client's values of the same names.
     #[prost(btree_map = "string, string", tag = "3")]
     pub metadata: ::prost::alloc::collections::BTreeMap<
         ::prost::alloc::string::String,
@@ -236,7 +236,7 @@ pub struct NamingOverrideRow {
     /// Names of the client's that readers do not see; ascending.
     #[prost(string, repeated, tag = "4")]
     pub hidden: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// Log index of its newest change.
+    /// Log index of the newest change to this row.
     #[prost(uint64, tag = "5")]
     pub changed_index: u64,
     /// When the instance takes traffic again, milliseconds since 1970; absent: when somebody says so.
@@ -288,7 +288,7 @@ pub struct MembershipRow {
     /// Log index of the configuration entry.
     #[prost(uint64, tag = "1")]
     pub index: u64,
-    /// Its payload, as the raft core encodes it.
+    /// Payload of that entry, as the raft core encodes it.
     #[prost(bytes = "bytes", tag = "2")]
     pub configuration: ::prost::bytes::Bytes,
 }
@@ -302,7 +302,7 @@ pub struct LevelRow {
 /// A switch of naming that was turned on all nodes.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct NamingSwitchRow {
-    /// As it was given.
+    /// Value of the switch, as it was given.
     #[prost(string, tag = "1")]
     pub value: ::prost::alloc::string::String,
 }
@@ -344,7 +344,7 @@ pub struct CompanyRow {
 /// A setting of access control. Level 2.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AccessSettingRow {
-    /// Its value; the meaning depends on the key.
+    /// Value of the setting; its meaning depends on the key.
     #[prost(string, tag = "1")]
     pub value: ::prost::alloc::string::String,
 }
@@ -370,7 +370,7 @@ pub struct FormerSecret {
     /// The secret, in base64.
     #[prost(string, tag = "1")]
     pub secret: ::prost::alloc::string::String,
-    /// Its tokens are accepted until then, s since the epoch.
+    /// Time until which tokens with this secret are accepted, s since the epoch.
     #[prost(uint64, tag = "2")]
     pub until_s: u64,
 }
@@ -380,30 +380,30 @@ pub struct ApiTokenRow {
     /// SHA-256 of the token.
     #[prost(bytes = "bytes", tag = "1")]
     pub hash: ::prost::bytes::Bytes,
-    /// The role whose permissions it has.
+    /// The role whose permissions the token has.
     #[prost(string, tag = "2")]
     pub role: ::prost::alloc::string::String,
-    /// When it ends, in ms since the epoch.
+    /// Time at which the token expires, in ms since the epoch.
     #[prost(int64, tag = "3")]
     pub expires_ms: i64,
-    /// When it was made, in ms since the epoch.
+    /// Time at which the token was created, in ms since the epoch.
     #[prost(int64, tag = "4")]
     pub created_ms: i64,
-    /// Who made it.
+    /// User who created the token.
     #[prost(string, tag = "5")]
     pub creator: ::prost::alloc::string::String,
 }
 /// Which rows of the audit there are: exactly those numbered `oldest..next`. Level 2.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuditHead {
-    /// The first row there is.
+    /// Number of the oldest row.
     #[prost(uint64, tag = "1")]
     pub oldest: u64,
     /// The next row gets this number.
     #[prost(uint64, tag = "2")]
     pub next: u64,
 }
-/// Somebody changed something. Level 2.
+/// A change in the audit log. Level 2.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuditRow {
     /// Milliseconds since the epoch on the clock of the node that was asked.
@@ -412,22 +412,22 @@ pub struct AuditRow {
     /// The user who logged in; without a login what the client said, or nothing.
     #[prost(string, tag = "2")]
     pub user: ::prost::alloc::string::String,
-    /// From where.
+    /// Address of the client.
     #[prost(string, tag = "3")]
     pub address: ::prost::alloc::string::String,
     /// What was done, such as `config.publish`.
     #[prost(string, tag = "4")]
     pub action: ::prost::alloc::string::String,
-    /// To what: a resource as permissions name it, or a name.
+    /// Subject of the action: a resource as permissions name it, or a name.
     #[prost(string, tag = "5")]
     pub target: ::prost::alloc::string::String,
-    /// Why, as the author says. From level 3 on, as the two below.
+    /// The author's reason. From level 3 on, as the two fields below.
     #[prost(string, tag = "6")]
     pub reason: ::prost::alloc::string::String,
     /// MD5 of the text of a config before, if there was one.
     #[prost(bytes = "bytes", tag = "7")]
     pub old_md5: ::prost::bytes::Bytes,
-    /// MD5 of its text afterwards.
+    /// MD5 of the text of the config afterwards.
     #[prost(bytes = "bytes", tag = "8")]
     pub new_md5: ::prost::bytes::Bytes,
     /// Where the user logs in: `ldap`, or the address of a provider; empty for users with a password here. Level 3.
@@ -437,72 +437,72 @@ pub struct AuditRow {
 /// A distributed lock that is held or waited for. Level 2.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LockRow {
-    /// Who holds it, if anybody.
+    /// Holder of the lock; absent if it is free.
     #[prost(message, optional, tag = "1")]
     pub holder: ::core::option::Option<LockHolder>,
-    /// Who waits, the first one first.
+    /// Waiting clients, in the order in which they get the lock.
     #[prost(message, repeated, tag = "2")]
     pub waiters: ::prost::alloc::vec::Vec<LockWaiter>,
-    /// The entry since which it is free for the first who waits; 0: it is not.
+    /// Log index since which the lock is offered to the first waiter; 0: it is not offered.
     #[prost(uint64, tag = "3")]
     pub offered: u64,
 }
 /// See LockRow.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LockHolder {
-    /// The same after a reconnect.
+    /// Id of the client, which stays the same after a reconnect.
     #[prost(string, tag = "1")]
     pub owner: ::prost::alloc::string::String,
     /// Id of the connection that was heard last.
     #[prost(string, tag = "2")]
     pub connection: ::prost::alloc::string::String,
-    /// How many times it holds the lock.
+    /// How many times the client holds the lock.
     #[prost(uint32, tag = "3")]
     pub count: u32,
-    /// It ends so long after its newest renewal.
+    /// Length of the lease, from its newest renewal.
     #[prost(uint64, tag = "4")]
     pub lease_ms: u64,
-    /// The entry by which it got the lock.
+    /// Log index at which the client got the lock.
     #[prost(uint64, tag = "5")]
     pub token: u64,
-    /// The entry of its newest renewal.
+    /// Log index of the newest renewal.
     #[prost(uint64, tag = "6")]
     pub renewed: u64,
 }
 /// See LockRow.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LockWaiter {
-    /// The same after a reconnect.
+    /// Id of the client, which stays the same after a reconnect.
     #[prost(string, tag = "1")]
     pub owner: ::prost::alloc::string::String,
     /// Id of the connection that is told when the lock is free.
     #[prost(string, tag = "2")]
     pub connection: ::prost::alloc::string::String,
-    /// It waits so long.
+    /// How long the client waits.
     #[prost(uint64, tag = "3")]
     pub wait_ms: u64,
-    /// The entry by which it said so.
+    /// Log index at which the client asked for this wait.
     #[prost(uint64, tag = "4")]
     pub since: u64,
 }
 /// The other registry that this cluster follows. Level 3.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct FollowTaskRow {
-    /// How it is followed.
+    /// Address, login and options of the task.
     #[prost(message, optional, tag = "1")]
     pub task: ::core::option::Option<super::command::FollowTask>,
-    /// How far the follower is: JSON.
+    /// Progress of the follower: JSON.
     #[prost(string, tag = "2")]
     pub report: ::prost::alloc::string::String,
 }
 /// What the follower remembers of a config, of a persistent instance, or of a copy on the other side. Level 3.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct FollowNoteRow {
-    /// What it is.
+    /// The MD5s that the follower remembers.
     #[prost(message, optional, tag = "1")]
     pub memory: ::core::option::Option<super::command::FollowMemory>,
 }
-/// What a history row tells of.
+/// Kind of change that a history row records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum Operation {

@@ -12,7 +12,7 @@ requests! { "ai";
         namespace: Text<'a> = "namespaceId",
         /// Name of the server.
         name: Text<'a> = "mcpName",
-        /// Its version; the latest one if it is missing.
+        /// Version of the server; the latest one if it is missing.
         version: Option<Text<'a>> = "version",
     }
 
@@ -24,11 +24,11 @@ requests! { "ai";
         name: Text<'a> = "mcpName",
         /// The server.
         server: Json<'a> = "serverSpecification",
-        /// Its tools.
+        /// Tools of the server.
         tools: Json<'a> = "toolSpecification",
-        /// Its resources.
+        /// Resources of the server.
         resources: Json<'a> = "resourceSpecification",
-        /// Its address, or the service with its addresses.
+        /// Address of the server, or the service with its addresses.
         endpoint: Json<'a> = "endpointSpecification",
         /// Whether the version is only a draft.
         as_draft: bool = "createDraft",
@@ -56,7 +56,7 @@ requests! { "ai";
         namespace: Text<'a> = "namespaceId",
         /// Name of the agent.
         name: Text<'a> = "agentName",
-        /// Its version; the latest one if it is missing.
+        /// Version of the agent; the latest one if it is missing.
         version: Option<Text<'a>> = "version",
         /// `URL`, `SERVICE`, or blank for what was released.
         registration_type: Option<Text<'a>> = "registrationType",
@@ -104,7 +104,7 @@ requests! { "ai";
         namespace: Text<'a> = "namespaceId",
         /// Name of the prompt.
         name: Text<'a> = "promptKey",
-        /// Its version.
+        /// Version of the prompt.
         version: Option<Text<'a>> = "version",
         /// A label, which counts without a version.
         label: Option<Text<'a>> = "label",
