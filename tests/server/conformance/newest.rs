@@ -24,13 +24,9 @@ pub(crate) async fn differences(list: &str, pass: &mut Pass) -> Vec<String> {
         } else {
             Duration::ZERO
         };
-        let compared = at_most(limit, async || {
-            let answer = pass.send(&case, |_| true).await;
-            difference(&case.0, &answer).map_or(Ok(()), Err)
-        });
-        if let Err(difference) = compared.await {
-            found.push(format!("{}: {difference}", case.name()));
-        }
+        let compare = async || difference(&case.0, &pass.send(&case, |_| true).await);
+        let difference = at_most(limit, compare, Option::is_none).await;
+        found.extend(difference.map(|difference| format!("{}: {difference}", case.name())));
     }
     found
 }

@@ -141,11 +141,7 @@ impl Pass {
         } else {
             Duration::ZERO
         };
-        let (Ok(answer) | Err(answer)) = at_most(settle, async || {
-            let answer = self.send_once(case).await;
-            if good(&answer) { Ok(answer) } else { Err(answer) }
-        })
-        .await;
+        let answer = at_most(settle, || self.send_once(case), good).await;
         self.save(case, &answer);
         answer
     }

@@ -72,13 +72,17 @@ pub async fn until<C: Check>(what: &str, mut check: impl AsyncFnMut() -> C) -> C
     }
 }
 
-/// Repeats `check` until it succeeds or `limit` has passed, and returns its last result. For tests that collect their
-/// failures and go on.
-pub async fn at_most<T, E>(limit: Duration, mut check: impl AsyncFnMut() -> Result<T, E>) -> Result<T, E> {
+/// Repeats `attempt` until its result is good or `limit` has passed, and returns the last result. For tests that collect
+/// their failures and go on.
+pub async fn at_most<T>(
+    limit: Duration,
+    mut attempt: impl AsyncFnMut() -> T,
+    is_good: impl Fn(&T) -> bool,
+) -> T {
     let begun = Instant::now();
     loop {
-        let result = within("the end of a check", check()).await;
-        if result.is_ok() || begun.elapsed() >= limit {
+        let result = within("the end of an attempt", attempt()).await;
+        if is_good(&result) || begun.elapsed() >= limit {
             return result;
         }
         tokio::time::sleep(POLL).await;
