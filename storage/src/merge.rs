@@ -63,8 +63,12 @@ struct Count {
 impl Store {
     /// The loop of the merging thread.
     pub(crate) fn merge_runs(&self) -> Result<(), StorageError> {
-        let mut counted = None;
-        while self.await_merge_work(LOOK_EVERY) {
+        let (mut counted, mut is_open) = (None, true);
+        while is_open {
+            is_open = self.await_merge_work(LOOK_EVERY);
+            if !is_open && (!self.must_merge_large_rows() || self.check().is_err()) {
+                break;
+            }
             self.remove_unfinished()?;
             let (begun, is_little) = (Instant::now(), self.tree.levels().run_bytes < LITTLE_BYTES);
             let stuck = match self.merge_what_is_due(&mut counted) {
@@ -104,7 +108,10 @@ impl Store {
         }
         let levels = self.tree.levels();
         let garbage = self.is_quiet().then(|| self.garbage_bytes.load(Relaxed));
-        let due = levels.plan(garbage, SystemTime::now());
+        let due = match self.must_merge_large_rows() {
+            true => Some(Plan::All),
+            false => levels.plan(garbage, SystemTime::now()),
+        };
         // The volume only keeps space for the usual merge of a large state.
         let fitting = due.filter(|plan| self.room.check_merge(levels.cost(*plan)).is_ok());
         match fitting.or_else(|| levels.plan(None, SystemTime::now())) {
@@ -113,6 +120,14 @@ impl Store {
             None => {}
         }
         Ok(None)
+    }
+
+    /// Large rows are not merged under load, because more of them may follow. A node that stops merges them, so that its
+    /// next start needs little memory.
+    fn must_merge_large_rows(&self) -> bool {
+        let largest_bytes = self.largest_rows_bytes.load(Relaxed);
+        let is_due = self.tree.levels().has_large_rows(largest_bytes);
+        is_due && !self.room.is_short() && (self.is_quiet() || self.is_closing())
     }
 
     /// Lets fjall's strategy merge until it finds nothing more to do.
@@ -160,7 +175,7 @@ impl Store {
     fn merge(&self, plan: Plan, cost_bytes: u64) -> Result<(), StorageError> {
         self.room.check_merge(cost_bytes)?;
         self.set_stuck(None);
-        let garbage = self.garbage_bytes.load(Relaxed);
+        let counters = [&self.garbage_bytes, &self.largest_rows_bytes].map(|it| (it, it.load(Relaxed)));
         let merge = || match plan {
             Plan::All => self.tree.merge_all(),
             Plan::Leveled => self.tree.merge_leveled(LEVELED_RUNS),
@@ -171,7 +186,9 @@ impl Store {
             merged.map_err(|source| self.error(source))
         })?;
         if plan == Plan::All {
-            self.garbage_bytes.fetch_sub(garbage, Relaxed);
+            for (counter, merged_bytes) in counters {
+                counter.fetch_sub(merged_bytes, Relaxed);
+            }
         }
         Ok(())
     }

@@ -110,6 +110,8 @@ pub(crate) struct Store {
     pub(crate) verifier: Verifier,
     /// Estimated size of the stored rows that this process has removed or replaced since everything was last merged.
     pub(crate) garbage_bytes: AtomicU64,
+    /// Sum of the largest row of each run that this process has stored since everything was last merged.
+    pub(crate) largest_rows_bytes: AtomicU64,
     /// Keeps the folder locked as long as it can be written to.
     _lock: Arc<Lock>,
 }
@@ -184,8 +186,8 @@ impl Layered {
     }
 }
 
-/// The store with its threads. Dropping it ends them after the current run. Rows that are not stored yet are restored
-/// from the log.
+/// The store with its threads. Dropping it ends them after the current run and merge, and after a merge of large rows
+/// that is due. Rows that are not stored yet are restored from the log.
 pub(crate) struct Stored {
     pub(crate) store: Arc<Store>,
     threads: Vec<JoinHandle<()>>,
@@ -267,6 +269,7 @@ impl Store {
             room: Arc::clone(&context.room),
             verifier: Verifier::new(context.paths.clone()),
             garbage_bytes: AtomicU64::new(0),
+            largest_rows_bytes: AtomicU64::new(0),
             _lock: Arc::clone(&context.lock),
         }
     }
@@ -593,7 +596,11 @@ impl Store {
     fn store(&self, gather: &Gather, point: LogBase) -> Result<(), StorageError> {
         self.fault(Point::StateCommit)?;
         let (bytes, replaced_bytes) = (gather.bytes() as u64, self.replaced_bytes(gather));
-        match self.write_run(point, bytes, gather.all().map(Ok)) {
+        let mut largest_bytes = 0;
+        let rows = gather.all().inspect(|(_, value)| {
+            largest_bytes = value.as_ref().map_or(0, Bytes::len).max(largest_bytes);
+        });
+        match self.write_run(point, bytes, rows.map(Ok)) {
             Err(StorageError::NoRoom(no_room)) => {
                 self.hold(&mut self.layers(), Some(no_room));
                 self.pause(RETRY_AFTER);
@@ -604,6 +611,7 @@ impl Store {
         self.fault(Point::StateStored)?;
         self.room.wrote(bytes);
         self.garbage_bytes.fetch_add(replaced_bytes, Relaxed);
+        self.largest_rows_bytes.fetch_add(largest_bytes as u64, Relaxed);
         // Cleared last: nothing else may write to fjall while a gather is being stored, and an installation waits until
         // this is `None`.
         let mut layers = self.layers();

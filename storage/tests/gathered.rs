@@ -13,7 +13,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use storage::fault::{Faults, Point};
 use storage::{Folder, Options, Table, Tables, TablesView, Volume};
 
-use crate::support::{Node, copy_folder, form, open, temp_dir};
+use crate::support::{Node, copy_folder, form, noise, open, temp_dir};
 
 type Model = BTreeMap<(Table, Vec<u8>), Bytes>;
 
@@ -322,4 +322,27 @@ fn rows_stay_the_same_through_merges() {
         assert_eq!(node.tables.get(*table, key).unwrap().as_ref(), Some(value));
     }
     node.close();
+}
+
+/// A scan holds a block of each run, and a block is as large as its largest row.
+#[test]
+fn runs_with_large_rows_are_merged_before_the_next_start() {
+    const ROW_BYTES: usize = 10_000_000;
+    let dir = temp_dir();
+    let points = with_log(dir.path(), 5);
+    let node = Node::start(open(dir.path()).unwrap());
+    for point in &points[1..] {
+        let mut batch = node.tables.batch();
+        batch.put(Table(2), b"large", noise(point.id.index.0, ROW_BYTES));
+        batch.commit(*point).unwrap();
+        node.tables.sync().unwrap();
+    }
+    node.close();
+    let tables = open(dir.path()).unwrap().tables;
+    assert!(
+        tables.size_bytes() < 3 * ROW_BYTES as u64,
+        "{}",
+        tables.size_bytes()
+    );
+    assert!(tables.get(Table(2), b"large").unwrap() == Some(noise(5, ROW_BYTES)));
 }

@@ -15,6 +15,9 @@ pub(super) const LEVELED_RUNS: u8 = 12;
 const RUN_BYTES_MIN: u64 = 64 << 20;
 const RUN_BYTES_MAX: u64 = 192 << 20;
 
+/// Memory of a scan from which on a node without load merges its runs.
+const SCAN_BYTES_MAX: u64 = 32 << 20;
+
 /// Maximum size of tables that are rewritten as a whole under load. Runs wait for a merge, so it must not take long.
 const SMALL_BYTES_MAX: u64 = 1 << 30;
 
@@ -53,6 +56,11 @@ impl Levels {
         }
         let bytes_due = (all - self.run_bytes).clamp(RUN_BYTES_MIN, RUN_BYTES_MAX);
         (self.runs >= RUNS_DUE || self.run_bytes >= bytes_due).then(|| self.usual_plan())
+    }
+
+    /// Whether a scan needs much memory that a short merge would save. `largest_bytes` sums the largest row of each run.
+    pub(super) fn has_large_rows(&self, largest_bytes: u64) -> bool {
+        largest_bytes >= SCAN_BYTES_MAX && self.usual_plan() == Plan::All
     }
 
     /// The merge for runs that are due. The volume must keep the space for it.
