@@ -618,10 +618,7 @@ impl State {
         };
         let head = match kept {
             Some(head) => head,
-            None => {
-                let row = self.tables.get(rows::HISTORY_HEADS, key.as_bytes())?;
-                row.map(rows::read_history_head).transpose()?.unwrap_or_default()
-            }
+            None => heads::look_up(&self.tables, key, super::is_lone(self.membership.as_ref()))?,
         };
         Ok(HeadChange::new(head, formal.is_some()))
     }

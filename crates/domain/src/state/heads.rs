@@ -4,15 +4,16 @@
 //! configs, so the head is kept in eight bytes beside the formal version. A name without a formal version has no
 //! history, unless it is one of the [`Orphans`]; only for these are the tables read.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
 
 use bytes::Bytes;
-use storage::{Rows, Tables};
+use storage::{StorageError, Tables};
 
-use super::OpenError;
-use super::rows::{self, HistoryHead};
-use crate::config::HistoryMark;
+use super::rows::{self, HistoryHead, RowError};
+use super::{ApplyFault, OpenError};
+use crate::config::{Entry, HistoryMark};
 use crate::model::ConfigKey;
 
 /// Marks a history without rows. No other head has this value: for a history with rows, the upper half holds the next
@@ -115,61 +116,82 @@ impl Orphans {
     }
 }
 
-/// Reads the heads from the tables while the configs are loaded in the same key order.
-pub(super) struct HeadRows {
-    rows: Rows,
-    next: Option<(Bytes, Bytes)>,
-    orphans: Orphans,
+/// Gives each config its head, and returns the names without a config. `configs` must be in the order of their keys.
+///
+/// This runs after the scan of the configs and not beside it, because each scan holds a block of every stored run.
+pub(super) fn load(tables: &Tables, configs: &mut [Arc<Entry>], is_lone: bool) -> Result<Orphans, OpenError> {
+    let stored = tables.scan(rows::HISTORY_HEADS, &[]).map(|row| {
+        let (name, row) = row?;
+        Ok((name, rows::read_history_head(row)?))
+    });
+    match attach(configs, stored) {
+        Err(OpenError::Storage(error)) if is_lone && is_damage(tables, &error) => {
+            attach(configs, derive::<OpenError>(tables, &[])?.into_iter().map(Ok))
+        }
+        attached => attached,
+    }
 }
 
-impl HeadRows {
-    pub(super) fn of(tables: &Tables) -> HeadRows {
-        HeadRows {
-            rows: tables.scan(rows::HISTORY_HEADS, &[]),
-            next: None,
-            orphans: Orphans::default(),
+/// Looks up one head in the tables.
+pub(super) fn look_up(tables: &Tables, key: &ConfigKey, is_lone: bool) -> Result<HistoryHead, ApplyFault> {
+    let head = match tables.get(rows::HISTORY_HEADS, key.as_bytes()) {
+        Err(error) if is_lone && is_damage(tables, &error) => {
+            derive::<ApplyFault>(tables, &rows::history_prefix(key))?.remove(key.as_bytes())
         }
-    }
+        row => row?.map(rows::read_history_head).transpose()?,
+    };
+    Ok(head.unwrap_or_default())
+}
 
-    /// The head for this config. Keys must ascend from call to call. Heads in between belong to names without a config.
-    pub(super) fn find(&mut self, key: &[u8]) -> Result<HistoryHead, OpenError> {
-        while let Some((name, row)) = self.take()? {
-            match name[..].cmp(key) {
-                std::cmp::Ordering::Less => self.pass(&name)?,
-                std::cmp::Ordering::Equal => return Ok(rows::read_history_head(row)?),
-                std::cmp::Ordering::Greater => {
-                    self.next = Some((name, row));
-                    break;
-                }
-            }
+fn is_damage(tables: &Tables, error: &StorageError) -> bool {
+    !error.is_of_system() && !tables.verifier().confirm().state.is_empty()
+}
+
+/// Derives the heads from the history rows whose keys have this prefix. Only the only voter does so, in place of damaged
+/// heads. A member of a larger cluster is repaired by the others.
+fn derive<E>(tables: &Tables, prefix: &[u8]) -> Result<BTreeMap<Bytes, HistoryHead>, E>
+where
+    E: From<StorageError> + From<RowError>,
+{
+    let mut heads = BTreeMap::new();
+    for row in tables.scan(rows::HISTORY, prefix) {
+        let (key, row) = row?;
+        let name = Bytes::copy_from_slice(rows::config_of_history(&key)?.as_bytes());
+        let sequence = rows::sequence_of_history(&key)?;
+        let head = heads.entry(name).or_insert(HistoryHead {
+            oldest: sequence,
+            ..HistoryHead::default()
+        });
+        (head.next, head.day) = (sequence + 1, rows::read_history_day(row)?);
+    }
+    Ok(heads)
+}
+
+/// Walks through configs and heads, which are in the same order.
+fn attach(
+    configs: &mut [Arc<Entry>],
+    heads: impl Iterator<Item = Result<(Bytes, HistoryHead), OpenError>>,
+) -> Result<Orphans, OpenError> {
+    let (mut configs, mut orphans) = (configs.iter_mut().peekable(), Orphans::default());
+    for head in heads {
+        let (name, head) = head?;
+        while let Some(config) = configs.next_if(|config| config.key.as_bytes() < &name[..]) {
+            Arc::make_mut(config).history = pack(HistoryHead::default());
         }
-        Ok(HistoryHead::default())
-    }
-
-    /// All names without a config. To be called after [`HeadRows::find`] was called for every config.
-    pub(super) fn orphans(mut self) -> Result<Orphans, OpenError> {
-        while let Some((name, _)) = self.take()? {
-            self.pass(&name)?;
+        if let Some(config) = configs.next_if(|config| config.key.as_bytes() == &name[..]) {
+            Arc::make_mut(config).history = pack(head);
+            continue;
         }
-        Ok(self.orphans)
-    }
-
-    fn take(&mut self) -> Result<Option<(Bytes, Bytes)>, OpenError> {
-        match self.next.take() {
-            Some(row) => Ok(Some(row)),
-            None => Ok(self.rows.next().transpose()?),
-        }
-    }
-
-    fn pass(&mut self, name: &[u8]) -> Result<(), OpenError> {
-        let key = ConfigKey::from_bytes(name).ok_or_else(|| rows::RowError {
+        let key = ConfigKey::from_bytes(&name).ok_or_else(|| RowError {
             table: "history heads",
             why: "the key is malformed".into(),
         })?;
-        let hash = self.orphans.hasher.hash_one(&key);
-        self.orphans.add(hash);
-        Ok(())
+        orphans.add(orphans.hasher.hash_one(&key));
     }
+    for config in configs {
+        Arc::make_mut(config).history = pack(HistoryHead::default());
+    }
+    Ok(orphans)
 }
 
 #[cfg(test)]

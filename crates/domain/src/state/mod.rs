@@ -285,6 +285,11 @@ impl State {
     }
 }
 
+/// True if the cluster has only one voter, so that no other node can repair its tables.
+fn is_lone(membership: Option<&(Index, Configuration)>) -> bool {
+    membership.is_some_and(|(_, members)| members.voters.len() == 1)
+}
+
 /// The part of the tables that is kept in memory.
 struct Loaded {
     view: View,
@@ -320,7 +325,7 @@ impl Loaded {
         let sessions = Loaded::read_sessions(tables)?;
         let audit = tables.get(rows::audit::HEAD, rows::ONLY)?;
         let audit = audit.map(rows::audit::read_head).transpose()?.unwrap_or_default();
-        let (view, orphans, mut digest) = View::read(tables)?;
+        let (view, orphans, mut digest) = View::read(tables, is_lone(membership.as_ref()))?;
         digest += Digest::of_membership(membership.as_ref());
         digest += Digest::of_level(level);
         digest += Loaded::digest_of_naming(tables)?;

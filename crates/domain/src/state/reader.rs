@@ -26,7 +26,7 @@ use storage::{SecretHash, StorageError, Tables, TablesView, Verifier};
 
 use super::OpenError;
 use super::digest::Digest;
-use super::heads::{self, HeadRows, Orphans};
+use super::heads::{self, Orphans};
 use super::rows::{self, HistoryHead, RowError, StoredHistory};
 use super::trail::{Point, Trail};
 use crate::access::{Directory, Visible};
@@ -434,20 +434,20 @@ impl Reader {
 
 impl View {
     /// Loads the in-memory part from the tables and computes its digest.
-    pub(super) fn read(tables: &Tables) -> Result<(View, Orphans, Digest), OpenError> {
-        let (store, mut heads) = (Store::default(), HeadRows::of(tables));
+    pub(super) fn read(tables: &Tables, is_lone: bool) -> Result<(View, Orphans, Digest), OpenError> {
+        let store = Store::default();
         let mut entries = Vec::new();
         let mut digest = Digest::default();
         for row in tables.scan(rows::CONFIGS, &[]) {
             let (key, row) = row?;
-            let mut entry = rows::read_config(&key, row)?.entry;
+            let entry = rows::read_config(&key, row)?.entry;
             digest += Digest::of_config(&entry);
-            entry.history = heads::pack(heads.find(&key)?);
-            entries.push((entry.id, Arc::new(entry)));
+            entries.push(Arc::new(entry));
         }
+        let orphans = heads::load(tables, &mut entries, is_lone)?;
         // Sorted as the index is, so that inserting moves nothing.
-        entries.sort_unstable_by_key(|(id, _)| *id);
-        for (_, entry) in entries {
+        entries.sort_by_cached_key(|entry| entry.id);
+        for entry in entries {
             store.publish(&entry.key.clone(), Some(entry));
         }
         let mut grays: HashMap<ConfigKey, Vec<Arc<Gray>>> = HashMap::new();
@@ -488,7 +488,7 @@ impl View {
             access: ArcSwap::from_pointee(access),
             followed: ArcSwapOption::new(followed.map(|(task, _)| Arc::new(task))),
         };
-        Ok((view, heads.orphans()?, digest))
+        Ok((view, orphans, digest))
     }
 }
 

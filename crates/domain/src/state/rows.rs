@@ -442,6 +442,17 @@ pub(super) fn history_key(key: &ConfigKey, sequence: u64) -> Vec<u8> {
     bytes
 }
 
+/// The beginning of the keys of a config's history rows.
+pub(super) fn history_prefix(key: &ConfigKey) -> Vec<u8> {
+    [key.as_bytes(), &[0]].concat()
+}
+
+/// The number in the key of a history row.
+pub(super) fn sequence_of_history(key: &[u8]) -> Result<u64, RowError> {
+    let sequence = key.last_chunk().copied().map(u64::from_be_bytes);
+    sequence.ok_or_else(|| row_error("history")("the key is malformed"))
+}
+
 /// The config in the key of a history row.
 pub(super) fn config_of_history(key: &[u8]) -> Result<ConfigKey, RowError> {
     let end = key.len().checked_sub(9);

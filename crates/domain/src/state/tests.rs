@@ -3,6 +3,7 @@
 mod audit;
 mod backup;
 mod batch;
+mod damaged_heads;
 mod dedup;
 mod determinism;
 mod digest;

@@ -3,7 +3,7 @@
 use super::{ApplyFault, Pending, day_of};
 use crate::model::ConfigKey;
 use crate::state::outcome::Outcome;
-use crate::state::{State, TRIM_ROWS_MAX, rows};
+use crate::state::{State, TRIM_ROWS_MAX, is_lone, rows};
 
 /// A key below which the table of history days has no rows. A trim that began at the start of the table would pass the
 /// tombstones of all earlier trims.
@@ -43,11 +43,7 @@ impl State {
     /// The only voter ends a trim at a damaged table. It would otherwise fail on this entry at every start. A member of a
     /// larger cluster must remove the same rows as the others, and can be repaired by them.
     fn end_at_damage(&self, fault: ApplyFault) -> Result<Outcome, ApplyFault> {
-        let is_lone = self
-            .membership
-            .as_ref()
-            .is_some_and(|(_, members)| members.voters.len() == 1);
-        if is_lone
+        if is_lone(self.membership.as_ref())
             && matches!(fault, ApplyFault::Storage(_))
             && !self.tables.verifier().confirm().state.is_empty()
         {

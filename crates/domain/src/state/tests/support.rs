@@ -276,6 +276,10 @@ impl Node {
         self.state().reader().clone()
     }
 
+    pub(super) fn folder(&self) -> &Path {
+        self.dir.path()
+    }
+
     pub(super) fn snapshots(&self) -> &Snapshots {
         &self.open().snapshots
     }

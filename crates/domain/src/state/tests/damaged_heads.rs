@@ -1,0 +1,91 @@
+//! A damaged block among the heads of the histories.
+
+use std::fs;
+
+use super::*;
+
+/// The heads of so many configs fill several blocks.
+const CONFIGS: usize = 2_000;
+
+const DAY_MS: i64 = 86_400_000;
+
+fn name(number: usize) -> String {
+    format!("{number:04}-a-name-that-is-long-enough-to-fill-blocks")
+}
+
+fn apply(node: &mut Node, log: &mut Log, commands: impl Iterator<Item = Command>) {
+    let entries: Vec<_> = commands.map(|command| log.command(command)).collect();
+    node.state_mut().apply(&entries).map(drop).expect("applies");
+}
+
+fn publish_all(node: &mut Node, log: &mut Log, day: i64) {
+    let publish = |number| put(&name(number), &format!("day {day}"), day * DAY_MS);
+    apply(node, log, (0..CONFIGS).map(publish));
+}
+
+/// A node with stored histories of two days. Every third config is removed.
+fn sample(voters: &[u64]) -> (Node, Log) {
+    let (mut node, mut log) = Node::with_session();
+    let members = log.entry(EntryKind::Configuration, support::members(voters).encode());
+    node.state_mut().apply(&[members]).map(drop).expect("applies");
+    publish_all(&mut node, &mut log, 1);
+    publish_all(&mut node, &mut log, 2);
+    let remove = |number| {
+        Command::ConfigRemove(Removal {
+            key: key(&name(number)),
+            variant: None,
+            authorship: authorship(2 * DAY_MS),
+        })
+    };
+    apply(&mut node, &mut log, (0..CONFIGS).step_by(3).map(remove));
+    node.state().sync().expect("syncs");
+    (node, log)
+}
+
+/// Flips a bit in the middle of the heads. Some of their keys are stored whole, and begin with the table's number.
+fn damage_heads(node: &Node) {
+    let any = key("x");
+    let start = [
+        &[rows::HISTORY_HEADS.0],
+        any.as_bytes().strip_suffix(b"x").expect("a name"),
+    ]
+    .concat();
+    for file in fs::read_dir(node.folder().join("state/keyspaces/1/tables")).expect("tables") {
+        let path = file.expect("a table").path();
+        let mut bytes = fs::read(&path).expect("readable");
+        let places: Vec<usize> = (0..bytes.len())
+            .filter(|place| bytes[*place..].starts_with(&start))
+            .collect();
+        if let Some(place) = places.get(places.len() / 2) {
+            bytes[*place] ^= 1;
+            fs::write(&path, bytes).expect("writable");
+        }
+    }
+    let mut heads = node.state().tables().scan(rows::HISTORY_HEADS, &[]);
+    assert!(heads.any(|row| row.is_err()), "no head is damaged");
+}
+
+#[test]
+fn the_only_voter_loads_and_continues_every_history_as_without_damage() {
+    let [intact, damaged] = [false, true].map(|is_damaged| {
+        let (mut node, mut log) = sample(&[1]);
+        if is_damaged {
+            damage_heads(&node);
+        }
+        node.state_mut().reload().expect("loads");
+        assert_eq!(node.reader().config_count(), CONFIGS - CONFIGS.div_ceil(3));
+        // An earlier day, so that the day of each head matters.
+        publish_all(&mut node, &mut log, 0);
+        let scan = |table| node.state().tables().scan(table, &[]);
+        let rows = scan(rows::HISTORY).chain(scan(rows::HISTORY_DAYS));
+        rows.collect::<Result<Vec<_>, _>>().expect("readable")
+    });
+    assert!(intact == damaged);
+}
+
+#[test]
+fn a_member_does_not_load() {
+    let (mut node, _log) = sample(&[1, 2, 3]);
+    damage_heads(&node);
+    assert!(matches!(node.state_mut().reload(), Err(OpenError::Storage(_))));
+}
