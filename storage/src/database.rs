@@ -154,17 +154,19 @@ impl Survey {
         self.written.iter().try_for_each(|path| check_writable(path))
     }
 
-    /// Adds the damage that is cheap to find: in the end of each table, and anywhere in fjall's own small tables.
-    pub(crate) fn check_ends(&mut self) -> Result<(), StorageError> {
-        for table in &self.tables {
+    /// Like [`Survey::of`], with the damage that is cheap to find: in the end of each table, and anywhere in fjall's own
+    /// small tables.
+    pub(crate) fn with_ends(folder: &Path, database: Database) -> Result<Survey, StorageError> {
+        let mut survey = Survey::of(folder, database)?;
+        for table in &survey.tables {
             let is_own = table
                 .path
                 .parent()
                 .is_some_and(|tables| tables.ends_with("0/tables"));
             let found = if is_own { table.verify() } else { table.check_end() };
-            self.damage.extend(found?);
+            survey.damage.extend(found?);
         }
-        Ok(())
+        Ok(survey)
     }
 
     /// All damage, also within the tables. Reads them whole.

@@ -9,7 +9,6 @@ use crate::fault::Point;
 use crate::gather::RowChange;
 use crate::hard_state::{take_base, unseal};
 use crate::snapshot::SnapshotFile;
-use crate::space::NoRoom;
 use crate::store::Store;
 use crate::table::{INSTALLING_KEY, Rows, Tables};
 
@@ -21,14 +20,14 @@ impl Tables {
     /// the file again if the log needs it.
     ///
     /// # Errors
-    /// The snapshot is damaged, there is not enough disk space (see [`Tables::check_install`]), or the disk failed.
+    /// The snapshot is damaged, there is not enough disk space, or the disk failed.
     pub fn install(&self, file: &SnapshotFile) -> Result<LogBase, StorageError> {
         let point = file.point();
         let unfinished = self.installing()?.is_some();
         if self.applied() == point && !unfinished {
             return Ok(point);
         }
-        self.check_install(file.meta().size_bytes)?;
+        self.store().room.check_snapshot(file.meta().size_bytes)?;
         file.verify()?;
         self.sync()?;
         let store = self.store();
@@ -50,14 +49,6 @@ impl Tables {
         store.installed(point);
         store.fault(Point::InstallDone)?;
         Ok(point)
-    }
-
-    /// Checks whether there is enough disk space for the rows of a snapshot of this size.
-    ///
-    /// # Errors
-    /// The necessary and the available space.
-    pub fn check_install(&self, size_bytes: u64) -> Result<(), NoRoom> {
-        self.store().room.check_snapshot(size_bytes)
     }
 
     /// The log position of a snapshot whose installation was interrupted. Version 0.1 replaced the rows in many

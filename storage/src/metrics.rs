@@ -71,8 +71,6 @@ pub struct WriterMetrics {
     pub mark_writes: AtomicU64,
     /// Free bytes on the volume at the last check.
     pub free_bytes: AtomicU64,
-    /// Bytes that must be freed until writes are accepted again; 0 if they are accepted.
-    pub missing_bytes: AtomicU64,
     /// While space is low: size of the rows that must be removed, because merges alone do not make enough room.
     pub excess_bytes: AtomicU64,
     /// The last log entry that `excess_bytes` takes into account; 0 until it is known. Read this first.
@@ -96,7 +94,6 @@ impl WriterMetrics {
             batch_entries: Histogram::new(&BATCH_BUCKETS),
             mark_writes: AtomicU64::new(0),
             free_bytes: AtomicU64::new(0),
-            missing_bytes: AtomicU64::new(0),
             excess_bytes: AtomicU64::new(0),
             excess_index: AtomicU64::new(0),
             failed: AtomicU64::new(0),

@@ -76,9 +76,8 @@ pub(crate) fn open(folder: Folder, options: Options, mode: Mode) -> Result<Opene
 /// Finds the damage that keeps a database from being opened, and checks that this process may use its files.
 fn survey(paths: &Paths, database: Database) -> Result<Survey, StorageError> {
     database::check_writable(&paths.root)?;
-    let mut survey = Survey::of(&paths.of(database), database)?;
+    let survey = Survey::with_ends(&paths.of(database), database)?;
     survey.check_rights()?;
-    survey.check_ends()?;
     Ok(survey)
 }
 

@@ -41,7 +41,9 @@ impl Quotas {
             let limits = [quota.blocks_soft_limit(), quota.blocks_hard_limit()];
             Some((quota.occupied_space()?, limit_of(limits)?))
         });
-        set.fold(volume, limited)
+        set.fold(volume, |volume, (used_bytes, limit_bytes)| {
+            limited(volume, used_bytes, limit_bytes)
+        })
     }
 }
 
@@ -51,7 +53,7 @@ fn limit_of(limits_blocks: [Option<u64>; 2]) -> Option<u64> {
     set.min().map(|blocks| blocks.saturating_mul(BLOCK_BYTES))
 }
 
-fn limited(volume: Volume, (used_bytes, limit_bytes): (u64, u64)) -> Volume {
+fn limited(volume: Volume, used_bytes: u64, limit_bytes: u64) -> Volume {
     Volume {
         free_bytes: volume.free_bytes.min(limit_bytes.saturating_sub(used_bytes)),
         total_bytes: volume.total_bytes.min(limit_bytes),
@@ -84,13 +86,13 @@ mod tests {
             free_bytes: GIB,
             total_bytes: 10 * GIB,
         };
-        assert_eq!(limited(volume, (9 * GIB, 10 * GIB)), small);
+        assert_eq!(limited(volume, 9 * GIB, 10 * GIB), small);
         let full = Volume {
             free_bytes: 0,
             ..small
         };
-        assert_eq!(limited(volume, (11 * GIB, 10 * GIB)), full);
-        assert_eq!(limited(volume, (GIB, 1_000 * GIB)), volume);
+        assert_eq!(limited(volume, 11 * GIB, 10 * GIB), full);
+        assert_eq!(limited(volume, GIB, 1_000 * GIB), volume);
     }
 
     #[test]

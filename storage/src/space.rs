@@ -325,15 +325,6 @@ impl SpaceWatch {
         self.seen.free_bytes
     }
 
-    /// Number of bytes that must be freed until writes are accepted again; 0 if they are accepted.
-    pub(crate) fn missing_bytes(&self) -> u64 {
-        if self.level == Space::Ample {
-            return 0;
-        }
-        let wanted_bytes = lift(self.seen.reserve_bytes).saturating_add(self.seen.needed_bytes);
-        wanted_bytes.saturating_sub(self.seen.free_bytes)
-    }
-
     /// Size of the rows that must be removed so that writes are accepted after the next merge. `live_bytes` of the
     /// `tables_bytes` survive a merge. A removed row counts twice: it frees its space, and no merge needs space for it.
     pub(crate) fn excess_bytes(&self, tables_bytes: u64, live_bytes: u64) -> u64 {

@@ -60,12 +60,6 @@ fn next_space(node: &Node) -> Space {
     })
 }
 
-/// True while writes are taken.
-fn is_ample(node: &Node) -> bool {
-    let metrics = node.handle.as_ref().unwrap().metrics();
-    metrics.missing_bytes.load(Ordering::Relaxed) == 0
-}
-
 fn unfinished(folder: &Path) -> Vec<PathBuf> {
     let listing = std::fs::read_dir(folder.join("snapshots")).unwrap();
     let paths = listing.map(|entry| entry.unwrap().path());
@@ -99,7 +93,7 @@ fn fill_and_empty(folder: &Path, total_bytes: u64, rounds: u32) {
         next_space(&node);
         wait_for_room(&node);
         let mut rows = 0;
-        while is_ample(&node) {
+        while node.is_ample() {
             apply(&mut node, rows, Some(vec![rows as u8; ROW_BYTES].into()));
             rows += 1;
         }
@@ -114,7 +108,7 @@ fn fill_and_empty(folder: &Path, total_bytes: u64, rounds: u32) {
 
 /// An idle node looks at the volume every two seconds and says what has changed.
 fn wait_for_room(node: &Node) {
-    while !is_ample(node) {
+    while !node.is_ample() {
         next_space(node);
     }
 }
@@ -278,7 +272,7 @@ fn rows_without_room_for_a_merge(folder: &Path, rows: u64) -> (Node, Arc<AtomicU
     node.tables.sync().unwrap();
     // The reserve is 10 MiB. A run must leave a quarter of it, and a merge half of it.
     free_bytes.store(8 * MIB, Ordering::SeqCst);
-    while is_ample(&node) {
+    while node.is_ample() {
         next_space(&node);
     }
     (node, free_bytes)

@@ -50,9 +50,9 @@ pub fn inspect(dir: impl AsRef<Path>) -> Result<Inspection, OpenError> {
     let paths = &folder.paths;
     let log = journal::scan_folder(&paths.wal(), Database::Wal)?;
     let state = journal::scan_folder(&paths.state(), Database::State)?;
-    let (damage, verified) = verify(paths)?;
-    let mut survey = Survey::of(&paths.state(), Database::State)?;
-    survey.check_ends()?;
+    let log_survey = Survey::with_ends(&paths.wal(), Database::Wal)?;
+    let state_survey = Survey::with_ends(&paths.state(), Database::State)?;
+    let (damage, verified) = verify(paths, [&log_survey, &state_survey])?;
     let memberships = membership::load(&paths.members())?.unwrap_or_default();
     let node = folder.identity().map_or(NodeId(0), |(node, _, _)| node);
     Ok(Inspection {
@@ -61,7 +61,7 @@ pub fn inspect(dir: impl AsRef<Path>) -> Result<Inspection, OpenError> {
         log,
         state,
         damage,
-        is_state_unreadable: survey.damage.len() > survey.without_manifest.len(),
+        is_state_unreadable: state_survey.damage.len() > state_survey.without_manifest.len(),
         verified,
         aside: super::put_back::names(paths)?,
         journal_last: last_in_journals(paths)?,
@@ -77,10 +77,9 @@ fn newest(memberships: &Memberships) -> Option<&Configuration> {
 }
 
 /// The damage in both databases and the snapshots, and the number of tables and snapshots.
-fn verify(paths: &Paths) -> Result<(Vec<String>, usize), StorageError> {
+fn verify(paths: &Paths, surveys: [&Survey; 2]) -> Result<(Vec<String>, usize), StorageError> {
     let (mut damage, mut verified) = (Vec::new(), 0);
-    for database in [Database::Wal, Database::State] {
-        let survey = Survey::of(&paths.of(database), database)?;
+    for survey in surveys {
         damage.extend(survey.verify()?);
         verified += survey.tables.len();
     }

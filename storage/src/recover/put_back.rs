@@ -81,8 +81,7 @@ pub fn put_back(dir: impl AsRef<Path>, wanted: &[String]) -> Result<PutBack, Ope
 
 /// Most of what lies aside is really damaged. A database that can at least be opened is taken if the operator has named it.
 fn refuse_damaged(source: &Path, database: Database, is_named: bool) -> Result<(), OpenError> {
-    let mut survey = Survey::of(source, database)?;
-    survey.check_ends()?;
+    let survey = Survey::with_ends(source, database)?;
     let (damage, hint) = match survey.damage.is_empty() {
         false => (survey.damage, "it cannot be opened"),
         true if is_named => return Ok(()),

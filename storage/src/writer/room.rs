@@ -108,7 +108,6 @@ impl Writer<'_> {
         let changed = self.state.space.measure(pending_bytes);
         let (space, metrics) = (&self.state.space, &self.state.metrics);
         metrics.free_bytes.store(space.free_bytes(), Relaxed);
-        metrics.missing_bytes.store(space.missing_bytes(), Relaxed);
         let live = store.live();
         let excess = live.map(|live| space.excess_bytes(self.state.tables.size_bytes(), live.bytes));
         metrics.excess_bytes.store(excess.unwrap_or(0), Relaxed);

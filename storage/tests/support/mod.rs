@@ -1,6 +1,8 @@
 //! A small driver: forms folders, appends, and speaks to the log writer as the runtime does.
 
 use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
 
@@ -69,7 +71,7 @@ pub(crate) fn options() -> Options {
         total_bytes: 1 << 41,
     };
     Options {
-        space_probe: Some(std::sync::Arc::new(move || Ok(volume))),
+        space_probe: Some(Arc::new(move || Ok(volume))),
         ..Options::default()
     }
 }
@@ -87,6 +89,7 @@ pub(crate) struct Node {
     pub(crate) last: LogBase,
     pub(crate) hard_state: HardState,
     token: u64,
+    is_ample: Arc<AtomicBool>,
 }
 
 impl Node {
@@ -97,7 +100,12 @@ impl Node {
             checksum: opened.recovered.last_checksum,
         };
         let hard_state = opened.recovered.hard_state;
+        let is_ample = Arc::new(AtomicBool::new(true));
+        let reported = Arc::clone(&is_ample);
         let handle = opened.writer.start(move |completion| {
+            if let Completion::Space(space) = completion {
+                reported.store(space == raft::Space::Ample, Ordering::SeqCst);
+            }
             let _ = completed.send(completion);
         });
         Node {
@@ -112,7 +120,13 @@ impl Node {
             last,
             hard_state,
             token: 0,
+            is_ample,
         }
+    }
+
+    /// True while writes are taken.
+    pub(crate) fn is_ample(&self) -> bool {
+        self.is_ample.load(Ordering::SeqCst)
     }
 
     pub(crate) fn open(dir: &Path) -> Node {
