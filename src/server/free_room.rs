@@ -11,7 +11,7 @@ use raft::{Configuration, NodeId, Space};
 
 use super::{blocking, housekeeping};
 use crate::service::cluster::Cluster;
-use crate::service::cluster::members::MemberState;
+use crate::service::cluster::members::{MemberSpace, MemberState};
 use domain::state::Reader;
 use engine::consensus::Handle;
 
@@ -91,10 +91,10 @@ fn excess_bytes(
             .folder
             .as_ref()
             .filter(|folder| folder.excess_index >= known_index);
-        match member.space.as_str() {
-            "ample" => Some(0),
-            "low" => folder.map(|folder| folder.excess_bytes),
-            _ => None,
+        match member.space {
+            MemberSpace::Ample => Some(0),
+            MemberSpace::Low => folder.map(|folder| folder.excess_bytes),
+            MemberSpace::Critical | MemberSpace::Unknown => None,
         }
     };
     let own = of_member(leader)?;
@@ -108,6 +108,7 @@ fn excess_bytes(
 mod tests {
     use super::*;
     use crate::service::cluster::members::FolderState;
+    use MemberSpace::{Ample, Critical, Low, Unknown};
 
     #[test]
     fn the_leader_and_the_cheapest_majority_decide_how_much_is_removed() {
@@ -115,38 +116,33 @@ mod tests {
             voters: [1, 2, 3].map(NodeId).into(),
             ..Configuration::default()
         };
-        let excess = |states: [(&str, u64, u64); 3]| {
-            let member = |(id, (space, excess_bytes, excess_index)): (u64, (&str, u64, u64))| MemberState {
-                id,
-                space: space.to_owned(),
-                folder: Some(FolderState {
-                    excess_bytes,
-                    excess_index,
-                    ..FolderState::default()
-                }),
-                ..MemberState::default()
-            };
+        let excess = |states: [(MemberSpace, u64, u64); 3]| {
+            let member =
+                |(id, (space, excess_bytes, excess_index)): (u64, (MemberSpace, u64, u64))| MemberState {
+                    id,
+                    space,
+                    folder: Some(FolderState {
+                        excess_bytes,
+                        excess_index,
+                        ..FolderState::default()
+                    }),
+                    ..MemberState::default()
+                };
             let members: Vec<MemberState> = (1..).zip(states).map(member).collect();
             excess_bytes(&members, NodeId(1), &voters, 10)
         };
+        assert_eq!(excess([(Ample, 0, 0), (Low, 50, 10), (Low, 900, 10)]), Some(50));
+        assert_eq!(excess([(Low, 70, 10), (Ample, 0, 0), (Ample, 0, 0)]), Some(70));
         assert_eq!(
-            excess([("ample", 0, 0), ("low", 50, 10), ("low", 900, 10)]),
-            Some(50)
-        );
-        assert_eq!(
-            excess([("low", 70, 10), ("ample", 0, 0), ("ample", 0, 0)]),
-            Some(70)
-        );
-        assert_eq!(
-            excess([("low", 0, 10), ("low", 0, 10), ("low", 900, 10)]),
+            excess([(Low, 0, 10), (Low, 0, 10), (Low, 900, 10)]),
             Some(0),
             "merges are enough"
         );
         assert_eq!(
-            excess([("low", 70, 9), ("ample", 0, 0), ("ample", 0, 0)]),
+            excess([(Low, 70, 9), (Ample, 0, 0), (Ample, 0, 0)]),
             None,
             "an outdated report"
         );
-        assert_eq!(excess([("ample", 0, 0), ("critical", 5, 10), ("", 0, 0)]), None);
+        assert_eq!(excess([(Ample, 0, 0), (Critical, 5, 10), (Unknown, 0, 0)]), None);
     }
 }

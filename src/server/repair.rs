@@ -11,7 +11,7 @@ use raft::{Configuration, NodeId};
 use tokio::sync::watch;
 
 use crate::service::cluster::Cluster;
-use crate::service::cluster::members::MemberState;
+use crate::service::cluster::members::{MemberRole, MemberSpace, MemberState};
 use domain::state::Reader;
 use engine::clock;
 use engine::consensus::Handle;
@@ -72,7 +72,7 @@ pub(super) async fn watch(
 
 /// The damaged tables stay in `aside/`. Beside them, the volume must hold a snapshot and the new tables.
 fn has_room_for_copy(member: &MemberState) -> bool {
-    member.space == "ample" && member.free_bytes >= 3 * member.stored_bytes
+    member.space == MemberSpace::Ample && member.free_bytes >= 3 * member.stored_bytes
 }
 
 fn next_step(members: &[MemberState], here: NodeId, voters: &Configuration) -> Step {
@@ -89,7 +89,7 @@ fn next_step(members: &[MemberState], here: NodeId, voters: &Configuration) -> S
     let is_any_catching_up = other_voters().any(|member| member.is_reachable && !counts(member));
     let leader = members
         .iter()
-        .filter(|member| member.role == "leader")
+        .filter(|member| member.role == MemberRole::Leader)
         .max_by_key(|member| member.term);
     let Some(leader) = leader else { return Step::Wait };
     // Also without a majority of others: a new member needs a leader that can send its tables.
@@ -122,13 +122,16 @@ mod tests {
         let member = |(id, letter): (u64, char)| MemberState {
             id,
             is_reachable: letter != 's',
-            space: if letter == 'f' { "low" } else { "ample" }.to_owned(),
-            role: if letter.is_uppercase() {
-                "leader"
+            space: if letter == 'f' {
+                MemberSpace::Low
             } else {
-                "follower"
-            }
-            .to_owned(),
+                MemberSpace::Ample
+            },
+            role: if letter.is_uppercase() {
+                MemberRole::Leader
+            } else {
+                MemberRole::Follower
+            },
             folder: (letter != 's').then(|| FolderState {
                 counts: letter != 'c',
                 damage: Vec::from_iter(matches!(letter, 'd' | 'D' | 'f').then(String::new)),

@@ -34,8 +34,8 @@ pub struct MemberState {
     pub is_reachable: bool,
     /// Version of the server.
     pub version: String,
-    /// `leader`, `follower`, `candidate` or `learner`.
-    pub role: String,
+    /// Its role.
+    pub role: MemberRole,
     /// Term of the member.
     pub term: u64,
     /// Last index that it knows to be committed.
@@ -46,8 +46,8 @@ pub struct MemberState {
     pub feature_level: u32,
     /// Free space on its data volume, bytes.
     pub free_bytes: u64,
-    /// State of the free space: `ample`, `low` or `critical`.
-    pub space: String,
+    /// State of the free space.
+    pub space: MemberSpace,
     /// Size of its tables, bytes.
     pub stored_bytes: u64,
     /// Resident memory of the process, bytes.
@@ -62,6 +62,40 @@ pub struct MemberState {
     pub notices: Vec<String>,
     /// State of its data folder. Versions before 0.4 do not report it.
     pub folder: Option<FolderState>,
+}
+
+/// The role that a member reports.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum MemberRole {
+    /// It leads the cluster.
+    Leader,
+    /// It votes, and follows a leader or waits for one.
+    Follower,
+    /// It asks for votes.
+    Candidate,
+    /// It gets the log, but does not vote.
+    Learner,
+    /// It has not answered, or has named a role of a later version.
+    #[default]
+    #[serde(rename = "", other)]
+    Unknown,
+}
+
+/// The [`Space`] that a member reports.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum MemberSpace {
+    /// It accepts writes.
+    Ample,
+    /// It only accepts deletions.
+    Low,
+    /// It accepts nothing.
+    Critical,
+    /// It has not answered, or has named a level of a later version.
+    #[default]
+    #[serde(rename = "", other)]
+    Unknown,
 }
 
 /// What a member knows about its data folder.
@@ -101,10 +135,10 @@ impl Cluster {
         let own = status.raft.configuration.members.get(&id);
         let is_voter = status.raft.configuration.voters.contains(&id);
         let role = match status.raft.role {
-            RoleKind::Leader => "leader",
-            _ if !is_voter => "learner",
-            RoleKind::Follower => "follower",
-            _ => "candidate",
+            RoleKind::Leader => MemberRole::Leader,
+            _ if !is_voter => MemberRole::Learner,
+            RoleKind::Follower => MemberRole::Follower,
+            _ => MemberRole::Candidate,
         };
         MemberState {
             id: id.0,
@@ -112,13 +146,13 @@ impl Cluster {
             http_address: self.node.address(),
             is_reachable: true,
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            role: role.to_owned(),
+            role,
             term: status.raft.term.0,
             committed: status.raft.committed.0,
             applied: self.log.consensus().applied().0,
             feature_level: self.node.feature_level,
             free_bytes: self.node.writer.free_bytes.load(Relaxed),
-            space: space(status.space).to_owned(),
+            space: space(status.space),
             stored_bytes: self.state.stored_bytes(),
             memory_bytes: process::usage().map_or(0, |usage| usage.memory_bytes),
             clients: self.clients.count(),
@@ -210,10 +244,25 @@ impl Cluster {
     }
 }
 
-fn space(space: Space) -> &'static str {
+fn space(space: Space) -> MemberSpace {
     match space {
-        Space::Ample => "ample",
-        Space::Low => "low",
-        Space::Critical => "critical",
+        Space::Ample => MemberSpace::Ample,
+        Space::Low => MemberSpace::Low,
+        Space::Critical => MemberSpace::Critical,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn role_and_space_are_words_and_an_unknown_one_is_empty() {
+        for (sent, shown) in [(["leader", "low"], ["leader", "low"]), (["", "new"], ["", ""])] {
+            let sent = serde_json::json!({"role": sent[0], "space": sent[1]});
+            let member: MemberState = serde_json::from_value(sent).expect("readable");
+            let answer = serde_json::to_value(member).expect("JSON");
+            assert_eq!([&answer["role"], &answer["space"]], [shown[0], shown[1]]);
+        }
     }
 }
