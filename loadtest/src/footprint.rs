@@ -98,7 +98,7 @@ pub async fn fill(plan: &Plan, folder: &Path, settle: Duration) -> anyhow::Resul
 }
 
 /// Measures a server that needed `seconds` from its start to the first answer.
-pub async fn look(plan: &Plan, folder: &Path, seconds: f64, filled: bool) -> anyhow::Result<Start> {
+pub async fn measure_start(plan: &Plan, folder: &Path, seconds: f64, filled: bool) -> anyhow::Result<Start> {
     let mut start = Start {
         seconds,
         rss_mib: mib(procfs::usage(&plan.pids)?.rss_bytes),

@@ -10,6 +10,7 @@
 //! - [`process`]: child processes that always end with their parent;
 //! - [`ports`]: free pairs of HTTP and gRPC ports; [`procfs`]: CPU time, memory and written bytes of a process;
 //! - [`content`]: keys and contents that can be checked without being stored;
+//! - [`stored`]: publishes a given list of configs;
 //! - [`metrics`]: metrics of a server;
 //! - [`fanout`]: time until listeners are notified; [`sessions`]: many idle connections;
 //! - [`tools`]: many clients that ask for MCP servers again and again;
@@ -50,7 +51,7 @@ pub mod relay;
 pub mod run;
 pub mod sessions;
 pub mod share;
-mod stored;
+pub mod stored;
 pub mod tools;
 pub mod traffic;
 pub mod work;

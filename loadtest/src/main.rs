@@ -23,6 +23,7 @@ use loadtest::tools::{ToolsPlan, tools};
 mod cluster_cli;
 mod follow_cli;
 mod growth_cli;
+mod instructions_cli;
 mod logins_cli;
 mod naming_cli;
 
@@ -62,6 +63,8 @@ enum Command {
     Footprint(FootprintArguments),
     /// Fill a node with a million configs and judge whether writes, pages and memory of each cost the same.
     Growth(growth_cli::GrowthArguments),
+    /// Count the instructions of a publish with valgrind, and compare servers by them.
+    Instructions(instructions_cli::InstructionsArguments),
     /// Follow another registry: time the first copy and later changes, and see what it costs.
     Follow(follow_cli::FollowArguments),
     /// Move applications from r-nacos to three nodes, with failures, and judge what subscribers see.
@@ -295,6 +298,7 @@ fn main() -> anyhow::Result<()> {
             Command::Follow(follow) => Box::pin(follow_cli::run(follow)).await,
             Command::Moving(moving) => Box::pin(follow_cli::moving(moving)).await,
             Command::Growth(growth) => Box::pin(growth_cli::growth(growth)).await,
+            Command::Instructions(count) => Box::pin(instructions_cli::run(count)).await,
             Command::Logins(logins) => Box::pin(logins_cli::run(logins)).await,
             Command::Fleet(fleet) => Box::pin(logins_cli::run_fleet(fleet)).await,
             Command::Cluster(cluster) => Box::pin(cluster_cli::run(cluster)).await,
@@ -533,7 +537,7 @@ async fn footprint_of_own(arguments: &FootprintArguments, settle: Duration) -> a
     let seconds = started.elapsed().as_secs_f64();
     tokio::time::sleep(AFTER_START).await;
     let plan = footprint_plan(arguments, &address, child.pid());
-    let empty = footprint::look(&plan, &folder, seconds, false).await?;
+    let empty = footprint::measure_start(&plan, &folder, seconds, false).await?;
     let mut found = footprint::fill(&plan, &folder, settle).await?;
     found.empty = Some(empty);
     let ended = child.terminate(END_PATIENCE)?;
@@ -543,7 +547,7 @@ async fn footprint_of_own(arguments: &FootprintArguments, settle: Duration) -> a
     let seconds = started.elapsed().as_secs_f64();
     tokio::time::sleep(AFTER_START).await;
     let plan = footprint_plan(arguments, &address, child.pid());
-    found.again = Some(footprint::look(&plan, &folder, seconds, true).await?);
+    found.again = Some(footprint::measure_start(&plan, &folder, seconds, true).await?);
     Ok(found)
 }
 

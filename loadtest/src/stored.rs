@@ -27,7 +27,7 @@ pub(crate) async fn publish_all(
             .await
             .with_context(|| format!("connect to {address}"))?;
         for key in last.clone() {
-            let found = find(plan, contents, (*address, &mut connection), key, 0).await?;
+            let found = find(plan, contents, *address, &mut connection, key, 0).await?;
             anyhow::ensure!(
                 found,
                 "{address} does not serve what was published before the run (key {key})"
@@ -38,7 +38,7 @@ pub(crate) async fn publish_all(
 }
 
 /// Publishes one version of these keys over several connections.
-pub(crate) async fn publish(
+pub async fn publish(
     plan: &Plan,
     addresses: &[SocketAddr],
     contents: &Contents,
@@ -98,7 +98,7 @@ pub(crate) async fn read_back(
                 .await
                 .with_context(|| format!("connect to {address}"))?;
             for (key, version) in acknowledged.iter().skip(helper).step_by(HELPERS) {
-                if !find(plan, contents, (*address, &mut connection), *key, *version).await? {
+                if !find(plan, contents, *address, &mut connection, *key, *version).await? {
                     missing.push((*key, *version));
                 }
             }
@@ -121,7 +121,8 @@ pub(crate) async fn read_back(
 async fn find(
     plan: &Plan,
     contents: &Contents,
-    (address, connection): (SocketAddr, &mut Connection),
+    address: SocketAddr,
+    connection: &mut Connection,
     key: u32,
     version: u32,
 ) -> anyhow::Result<bool> {

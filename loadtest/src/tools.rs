@@ -120,7 +120,7 @@ pub async fn tools(plan: &ToolsPlan) -> anyhow::Result<ToolsFigures> {
         let all = u32::try_from(plan.clients.max(1)).context("clients")?;
         let first = begin + plan.interval * part / all;
         let name = name(number % plan.servers);
-        asking.spawn(ask_on(sdk, name, (first, plan.interval), Arc::clone(&found)));
+        asking.spawn(ask_on(sdk, name, first, plan.interval, Arc::clone(&found)));
     }
     sleep_until(begin + plan.interval).await;
     let (before, from) = (procfs::usage(&plan.pids)?, Instant::now());
@@ -196,7 +196,7 @@ async fn release(sdk: &mut Sdk, number: usize, tools: usize) -> anyhow::Result<(
 }
 
 /// Asks for one server until the connection ends.
-async fn ask_on(mut sdk: Sdk, name: String, (first, interval): (Instant, Duration), found: Arc<Found>) {
+async fn ask_on(mut sdk: Sdk, name: String, first: Instant, interval: Duration, found: Arc<Found>) {
     let request = QueryMcpServerRequest {
         name: name.as_str().into(),
         ..QueryMcpServerRequest::default()

@@ -1,0 +1,129 @@
+//! The subcommand `instructions`: counts the instructions that a server executes for a publish.
+//!
+//! Unlike CPU time, this number hardly depends on the machine and its other load. It leaves out the kernel. Each server
+//! runs twice under valgrind: once it only creates the configs, and once it also overwrites them. The difference of the
+//! two counts has no start and no stop in it, but the storing and merging of the rows.
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::Context as _;
+use clap::Args;
+use loadtest::content::Contents;
+use loadtest::process::{Program, Scratch};
+use loadtest::run::{Check, Plan, Work};
+use loadtest::{ports, stored};
+
+use crate::{SYNC_METRIC, lone_node, say, serving};
+
+/// File in which valgrind leaves its counts.
+const COUNTS: &str = "counts";
+
+/// Time for a stop, which waits for a running merge.
+const STOP_PATIENCE: Duration = Duration::from_secs(600);
+
+#[derive(Debug, Args)]
+pub(super) struct InstructionsArguments {
+    /// Server binaries. The others are compared with the first one.
+    #[arg(required = true)]
+    servers: Vec<PathBuf>,
+    /// Number of configs.
+    #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..))]
+    configs: u32,
+    /// How often each config is overwritten.
+    #[arg(long, default_value_t = 12, value_parser = clap::value_parser!(u32).range(1..))]
+    rounds: u32,
+    /// Bytes of a content.
+    #[arg(long, default_value_t = 1_024)]
+    size: usize,
+    /// Fail if a server needs more than so many percent of the instructions of the first one.
+    #[arg(long)]
+    percent_max: Option<u64>,
+    /// Where the servers' folders are made; the system's temporary folder if not given.
+    #[arg(long)]
+    scratch: Option<PathBuf>,
+}
+
+/// Measures the servers one after the other.
+pub(super) async fn run(arguments: InstructionsArguments) -> anyhow::Result<()> {
+    let publishes = u64::from(arguments.configs) * u64::from(arguments.rounds);
+    let (mut first, mut highest) = (None, 0);
+    for server in &arguments.servers {
+        let base = count(&arguments, server, 0).await?;
+        let all = count(&arguments, server, arguments.rounds).await?;
+        let each = all.saturating_sub(base) / publishes;
+        anyhow::ensure!(each > 0, "VOID: {publishes} publishes are too few to be counted");
+        let percent = (each * 100).div_ceil(*first.get_or_insert(each));
+        highest = highest.max(percent);
+        say(&format!(
+            "{}: {each} instructions for each of {publishes} publishes, {percent} %",
+            server.display()
+        ))?;
+    }
+    anyhow::ensure!(
+        arguments.percent_max.is_none_or(|most| highest <= most),
+        "VIOLATED: a publish costs {highest} % of the instructions of the first server"
+    );
+    Ok(())
+}
+
+/// All instructions of a server that creates the configs, overwrites each so many times, and stops.
+async fn count(arguments: &InstructionsArguments, server: &Path, rounds: u32) -> anyhow::Result<u64> {
+    let scratch = Scratch::new(arguments.scratch.as_deref(), "loadtest-instructions")?;
+    let address = SocketAddr::from(([127, 0, 0, 1], ports::pairs(1)?[0]));
+    let program = under_valgrind(lone_node(server, address.port(), &scratch)?);
+    let mut child = serving(&program, &address.to_string()).await?;
+    let plan = Plan {
+        name: server.display().to_string(),
+        addresses: vec![address.to_string()],
+        work: Work::Write,
+        connections: 1,
+        duration: Duration::ZERO,
+        warm_up: Duration::ZERO,
+        size: arguments.size,
+        keys: arguments.configs,
+        rate: None,
+        check: Check::Content,
+        seed: 1,
+        pids: Vec::new(),
+        sync_metric: SYNC_METRIC.to_owned(),
+    };
+    let (contents, keys) = (Contents::new(plan.seed, plan.size), Vec::from_iter(0..plan.keys));
+    for version in 0..=rounds {
+        stored::publish(&plan, &[address], &contents, &keys, version).await?;
+    }
+    let status = child.terminate(STOP_PATIENCE)?;
+    anyhow::ensure!(
+        status.is_some_and(|status| status.success()),
+        "the server did not stop in order ({status:?}); it said:\n{}",
+        child.said()
+    );
+    let counts = std::fs::read_to_string(scratch.path().join(COUNTS)).context("the counts of valgrind")?;
+    let summary = counts.lines().find_map(|line| line.strip_prefix("summary:"));
+    Ok(summary
+        .context("valgrind has written no summary")?
+        .trim()
+        .parse()?)
+}
+
+/// valgrind runs one thread at a time. With its fair scheduler, no thread has to wait for long.
+///
+/// strace lets `prctl` fail, as `PR_GET_AUXV` does before Linux 6.4. The server would otherwise learn the address of the
+/// vDSO from it, and crash, because valgrind has unmapped that. strace stops the server at no other call.
+fn under_valgrind(mut node: Program) -> Program {
+    let words = format!(
+        "-DD --follow-forks --seccomp-bpf --output=calls --trace=prctl --inject=prctl:error=EINVAL \
+         valgrind --tool=cachegrind --cache-sim=no --fair-sched=yes --cachegrind-out-file={COUNTS}"
+    );
+    let server = std::mem::replace(&mut node.path, "strace".into());
+    node.arguments = words.split(' ').map(Into::into).collect();
+    node.arguments.push(server.into());
+    let limits = [
+        ("RNACOS_WRITE_TIMEOUT_MS", 60_000),
+        ("RNACOS_SHUTDOWN_TIMEOUT_SECOND", STOP_PATIENCE.as_secs()),
+    ];
+    node.environment
+        .extend(limits.map(|(name, value)| (name.to_owned(), value.to_string())));
+    node
+}
