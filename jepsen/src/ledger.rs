@@ -146,7 +146,7 @@ async fn check_part(lines: Vec<Line>, address: SocketAddr, deadline: Instant) ->
     let mut findings = Vec::new();
     for line in lines {
         loop {
-            let finding = look(&mut client, &line).await;
+            let finding = check_line(&mut client, &line).await;
             // Only writes that are missing here so far are read again, since they may still arrive.
             match finding {
                 Some(Finding { waits: true, .. }) if Instant::now() < deadline => {
@@ -191,7 +191,7 @@ struct Finding {
     waits: bool,
 }
 
-async fn look(client: &mut Client, line: &Line) -> Option<Finding> {
+async fn check_line(client: &mut Client, line: &Line) -> Option<Finding> {
     let Line { number, said, node } = line;
     let found = client.get(&key(*number), false).await;
     let sent_to = node + 1;

@@ -99,14 +99,15 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
         "no small write was acknowledged".to_owned()
     });
     node.spec.server = server.to_owned();
-    open_twice(node, &ledger, (&written, &contents), report).await
+    open_twice(node, &ledger, &written, &contents, report).await
 }
 
 /// Starts the node, checks all writes, and kills it again.
 async fn open_twice(
     mut node: Node,
     ledger: &Arc<Ledger>,
-    (written, contents): (&[Written], &Contents),
+    written: &[Written],
+    contents: &Contents,
     mut report: Report,
 ) -> anyhow::Result<Report> {
     let (address, folder) = (node.spec.address(), node.spec.data.clone());

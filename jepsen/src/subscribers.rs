@@ -46,7 +46,7 @@ struct Shared {
 }
 
 impl Shared {
-    fn look(&self, client: u32, hosts: usize, from: &str) {
+    fn check_list(&self, client: u32, hosts: usize, from: &str) {
         self.lists.fetch_add(1, Relaxed);
         if hosts == 0 && self.all_there.load(Relaxed) {
             let mut wrong = self.wrong.lock().unwrap_or_else(PoisonError::into_inner);
@@ -185,7 +185,7 @@ async fn connect(shared: &Arc<Shared>, number: u32, node: usize) -> Result<Sdk, 
         if push.type_name() == NotifySubscriberRequest::TYPE
             && let Ok(notice) = push.read::<NotifySubscriberRequest<'_>>()
         {
-            told.look(number, notice.service_info.hosts.len(), "a push");
+            told.check_list(number, notice.service_info.hosts.len(), "a push");
         }
     });
     let opened = timeout(
@@ -208,6 +208,6 @@ async fn connect(shared: &Arc<Shared>, number: u32, node: usize) -> Result<Sdk, 
         .map_err(|error| error.to_string())?;
     understood::<InstanceResponse<'_>>(&answer).map_err(|error| error.to_string())?;
     let hosts = subscribe(&mut sdk, &service).await?;
-    shared.look(number, hosts, "subscribing");
+    shared.check_list(number, hosts, "subscribing");
     Ok(sdk)
 }

@@ -129,19 +129,19 @@ pub fn judge(case: &Case, seen: &Seen) -> Result<&'static str, String> {
             Ok(outcome)
         }
         Fault::Damage(..) => judge_member(seen, last),
-        Fault::Unreadable(_) => judge_passing(EACCES.1, |_| false, seen, (first, last)),
+        Fault::Unreadable(_) => judge_passing(EACCES.1, |_| false, seen, first, last),
         Fault::Stray(path) => {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
             let is_stray = |aside: &str| aside.ends_with(&*name);
             if seen.lost.contains(path) && !seen.aside.iter().any(|aside| is_stray(aside)) {
                 return Err(format!("the stray file was deleted: {first}"));
             }
-            judge_passing(&name, is_stray, seen, (first, last))
+            judge_passing(&name, is_stray, seen, first, last)
         }
         Fault::Failing(place, (_, text)) => {
             // A failed write can leave the beginning of a batch, which the next start cuts off the journal.
             let is_torn = |aside: &str| place.call.contains("write") && is_end_of_journal(aside);
-            judge_passing(text, is_torn, seen, (first, last))
+            judge_passing(text, is_torn, seen, first, last)
         }
     }
 }
@@ -165,7 +165,8 @@ fn judge_passing(
     cause: &str,
     may_be_aside: impl Fn(&str) -> bool,
     seen: &Seen,
-    (first, next): (&Start, &Start),
+    first: &Start,
+    next: &Start,
 ) -> Result<&'static str, String> {
     if let Some(name) = seen.aside.iter().find(|name| !may_be_aside(name)) {
         return Err(format!("nothing is damaged, but {name} is in aside/: {first}"));

@@ -2,7 +2,6 @@
 
 use std::fmt;
 use std::path::Path;
-use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::ValueEnum as _;
@@ -31,6 +30,9 @@ const AUDITED: usize = 200;
 
 /// The most megabytes that are written until the log is cut and has several journals.
 const MEGABYTES_MAX: usize = 250;
+
+/// Where each of the two slots of the mark has the index up to which the log is synced (`docs/storage-format.md`).
+const SYNCED_OFFSETS: [usize; 2] = [84, 4_096 + 84];
 
 const SETTINGS: [(&str, &str); 2] = [
     // The audit belongs to the API of the console.
@@ -130,8 +132,7 @@ impl Sample {
         cluster.wait_until_equal(HEAL_PATIENCE).await?;
         let (configs, records) = (ask_configs(&mut client).await?, ask_records(&mut client).await?);
         if is_cut {
-            // Damage can only be told from an interrupted write once the mark has followed the log, within a second.
-            sleep(Duration::from_secs(2)).await;
+            wait_for_mark(&mut client, &spec.data).await?;
             cluster.kill(&(0..cluster.nodes.len()).collect::<Vec<_>>())?;
         } else {
             stop(&mut cluster).await?;
@@ -220,6 +221,27 @@ async fn wait_for_table_of_log(folder: &Path) -> anyhow::Result<()> {
         sleep(POLL * 10).await;
     }
     Ok(())
+}
+
+/// Damage can only be told from an interrupted write once the mark has followed the log.
+async fn wait_for_mark(client: &mut Client, folder: &Path) -> anyhow::Result<()> {
+    let deadline = Instant::now() + HEAL_PATIENCE;
+    loop {
+        let last = client.metric("rnacos_raft_last_index").await;
+        let mark = std::fs::read(folder.join("mark"))?;
+        let synced = |offset: usize| {
+            let index = u64::from_le_bytes(*mark.get(offset..)?.first_chunk()?);
+            u32::try_from(index).ok().map(f64::from)
+        };
+        if last.is_some() && SYNCED_OFFSETS.map(synced).contains(&last) {
+            return Ok(());
+        }
+        anyhow::ensure!(
+            Instant::now() < deadline,
+            "the mark has not reached entry {last:?}"
+        );
+        sleep(POLL).await;
+    }
 }
 
 async fn write_until_cut(client: &mut Client, folder: &Path) -> anyhow::Result<()> {

@@ -119,7 +119,7 @@ pub(super) async fn listening(http: SocketAddr, key: String, diary: Arc<Diary>) 
         while diary.goes_on() {
             version += 1;
             let next = format!("{key} {version}");
-            let round = one_change(&mut listener, &mut writer, &told, (&key, &last, &next), &diary);
+            let round = one_change(&mut listener, &mut writer, &told, &key, &last, &next, &diary);
             if let Err(error) = round.await {
                 diary.complain(format!("listener of {key}, version {version}: {error}"));
                 last = next;
@@ -135,7 +135,9 @@ async fn one_change(
     listener: &mut Sdk,
     writer: &mut Sdk,
     told: &Notify,
-    (key, last, next): (&str, &str, &str),
+    key: &str,
+    last: &str,
+    next: &str,
     diary: &Diary,
 ) -> Result<(), String> {
     let late = |what: &str| format!("{what}: nothing within {} s", PATIENCE.as_secs());

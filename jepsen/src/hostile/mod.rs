@@ -95,7 +95,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     }
     sleep(QUIET).await;
     let mut memory = Memory::default();
-    memory.look(&node)?;
+    memory.measure(&node)?;
     report.figure("RSS before", format!("{} MiB", memory.now_mib));
     let mut left = Vec::new();
     let mut counts: Vec<(Attack, Arc<AtomicU64>)> = chosen(plan);
@@ -187,7 +187,7 @@ struct Memory {
 }
 
 impl Memory {
-    fn look(&mut self, node: &Node) -> anyhow::Result<()> {
+    fn measure(&mut self, node: &Node) -> anyhow::Result<()> {
         let pids: Vec<u32> = node.pid().into_iter().collect();
         self.now_mib = procfs::usage(&pids)?.rss_bytes >> 20;
         self.most_mib = self.most_mib.max(self.now_mib);
@@ -196,10 +196,10 @@ impl Memory {
 
     async fn watch(&mut self, node: &Node, until: Instant) -> anyhow::Result<()> {
         while Instant::now() < until {
-            self.look(node)?;
+            self.measure(node)?;
             sleep_until((Instant::now() + LOOK_EVERY).min(until)).await;
         }
-        self.look(node)
+        self.measure(node)
     }
 }
 

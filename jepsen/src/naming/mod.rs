@@ -264,7 +264,7 @@ async fn equal_within(world: &World, readers: &mut [Client], patience: Duration)
 fn model(world: &World) -> BTreeMap<u32, Vec<(u32, u32)>> {
     let mut model: BTreeMap<u32, Vec<(u32, u32)>> =
         (0..SERVICES).map(|number| (number, Vec::new())).collect();
-    let lives = world.log.look(|record| record.lives.clone());
+    let lives = world.log.read(|record| record.lives.clone());
     for life in lives
         .values()
         .filter(|life| life.acknowledged.is_some() && life.end.is_none())
@@ -285,7 +285,7 @@ async fn model_differs(world: &World, told: &Told, readers: &mut [Client]) -> Op
         Err(why) => return Some(why),
     };
     let (model, now) = (model(world), world.log.now());
-    let doubts = world.log.look(|record| record.doubts.clone());
+    let doubts = world.log.read(|record| record.doubts.clone());
     // A registration with an unknown outcome may have been carried out last. Then it is open which registration is
     // shown.
     let same = |shown: &[Shown], wanted: &[(u32, u32)]| {
@@ -324,7 +324,7 @@ async fn model_differs(world: &World, told: &Told, readers: &mut [Client]) -> Op
 /// Checks the stamps of the final lists: a client that saw another content before, on any node, must not take the
 /// final one for an older one.
 fn stamps_at_the_end(world: &World, report: &mut Report) {
-    let wrong = world.log.look(|record| {
+    let wrong = world.log.read(|record| {
         let mut last: BTreeMap<(usize, u32), (i64, &[Shown])> = BTreeMap::new();
         for seen in record.seen.iter().filter(|seen| seen.via == Via::List) {
             last.insert((seen.node, seen.service), (seen.stamp, &seen.hosts));

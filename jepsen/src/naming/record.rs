@@ -261,7 +261,7 @@ impl Log {
     }
 
     /// Counters that are read during the run.
-    pub fn look<T>(&self, with: impl FnOnce(&Record) -> T) -> T {
+    pub fn read<T>(&self, with: impl FnOnce(&Record) -> T) -> T {
         with(&self.write())
     }
 }
