@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 
 use bytes::Bytes;
 use domain::model::{Attributes, ConfigType};
-use domain::state::LEVEL_3;
+use domain::state::FEATURE_LEVEL_MAX;
 use engine::settings::Settings;
 use form_urlencoded::Serializer;
 use http_body_util::{BodyExt as _, Full};
@@ -63,7 +63,7 @@ struct Shop {
 }
 
 impl Shop {
-    /// A server at feature level 3, with the namespaces `from` and `to`.
+    /// A server at the newest feature level, with the namespaces `from` and `to`.
     async fn open() -> Shop {
         let folder = tempfile::tempdir().expect("a folder");
         let settings = [
@@ -77,7 +77,7 @@ impl Shop {
             server: server.await.expect("a server"),
             _folder: folder,
         };
-        let level = format!("rnacos_feature_level {LEVEL_3}");
+        let level = format!("rnacos_feature_level {FEATURE_LEVEL_MAX}");
         until(&level, async || {
             text(&shop.send("GET", "/metrics", &[]).await).contains(&level)
         })

@@ -246,7 +246,7 @@ def compare_writers(node):
 
 
 def run(nodes):
-    until("feature level 3", lambda: "rnacos_feature_level 3" in nodes[0].ask("GET", "/metrics"))
+    until("feature level 4", lambda: "rnacos_feature_level 4" in nodes[0].ask("GET", "/metrics"))
     latency_ms(nodes[0], "warm")
     receivers = compare_writers(nodes[0])
     until("a message to each receiver", lambda: all(receiver.requests for receiver in receivers.values()))

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use crate::wait::{until, within};
-use domain::state::LEVEL_3;
+use domain::state::FEATURE_LEVEL_MAX;
 use engine::settings::Settings;
 use rnacos::server::Server;
 use tempfile::TempDir;
@@ -43,7 +43,7 @@ impl Door {
         let limit = settings
             .iter()
             .find(|(name, _)| *name == "RNACOS_FEATURE_LEVEL_MAX");
-        let newest = LEVEL_3.to_string();
+        let newest = FEATURE_LEVEL_MAX.to_string();
         door.until_at_level(limit.map_or(&newest, |(_, level)| level))
             .await;
         door

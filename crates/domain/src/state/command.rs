@@ -44,6 +44,9 @@ pub const ACCESS_LEVEL: u32 = 2;
 /// Feature level of all commands, fields and rows that version 0.2 does not know.
 pub const LEVEL_3: u32 = 3;
 
+/// Feature level of all commands, fields, rows and decisions that version 0.3 does not know.
+pub const LEVEL_4: u32 = 4;
+
 // The limits below are part of the log format, see the note in `state/mod.rs`.
 
 /// Maximum number of configs that one command removes.

@@ -55,7 +55,7 @@ pub use apply::{Applied, AppliedRange, ApplyFault, first_id};
 pub use audit::{ROWS_MAX as AUDIT_ROWS_MAX, Record, WEBHOOK_ENTRY};
 pub use command::{
     ACCESS_LEVEL, Author, BATCH_STEPS_MAX, COMMAND_LEVEL, Command, CommandError, EARLIER_MAX,
-    ENVELOPE_VERSION, Envelope, LEVEL_3, LOCK_ENDS_MAX, NAMING_BATCH_MAX, NAMING_SWITCH_BYTES_MAX,
+    ENVELOPE_VERSION, Envelope, LEVEL_3, LEVEL_4, LOCK_ENDS_MAX, NAMING_BATCH_MAX, NAMING_SWITCH_BYTES_MAX,
     NamingCommand, ProposalEdit, REMOVE_BATCH_MAX, Standing,
 };
 pub use dedup::WINDOW as SESSION_WINDOW;
@@ -74,7 +74,7 @@ use heads::Orphans;
 use reader::View;
 
 /// Highest feature level supported by this version. See [`Command::RaiseFeatureLevel`].
-pub const FEATURE_LEVEL_MAX: u32 = LEVEL_3;
+pub const FEATURE_LEVEL_MAX: u32 = LEVEL_4;
 
 /// Feature level of a new cluster.
 pub const FEATURE_LEVEL_MIN: u32 = 1;
