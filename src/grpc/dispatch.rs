@@ -64,10 +64,11 @@ impl Call {
 
     /// The caller, in the form used by the service layer.
     pub fn caller(&self) -> Caller {
-        let who = self.who.get().map(Identity::name).unwrap_or_default();
         Caller {
-            user: who.to_owned(),
+            who: self.who.get().cloned().unwrap_or_default(),
+            address: Some(super::guard::address(self)),
             ip: self.client.setup.client_ip.to_string(),
+            ..Caller::default()
         }
     }
 

@@ -159,7 +159,7 @@ pub(super) fn brings_login(call: &Call) -> bool {
     credentials.token.is_some() || credentials.login.is_some()
 }
 
-fn address(call: &Call) -> IpAddr {
+pub(super) fn address(call: &Call) -> IpAddr {
     call.client.remote.ip().to_canonical()
 }
 

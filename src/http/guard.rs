@@ -16,9 +16,10 @@ use super::request::Request;
 use super::routes::{Access, Call, Route, Verb};
 use super::{cookie, names};
 use crate::service::Services;
+pub(super) use crate::service::access::Rights;
 use crate::service::access::observed::Refusable;
 use crate::service::access::{self as service, Area, Credentials, Denied, Identity, Needs};
-use crate::service::ai::Permissions;
+use crate::service::caller::{Asked, Caller};
 use domain::access::{Action, Kind, Resource, Visible};
 use domain::model::NamespaceId;
 use engine::error::Result;
@@ -298,140 +299,32 @@ impl Call<'_> {
 
     /// The client's permissions, for work that continues after the request.
     pub(super) fn rights(&self) -> Rights {
-        Rights::new(self)
+        Rights::new(&self.services.access, self.caller())
     }
-}
 
-/// Permissions of a client.
-pub(super) struct Rights {
-    services: Arc<Services>,
-    who: Identity,
-    area: Area,
-    /// Set for requests of applications while logins are required, or while it is recorded what they would reject.
-    asked: Option<Asked>,
-}
-
-/// What is recorded of a request that is refused.
-struct Asked {
-    from: IpAddr,
-    client: String,
-    application: String,
-    route: &'static Route,
-}
-
-impl Rights {
-    pub(super) fn new(call: &Call<'_>) -> Rights {
-        let access = &call.services.access;
-        let area = area(call.route).unwrap_or(Area::Applications);
-        // Clients without any login were recorded before.
+    /// The client, for the service layer.
+    pub(super) fn caller(&self) -> Caller {
+        let access = &self.services.access;
+        let area = area(self.route).unwrap_or_default();
+        // `admit` has recorded clients without a login, and the permissions that it has checked.
         let is_recorded = area == Area::Applications
-            && call.who != Identity::Nobody
+            && self.who != Identity::Nobody
+            && left_to_handler(self)
             && (access.observes() || access.guards(area));
-        let asked = is_recorded.then(|| {
-            let Refusable {
-                from,
-                client,
-                application,
-                ..
-            } = refusable(call.route, call.request, "");
-            Asked {
-                from,
-                client: client.to_owned(),
-                application: application.to_owned(),
-                route: call.route,
-            }
+        let asked = is_recorded.then(|| Asked {
+            client: self.request.header("user-agent").unwrap_or_default().to_owned(),
+            application: self.request.application().to_owned(),
+            method: self.route.verb.as_str(),
+            request: self.route.path.to_owned(),
         });
-        Rights {
-            services: Arc::clone(call.services),
-            who: call.who.clone(),
+        Caller {
+            who: self.who.clone(),
+            address: Some(address(self.request)),
+            ip: self.request.client_ip(),
             area,
-            asked,
+            asked: asked.map(Arc::new),
+            emergency: self.params.get("emergencyReason").unwrap_or_default().to_owned(),
         }
-    }
-
-    /// Checks the permission for a resource. Everything is allowed while the area of the route requires no login.
-    pub(super) fn permit(&self, resource: &Resource<'_>, action: Action) -> Result<()> {
-        self.need(&Needs::Resource(*resource, action))
-    }
-
-    /// Checks the permissions for a request about many resources. It is refused only if none is permitted. Otherwise the
-    /// caller leaves out what is not.
-    pub(super) fn permit_some<'r>(
-        &self,
-        resources: impl Iterator<Item = Resource<'r>>,
-        action: Action,
-    ) -> Result<()> {
-        let (mut is_some_permitted, mut refused) = (false, None);
-        for resource in resources {
-            match self.permit(&resource, action) {
-                Ok(()) => is_some_permitted = true,
-                Err(error) => refused = Some(error),
-            }
-        }
-        match refused {
-            Some(error) if !is_some_permitted => return Err(error),
-            Some(_) => self.note_refused(Denied::NotAllowed),
-            None => {}
-        }
-        Ok(())
-    }
-
-    /// Checks the permission for something that affects all namespaces.
-    pub(super) fn administer(&self) -> Result<()> {
-        self.need(&Needs::Administrator)
-    }
-
-    /// The part of a list that the client may see.
-    pub(super) fn visible(&self, kind: Kind, namespace: Option<&NamespaceId>) -> Result<Visible> {
-        let access = &self.services.access;
-        let find = || access.visible(&self.who, kind, namespace.map(NamespaceId::as_str));
-        if access.guards(self.area) {
-            return Ok(find()?);
-        }
-        if self.asked.is_some() {
-            self.note(find().err());
-        }
-        Ok(Visible::everything())
-    }
-
-    fn need(&self, needs: &Needs<'_>) -> Result<()> {
-        let access = &self.services.access;
-        if access.guards(self.area) {
-            access.permit(&self.who, needs)?;
-        } else if self.asked.is_some() {
-            self.note(access.permit(&self.who, needs).err());
-        }
-        Ok(())
-    }
-
-    /// Records a request that would be rejected if logins were required.
-    fn note(&self, denied: Option<Denied>) {
-        if let Some((request, denied)) = self.refusable().zip(denied) {
-            self.services.access.observed.note_served(&request, denied);
-        }
-    }
-
-    /// Records that the request, or a part of it, was refused.
-    pub(super) fn note_refused(&self, denied: Denied) {
-        if let Some(request) = self.refusable() {
-            self.services.access.observed.note_refused(&request, denied);
-        }
-    }
-
-    fn refusable(&self) -> Option<Refusable<'_>> {
-        self.asked.as_ref().map(|asked| Refusable {
-            from: asked.from,
-            client: &asked.client,
-            application: &asked.application,
-            user: self.who.name(),
-            asked: (asked.route.verb.as_str(), asked.route.path),
-        })
-    }
-}
-
-impl Permissions for Rights {
-    fn permit(&self, resource: &Resource<'_>, action: Action) -> Result<()> {
-        Rights::permit(self, resource, action)
     }
 }
 

@@ -8,8 +8,8 @@ use super::answer::{Answer, List};
 use super::dialect::Dialect;
 use super::form::Params;
 use super::request::Request;
+use crate::service::Services;
 use crate::service::access::Identity;
-use crate::service::{Caller, Services};
 use engine::error::Result;
 
 /// A route.
@@ -186,14 +186,6 @@ impl Call<'_> {
     /// True for a route of web consoles. Some of them return an empty answer where other tools get an error.
     pub(super) fn is_for_console(&self) -> bool {
         self.route.path.starts_with("/v3/console/")
-    }
-
-    /// The client, for the service layer.
-    pub(super) fn caller(&self) -> Caller {
-        Caller {
-            user: self.who.name().to_owned(),
-            ip: self.request.client_ip(),
-        }
     }
 }
 

@@ -1,16 +1,91 @@
 //! Who makes a request.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use domain::access::{ADMINISTRATOR, Account, Directory};
+use domain::state::{Author, Standing};
+use engine::clock;
 
-/// The client that makes a request.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+/// Maximum length of the reason for an emergency, in bytes. The rest is cut off.
+const EMERGENCY_BYTES_MAX: usize = 1_024;
+
+/// The client that makes a request. Every change takes one as an argument, so work that goes on in another task keeps its
+/// author. The default is the server itself, when it acts without a request.
+#[derive(Clone, Debug, Default)]
 pub struct Caller {
-    /// Name of the user; empty without a login.
-    pub user: String,
-    /// Address of the client, as reported by itself or by a proxy.
+    /// Who it is.
+    pub who: Identity,
+    /// Address of the connection, or the one that a trusted proxy reports; `None` for the server itself.
+    pub address: Option<IpAddr>,
+    /// Address for histories, as reported by the client or by any proxy.
     pub ip: String,
+    /// The area of the API through which it asks. The area decides whether its permissions are checked.
+    pub area: Area,
+    /// Set if refusals of this request must be recorded for `rnacos clients --refused`.
+    pub asked: Option<Arc<Asked>>,
+    /// Why its changes cannot wait for approvals; empty: there is no emergency.
+    pub emergency: String,
+}
+
+impl Caller {
+    /// The server while it copies what a followed registry has. It alone may change read-only copies.
+    pub fn follower() -> Caller {
+        Caller {
+            who: Identity::Follower,
+            ..Caller::default()
+        }
+    }
+
+    /// Name for histories and the audit log; empty without a login.
+    pub fn user(&self) -> &str {
+        self.who.name()
+    }
+
+    /// The caller as the log records it.
+    pub(super) fn author(&self) -> Author {
+        let emergency = self.emergency.trim();
+        let emergency = emergency.get(..emergency.floor_char_boundary(EMERGENCY_BYTES_MAX));
+        Author {
+            now_ms: clock::wall_ms(),
+            user: self.user().to_owned(),
+            address: self
+                .address
+                .map(|address| address.to_string())
+                .unwrap_or_default(),
+            standing: match self.who {
+                Identity::User(_) => Standing::Person,
+                Identity::Follower => Standing::Follower,
+                _ => Standing::Program,
+            },
+            emergency: emergency.unwrap_or_default().to_owned(),
+        }
+    }
+}
+
+/// Areas of the API that can be protected separately.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Area {
+    /// Configs, services and locks, as used by applications.
+    #[default]
+    Applications,
+    /// Namespaces, cluster, switches, connections.
+    Administration,
+    /// Users, roles, permissions.
+    Access,
+}
+
+/// What is recorded of a request that is refused.
+#[derive(Debug)]
+pub struct Asked {
+    /// Name and version of the SDK, as sent by the client.
+    pub client: String,
+    /// Name of the application; may be empty.
+    pub application: String,
+    /// The HTTP method, or `gRPC`.
+    pub method: &'static str,
+    /// The path, or the type of the request.
+    pub request: String,
 }
 
 /// The verified identity of a client.
@@ -29,6 +104,8 @@ pub enum Identity {
     Server,
     /// Someone with write access to the data folder of this node.
     Machine,
+    /// The server while it copies what a followed registry has.
+    Follower,
 }
 
 impl Identity {
@@ -40,6 +117,7 @@ impl Identity {
             Identity::Program(program) => &program.name,
             Identity::Server => "server identity",
             Identity::Machine => "command line",
+            Identity::Follower => "rnacos",
         }
     }
 
@@ -51,7 +129,7 @@ impl Identity {
                 let token = directory.token_named(name);
                 (None, token.map(|token| &*token.role))
             }
-            Identity::Server | Identity::Machine => (None, Some(ADMINISTRATOR)),
+            Identity::Server | Identity::Machine | Identity::Follower => (None, Some(ADMINISTRATOR)),
             Identity::Nobody | Identity::Program(_) => (None, None),
         };
         let of_program: &[Arc<str>] = match self {

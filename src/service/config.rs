@@ -204,7 +204,7 @@ impl Configs {
         };
         let author = source_user
             .filter(|user| !user.is_empty())
-            .unwrap_or(&caller.user);
+            .unwrap_or(caller.user());
         let publish = Publish {
             key,
             md5: Md5::of(&content),
@@ -340,11 +340,15 @@ impl Configs {
     ///
     /// # Errors
     /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
-    pub async fn publish(&self, mut publication: Publication) -> Result<Option<String>> {
+    pub async fn publish(&self, mut publication: Publication, caller: &Caller) -> Result<Option<String>> {
         let warning = self
             .check_syntax(&mut publication.publish, publication.is_copy)
             .await?;
-        match self.log.propose(Command::ConfigPut(publication.publish)).await? {
+        match self
+            .log
+            .propose(caller, Command::ConfigPut(publication.publish))
+            .await?
+        {
             Outcome::ConfigInserted(_) | Outcome::ConfigUpdated(_) => Ok(warning),
             Outcome::CasMismatch => Err(Error::CasMismatch),
             Outcome::GrayRefused(refusal) => Err(gray_error(refusal)),
@@ -382,7 +386,7 @@ impl Configs {
             variant,
             authorship: self.authorship(caller),
         };
-        match self.log.propose(Command::ConfigRemove(removal)).await? {
+        match self.log.propose(caller, Command::ConfigRemove(removal)).await? {
             Outcome::ConfigsRemoved(_) => Ok(()),
             other => Err(unexpected(other)),
         }
@@ -413,10 +417,13 @@ impl Configs {
         }
         match self
             .log
-            .propose(Command::ConfigRemoveBatch {
-                configs,
-                authorship: self.authorship(caller),
-            })
+            .propose(
+                caller,
+                Command::ConfigRemoveBatch {
+                    configs,
+                    authorship: self.authorship(caller),
+                },
+            )
             .await?
         {
             Outcome::ConfigsRemoved(_) => Ok(()),
@@ -465,7 +472,7 @@ impl Configs {
     fn authorship(&self, caller: &Caller) -> Authorship {
         Authorship {
             now_ms: clock::wall_ms(),
-            user: caller.user.clone(),
+            user: caller.user().to_owned(),
             ip: caller.ip.clone(),
             message: String::new(),
             history_max: self.settings.history_max,

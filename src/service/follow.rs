@@ -39,6 +39,7 @@ use super::log::ReplicatedLog;
 use super::node::ThisNode;
 use super::outcome::{unexpected, unreadable};
 use super::shared::Shared;
+use crate::service::caller::Caller;
 use domain::follow::{Edit, FollowRefusal, Followed, Note, address_to_store};
 pub use domain::follow::{Phase, Side, Task};
 use domain::state::{Command, LEVEL_3, NAMING_BATCH_MAX, Outcome, Reader};
@@ -125,7 +126,7 @@ impl Follow {
     /// # Errors
     /// The other registry does not answer or is followed by another cluster; this cluster follows another one already;
     /// otherwise as for any write.
-    pub async fn begin(&self, mut task: Task, take_over: bool) -> Result<()> {
+    pub async fn begin(&self, mut task: Task, take_over: bool, caller: &Caller) -> Result<()> {
         self.log
             .needs_level(LEVEL_3, "following another registry needs")?;
         let url = address_to_store(&task.url).map_err(|error| Error::Invalid(error.to_string()))?;
@@ -150,23 +151,23 @@ impl Follow {
             }
             source::claim(&mut client, self.node.cluster_id(), take_over).await?;
         }
-        self.edit(Edit::Begin(task)).await
+        self.edit(Edit::Begin(task), caller).await
     }
 
     /// Pauses or resumes the follower, or lets it end.
     ///
     /// # Errors
     /// There is no task; otherwise as for any write.
-    pub async fn turn(&self, phase: Phase) -> Result<()> {
-        self.edit(Edit::Turn(phase)).await
+    pub async fn turn(&self, phase: Phase, caller: &Caller) -> Result<()> {
+        self.edit(Edit::Turn(phase), caller).await
     }
 
     /// Confirms the removals that wait for an operator.
     ///
     /// # Errors
     /// As [`Follow::turn`].
-    pub async fn confirm(&self) -> Result<()> {
-        self.edit(Edit::Confirm).await
+    pub async fn confirm(&self, caller: &Caller) -> Result<()> {
+        self.edit(Edit::Confirm, caller).await
     }
 
     /// Takes the contents that have lost off the list. They stay in the history.
@@ -261,8 +262,8 @@ impl Follow {
         Ok(found)
     }
 
-    async fn edit(&self, edit: Edit) -> Result<()> {
-        match self.log.propose(Command::Follow(Box::new(edit))).await? {
+    async fn edit(&self, edit: Edit, caller: &Caller) -> Result<()> {
+        match self.log.propose(caller, Command::Follow(Box::new(edit))).await? {
             Outcome::FollowDone => Ok(()),
             Outcome::FollowRefused(refusal @ FollowRefusal::Nothing) => {
                 Err(Error::NotFound(refusal.to_string()))
@@ -275,7 +276,7 @@ impl Follow {
     /// Remembers or forgets any number of things.
     async fn note(&self, notes: Vec<(Followed, Option<Note>)>) -> Result<()> {
         for part in notes.chunks(NAMING_BATCH_MAX) {
-            self.edit(Edit::Note(part.to_vec())).await?;
+            self.edit(Edit::Note(part.to_vec()), &Caller::follower()).await?;
         }
         Ok(())
     }

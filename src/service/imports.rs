@@ -178,11 +178,13 @@ impl Importer {
         match options.step(differences) {
             Step::Stay(done) => Ok(done),
             Step::Write(Outcome::Created) => {
-                let write = self.namespaces.create(&id, &name, &description);
+                let write = self.namespaces.create(&id, &name, &description, &options.caller);
                 match options.write(Outcome::Created, write).await {
                     // Without a namespace, its configs would show only to those who know the id.
                     Err(Error::NamespaceIllegal(why)) if name != id => {
-                        self.namespaces.create(&id, &id, &description).await?;
+                        self.namespaces
+                            .create(&id, &id, &description, &options.caller)
+                            .await?;
                         let why = format!("it has its id as name: {why}");
                         Ok(Imported::new(Outcome::Created, why))
                     }
@@ -190,7 +192,7 @@ impl Importer {
                 }
             }
             Step::Write(outcome) => {
-                let write = self.namespaces.update(&id, &name, &description);
+                let write = self.namespaces.update(&id, &name, &description, &options.caller);
                 options.write(outcome, write).await
             }
         }

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use super::log::ReplicatedLog;
 use super::outcome::unexpected;
 use super::shared::Shared;
+use crate::service::caller::Caller;
 use domain::lock::{Edit, Lock, LockAnswer, LockKey, Waiter};
 use domain::state::{ACCESS_LEVEL, Command, Event, Outcome, Reader};
 use engine::clock;
@@ -80,7 +81,11 @@ impl Locks {
     /// As for any write.
     pub async fn edit(&self, edit: Edit) -> Result<LockAnswer> {
         self.log.needs_level(ACCESS_LEVEL, "locks need")?;
-        match self.log.propose(Command::Lock(Box::new(edit))).await? {
+        match self
+            .log
+            .propose(&Caller::default(), Command::Lock(Box::new(edit)))
+            .await?
+        {
             Outcome::Lock(answer) => Ok(answer),
             other => Err(unexpected(other)),
         }

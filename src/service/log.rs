@@ -1,26 +1,16 @@
 //! The replicated log, as the parts of [`Services`](super::Services) use it. Each of their writes goes through
-//! `ReplicatedLog::propose_by`, which refuses changes of read-only copies.
+//! `ReplicatedLog::propose`, which refuses changes of read-only copies.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::author;
+use super::caller::{Caller, Identity};
 use domain::model::{ConfigKey, NamespaceId};
 use domain::proposal::EMERGENCY;
 use domain::state::{ACCESS_LEVEL, Author, Command, LEVEL_3, Outcome, Reader, Standing};
 use engine::clock;
 use engine::consensus::Handle;
 use engine::error::{Error, Result};
-
-tokio::task_local! {
-    /// Set while the follower works: it alone may change read-only copies.
-    static FOLLOWER: ();
-}
-
-/// Does the work of the follower.
-pub(super) async fn as_follower<Done>(work: impl Future<Output = Done>) -> Done {
-    FOLLOWER.scope((), work).await
-}
 
 /// Writes to the replicated state, and the order between writes and local reads.
 #[derive(Clone, Debug)]
@@ -42,53 +32,41 @@ impl ReplicatedLog {
     }
 
     /// Proposes a command and waits until it is applied on this node, so that reads here already see the result.
-    pub(super) async fn propose(&self, command: Command) -> Result<Outcome> {
-        self.propose_by(self.author_of(&command), command).await
+    pub(super) async fn propose(&self, caller: &Caller, command: Command) -> Result<Outcome> {
+        self.check_owner(caller, &command)?;
+        let author = self.author_of(caller, &command);
+        let deadline = clock::now() + self.write_timeout;
+        Ok(self.consensus.propose_by(author, command, deadline).await?)
     }
 
-    /// The author, if the audit log or a rule for approvals needs one.
-    fn author_of(&self, command: &Command) -> Option<Author> {
+    /// The author, if the audit log or a rule for approvals needs one. What the server does by itself is not audited.
+    fn author_of(&self, caller: &Caller, command: &Command) -> Option<Author> {
         let level = self.state.feature_level();
-        let is_audited = level >= ACCESS_LEVEL && command.is_administration();
+        let is_audited = caller.address.is_some() && level >= ACCESS_LEVEL && command.is_administration();
         let is_proposal = matches!(command, Command::Proposal(_));
         let is_guarded = self.state.has_approval_rules() && command.can_need_approval();
         if !(is_audited || is_proposal || is_guarded) {
             return None;
         }
-        let is_follower = is_guarded && FOLLOWER.try_with(|()| ()).is_ok();
-        let author = match author::current() {
-            None if is_follower => Some(Author {
-                standing: Standing::Follower,
-                ..author::this_server()
-            }),
-            // It needs the time.
-            None if is_proposal => Some(author::this_server()),
-            author => author,
-        }?;
         if level >= LEVEL_3 {
-            return Some(author);
+            return Some(caller.author());
         }
         // Older nodes do not know these.
         Some(Author {
             standing: Standing::Program,
             emergency: String::new(),
-            ..author
+            ..caller.author()
         })
     }
 
-    /// As [`ReplicatedLog::propose`], with the author for the audit log.
-    pub(super) async fn propose_by(&self, author: Option<Author>, command: Command) -> Result<Outcome> {
-        self.check_owner(&command)?;
-        let deadline = clock::now() + self.write_timeout;
-        Ok(self.consensus.propose_by(author, command, deadline).await?)
-    }
-
     /// Refuses changes of what is copied from another site.
-    fn check_owner(&self, command: &Command) -> Result<()> {
+    fn check_owner(&self, caller: &Caller, command: &Command) -> Result<()> {
         match self.state.follows() {
             Some(task) if task.is_read_only => {
                 let changed = command.changed_namespaces();
-                changed.iter().try_for_each(|id| self.check_owned_here(id))
+                changed
+                    .iter()
+                    .try_for_each(|id| self.check_owned_here(caller, id))
             }
             _ => Ok(()),
         }
@@ -96,10 +74,10 @@ impl ReplicatedLog {
 
     /// Refuses to change what is copied from another site. A node that has not applied the beginning of the copying yet may
     /// let a change pass; the follower then undoes it and lists it.
-    pub(super) fn check_owned_here(&self, namespace: &NamespaceId) -> Result<()> {
+    pub(super) fn check_owned_here(&self, caller: &Caller, namespace: &NamespaceId) -> Result<()> {
         let owner = self.state.follows().filter(|task| task.owns(namespace));
         match owner {
-            Some(task) if FOLLOWER.try_with(|()| ()).is_err() => Err(Error::Invalid(format!(
+            Some(task) if caller.who != Identity::Follower => Err(Error::Invalid(format!(
                 "namespace {namespace} is a read-only copy: change it at {}",
                 task.address()
             ))),
@@ -107,15 +85,14 @@ impl ReplicatedLog {
         }
     }
 
-    /// For dry runs: refuses a change of this config if the present client's write would be refused.
-    pub(super) fn check_changeable(&self, key: &ConfigKey) -> Result<()> {
-        self.check_owned_here(&NamespaceId::new(key.namespace()))?;
-        let is_emergency = |author: Author| {
-            author.standing == Standing::Person
-                && !author.emergency.is_empty()
-                && self.state.access().has_role(&author.user, EMERGENCY)
-        };
-        if self.state.approval_rules().needed(key) > 0 && !author::current().is_some_and(is_emergency) {
+    /// For dry runs: refuses a change of this config if the caller's write would be refused.
+    pub(super) fn check_changeable(&self, caller: &Caller, key: &ConfigKey) -> Result<()> {
+        self.check_owned_here(caller, &NamespaceId::new(key.namespace()))?;
+        let author = caller.author();
+        let is_emergency = author.standing == Standing::Person
+            && !author.emergency.is_empty()
+            && self.state.access().has_role(&author.user, EMERGENCY);
+        if self.state.approval_rules().needed(key) > 0 && !is_emergency {
             return Err(Error::NeedsApproval);
         }
         Ok(())

@@ -9,10 +9,9 @@
 pub mod access;
 pub mod ai;
 mod answers;
-pub mod author;
 pub mod backup;
 mod bugs;
-mod caller;
+pub mod caller;
 pub mod clients;
 pub mod cluster;
 pub mod config;

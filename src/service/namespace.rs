@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::log::ReplicatedLog;
 use super::outcome::unexpected;
 use super::shared::Shared;
+use crate::service::caller::Caller;
 use domain::model::{NamespaceId, validate};
 use domain::namespace::{NamespaceData, NamespaceRefusal, Summary};
 use domain::state::{Command, Outcome, Reader};
@@ -54,7 +55,7 @@ impl Namespaces {
     ///
     /// # Errors
     /// The id or the name is invalid, or the id is taken; otherwise as for any write.
-    pub async fn create(&self, id: &str, name: &str, description: &str) -> Result<()> {
+    pub async fn create(&self, id: &str, name: &str, description: &str, caller: &Caller) -> Result<()> {
         let id = if id.trim().is_empty() {
             uuid_v4(rand::random())
         } else {
@@ -65,7 +66,7 @@ impl Namespaces {
             return Err(Error::NamespaceTaken { id });
         }
         let wanted = wanted(key, name, description)?;
-        match self.log.propose(Command::NamespaceCreate(wanted)).await? {
+        match self.log.propose(caller, Command::NamespaceCreate(wanted)).await? {
             Outcome::NamespaceDone => Ok(()),
             Outcome::NamespaceRefused(NamespaceRefusal::Exists | NamespaceRefusal::BuiltIn) => {
                 Err(Error::NamespaceTaken { id })
@@ -79,13 +80,13 @@ impl Namespaces {
     ///
     /// # Errors
     /// The name is invalid; otherwise as for any write.
-    pub async fn update(&self, id: &str, name: &str, description: &str) -> Result<()> {
+    pub async fn update(&self, id: &str, name: &str, description: &str, caller: &Caller) -> Result<()> {
         let key = NamespaceId::new(id);
         let wanted = wanted(key.clone(), name, description)?;
         if key.is_default() {
             return Ok(());
         }
-        match self.log.propose(Command::NamespaceUpdate(wanted)).await? {
+        match self.log.propose(caller, Command::NamespaceUpdate(wanted)).await? {
             Outcome::NamespaceDone | Outcome::NamespaceRefused(_) => Ok(()),
             other => Err(unexpected(other)),
         }
@@ -96,12 +97,12 @@ impl Namespaces {
     ///
     /// # Errors
     /// As for any write.
-    pub async fn delete(&self, id: &str) -> Result<()> {
+    pub async fn delete(&self, id: &str, caller: &Caller) -> Result<()> {
         let key = NamespaceId::new(id);
         if key.is_default() {
             return Ok(());
         }
-        match self.log.propose(Command::NamespaceDelete(key)).await? {
+        match self.log.propose(caller, Command::NamespaceDelete(key)).await? {
             Outcome::NamespaceDone | Outcome::NamespaceRefused(_) => Ok(()),
             other => Err(unexpected(other)),
         }

@@ -26,6 +26,7 @@ use super::bugs;
 use super::log::ReplicatedLog;
 use super::readiness::Readiness as LogReadiness;
 use super::shared::Shared;
+use crate::service::caller::Caller;
 use domain::model::{Endpoint, NamespaceId, ServiceKey, validate};
 use domain::naming::{BEAT_INTERVAL_MS, Filter, Instance, Kind, Metadata, Registry};
 use engine::discovery::{Discovery, InstanceOperation, OperationKind, OperationResult, Readiness};
@@ -271,7 +272,7 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// This node is still starting; for a persistent instance also as for any write.
-    pub async fn deregister(&self, service: ServiceKey, leaving: Leaving) -> Result<()> {
+    pub async fn deregister(&self, service: ServiceKey, leaving: Leaving, caller: &Caller) -> Result<()> {
         let Leaving { mut endpoint, kind } = leaving;
         bugs::deregistration(&mut endpoint);
         let kind = match kind.or_else(|| self.kind_at(&service, &endpoint)) {
@@ -286,7 +287,7 @@ impl ServiceRegistry {
             Kind::Persistent => {
                 let look = |registry: &Registry, _| registry.wherever(&service, &endpoint, kind);
                 for place in self.discovery.with_registry(look) {
-                    self.deregister_persistent(service.clone(), place).await?;
+                    self.deregister_persistent(service.clone(), place, caller).await?;
                 }
                 Ok(())
             }

@@ -16,6 +16,7 @@ use super::access::Identity;
 use super::log::ReplicatedLog;
 use super::outcome::{unexpected, unreadable};
 use super::shared::Shared;
+use crate::service::caller::Caller;
 use domain::config::batch::{Expected, Step, StepChange};
 use domain::model::{ConfigKey, Md5, NamespaceId};
 use domain::proposal::{
@@ -270,13 +271,13 @@ impl Proposals {
     }
 
     /// Refuses to publish into read-only copies. Other commands name the configs that they change, so the log checks them.
-    async fn check_owner(&self, id: u64) -> Result<()> {
+    async fn check_owner(&self, id: u64, caller: &Caller) -> Result<()> {
         let state = Arc::clone(&self.state);
         let known = tokio::task::spawn_blocking(move || state.proposal(id)).await;
         let known = known.map_err(|error| Error::Internal(error.to_string()))?;
         let configs = known.map_err(unreadable)?.map(|proposal| proposal.configs);
         for config in configs.unwrap_or_default() {
-            self.log.check_owned_here(&config.key().namespace_id())?;
+            self.log.check_owned_here(caller, &config.key().namespace_id())?;
         }
         Ok(())
     }
@@ -285,11 +286,11 @@ impl Proposals {
     ///
     /// # Errors
     /// It is refused, or some nodes do not know proposals yet; otherwise as for any write.
-    pub async fn edit(&self, edit: Edit, mut steps: Vec<Step>) -> Result<u64> {
+    pub async fn edit(&self, caller: &Caller, edit: Edit, mut steps: Vec<Step>) -> Result<u64> {
         steps.iter_mut().for_each(|step| self.pin(step));
         self.log.needs_level(LEVEL_3, "proposals need")?;
         if let Edit::Publish { id, .. } = edit {
-            self.check_owner(id).await?;
+            self.check_owner(id, caller).await?;
         }
         let text: &str = match &edit {
             Edit::Open { reason, .. } | Edit::Revise { reason, .. } => reason,
@@ -307,7 +308,7 @@ impl Proposals {
             check_rules(wanted)?;
         }
         let command = Command::Proposal(Box::new(ProposalEdit { edit, steps }));
-        match self.log.propose(command).await? {
+        match self.log.propose(caller, command).await? {
             Outcome::ProposalDone(id) => Ok(id),
             Outcome::ProposalRefused(ProposalRefusal::Missing) => {
                 Err(Error::NotFound(ProposalRefusal::Missing.to_string()))

@@ -42,6 +42,7 @@ use super::naming::switches::Board;
 use super::node::ThisNode;
 use super::outcome::{unexpected, unreadable};
 use super::shared::Shared;
+use crate::service::caller::Caller;
 use domain::state::{Command, LEVEL_3, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
@@ -186,7 +187,7 @@ impl Webhooks {
     ///
     /// # Errors
     /// There are too many, a value is invalid, or some nodes do not know hooks yet; otherwise as for any write.
-    pub async fn add(&self, change: HookChange) -> Result<(u32, String)> {
+    pub async fn add(&self, change: HookChange, caller: &Caller) -> Result<(u32, String)> {
         self.log.needs_level(LEVEL_3, "webhooks need")?;
         let free = (1..=HOOKS_MAX).find(|number| self.hook(*number).is_none());
         let number = free.ok_or_else(|| Error::Invalid(format!("there are {HOOKS_MAX} webhooks already")))?;
@@ -205,7 +206,7 @@ impl Webhooks {
             hook.secret = sender::new_secret(rand::rng().random());
         }
         self.begin_now(number, 0).await?;
-        self.store(number, Some(&hook)).await?;
+        self.store(number, Some(&hook), caller).await?;
         Ok((number, hook.secret))
     }
 
@@ -232,7 +233,7 @@ impl Webhooks {
     ///
     /// # Errors
     /// There is none with this number, or a value is invalid; otherwise as for any write.
-    pub async fn change(&self, number: u32, change: HookChange) -> Result<()> {
+    pub async fn change(&self, number: u32, change: HookChange, caller: &Caller) -> Result<()> {
         let mut hook = self.known(number)?;
         let was_on = hook.is_on;
         let has_moved = change.url.is_some();
@@ -244,16 +245,16 @@ impl Webhooks {
             // It is not told what happened while it was off.
             self.begin_now(number, 0).await?;
         }
-        self.store(number, Some(&hook)).await
+        self.store(number, Some(&hook), caller).await
     }
 
     /// Removes a hook.
     ///
     /// # Errors
     /// There is none with this number; otherwise as for any write.
-    pub async fn remove(&self, number: u32) -> Result<()> {
+    pub async fn remove(&self, number: u32, caller: &Caller) -> Result<()> {
         self.known(number)?;
-        self.store(number, None).await
+        self.store(number, None, caller).await
     }
 
     /// Sends again after the server has given up. With `skips`, the changes until now are left out, and the next message says
@@ -292,24 +293,28 @@ impl Webhooks {
             .ok_or_else(|| Error::NotFound(format!("there is no webhook {number}")))
     }
 
-    async fn store(&self, number: u32, hook: Option<&Hook>) -> Result<()> {
+    async fn store(&self, number: u32, hook: Option<&Hook>, caller: &Caller) -> Result<()> {
         let value = hook.map_or(Ok(String::new()), serde_json::to_string);
-        self.put(hook_switch(number), value).await
+        self.put(hook_switch(number), value, caller).await
     }
 
     async fn store_progress(&self, number: u32, progress: &Progress) -> Result<()> {
-        self.put(progress_switch(number), serde_json::to_string(progress))
-            .await
+        self.put(
+            progress_switch(number),
+            serde_json::to_string(progress),
+            &Caller::default(),
+        )
+        .await
     }
 
-    async fn put(&self, name: String, value: serde_json::Result<String>) -> Result<()> {
+    async fn put(&self, name: String, value: serde_json::Result<String>, caller: &Caller) -> Result<()> {
         let value = value.map_err(|error| Error::Internal(error.to_string()))?;
         if value.len() > NAMING_SWITCH_BYTES_MAX {
             return Err(Error::Invalid("the webhook is too long".to_owned()));
         }
         let (name, value) = (name.into(), value.into());
         let command = Command::Naming(NamingCommand::SwitchPut { name, value });
-        match self.log.propose(command).await? {
+        match self.log.propose(caller, command).await? {
             Outcome::NamingDone => Ok(()),
             other => Err(unexpected(other)),
         }

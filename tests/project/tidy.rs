@@ -242,7 +242,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         &["access", "config", "follow", "namespace", "naming"],
     ),
     ("service::follow", &["config", "namespace", "naming"]),
-    ("service::ai", &["config", "naming"]),
+    ("service::ai", &["access", "config", "naming"]),
     ("service::config", &["access", "clients", "namespace", "naming"]),
     ("service::naming", &["access"]),
     ("service::namespace", &[]),
@@ -261,9 +261,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("service::outcome", &[]),
     ("service::node", &[]),
     ("service::metrics", &[]),
-    ("service::log", &["author"]),
+    ("service::log", &["caller"]),
     ("service::freshness", &[]),
-    ("service::author", &["caller"]),
     ("service::caller", &[]),
     ("service::failure_log", &[]),
     ("service::bugs", &[]),
@@ -271,7 +270,6 @@ const ARROWS: &[(&str, &[&str])] = &[
 
 /// The topics of `src/service` that all others are built on.
 const SERVICE_BASE: &[&str] = &[
-    "author",
     "bugs",
     "caller",
     "failure_log",

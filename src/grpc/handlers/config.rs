@@ -206,7 +206,7 @@ async fn publish<'a>(
     };
     let services = call.services();
     let publication = services.configs.prepare(new, &call.caller())?;
-    let warning = services.configs.publish(publication).await?;
+    let warning = services.configs.publish(publication, &call.caller()).await?;
     Ok(ConfigPublishResponse {
         message: warning.map(Text::from),
         ..ConfigPublishResponse::ok()

@@ -138,7 +138,7 @@ async fn persistent<'a>(
             services
                 .naming
                 .registry
-                .register_persistent(service, endpoint, instance, healthy)
+                .register_persistent(service, endpoint, instance, healthy, &call.caller())
                 .await?;
         }
         "deregisterInstance" => {
@@ -146,7 +146,7 @@ async fn persistent<'a>(
             services
                 .naming
                 .registry
-                .deregister_persistent(service, endpoint)
+                .deregister_persistent(service, endpoint, &call.caller())
                 .await?;
         }
         other => return Err(unknown_kind(other)),

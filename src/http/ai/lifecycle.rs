@@ -72,12 +72,13 @@ fn change(
     call: &Call<'_>,
     change: impl Fn(&mut Resource) -> std::result::Result<Contents, ResourceRefusal> + Send + Sync + 'static,
 ) -> Result<Answer> {
+    let caller = call.caller();
     let (key, services) = (named(call, Action::Write)?, Arc::clone(call.services));
     let changed = async move {
         services
             .ai
             .resources
-            .change(&key, |resource| Ok(((), change(resource)?)))
+            .change(&key, |resource| Ok(((), change(resource)?)), &caller)
             .await
     };
     call.done_after(changed, OK)
@@ -88,8 +89,9 @@ fn version(call: &Call<'_>) -> Result<String> {
 }
 
 fn delete(call: Call<'_>) -> Result<Answer> {
+    let caller = call.caller();
     let (key, services) = (named(&call, Action::Write)?, Arc::clone(call.services));
-    let deleted = async move { services.ai.resources.delete(&key).await };
+    let deleted = async move { services.ai.resources.delete(&key, &caller).await };
     if is_of_prompts(&call) {
         return call.done_after(deleted, true);
     }
@@ -101,6 +103,7 @@ fn delete_draft(call: Call<'_>) -> Result<Answer> {
 }
 
 fn submit(call: Call<'_>) -> Result<Answer> {
+    let caller = call.caller();
     let (key, services) = (named(&call, Action::Write)?, Arc::clone(call.services));
     let version = given(&call.params, "version").map(|version| version.trim().to_owned());
     value_after(&call, async move {
@@ -108,7 +111,7 @@ fn submit(call: Call<'_>) -> Result<Answer> {
             let version = resource.submit(version.as_deref(), clock::wall_ms())?;
             Ok((version.into(), Contents::new()))
         };
-        services.ai.resources.change(&key, submit).await
+        services.ai.resources.change(&key, submit, &caller).await
     })
 }
 

@@ -240,13 +240,13 @@ fn describe(call: Call<'_>) -> Result<Answer> {
     let key = named(&call, Action::Write)?;
     let description = call.params.required("description")?.to_owned();
     crate::service::ai::resources::check_text("description", &description)?;
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     let changed = async move {
         let change = |resource: &mut Resource| {
             resource.description = description.as_str().into();
             Ok(((), Vec::new()))
         };
-        services.ai.resources.change(&key, change).await
+        services.ai.resources.change(&key, change, &caller).await
     };
     call.done_after(changed, OK)
 }

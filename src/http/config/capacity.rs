@@ -117,9 +117,9 @@ fn set_v1(call: Call<'_>) -> Result<Answer> {
     if wanted == QuotaChange::default() {
         return refused(NO_VALUE);
     }
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     Ok(Answer::later(async move {
-        services.configs.set_quota(&scope, wanted).await?;
+        services.configs.set_quota(&scope, wanted, &caller).await?;
         let (kind, name) = match &scope {
             Scope::Group(name) => ("group", name.as_str()),
             Scope::Namespace(id) => ("tenant", id.as_public_str()),
@@ -137,7 +137,7 @@ fn set_v3(call: Call<'_>) -> Result<Answer> {
     if wanted == QuotaChange::default() {
         return Ok(Answer::Ready(missing_v3(NO_VALUE)));
     }
-    let services = Arc::clone(call.services);
-    let set = async move { services.configs.set_quota(&scope, wanted).await };
+    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let set = async move { services.configs.set_quota(&scope, wanted, &caller).await };
     call.done_after(set, true)
 }

@@ -29,7 +29,7 @@ fn describe(call: Call<'_>) -> Result<Answer> {
             services
                 .configs
                 .with_description(&known, description.as_deref(), tags.as_deref(), &caller)?;
-        services.configs.publish(changed).await.map(drop)
+        services.configs.publish(changed, &caller).await.map(drop)
     };
     call.done_after(changed, true)
 }

@@ -71,7 +71,7 @@ struct ListedJson {
 /// The proposals of configs that the client may read, or only the one with the number `id`. Those for other rules are shown
 /// to administrators.
 fn list(call: Call<'_>) -> Result<Answer> {
-    let (rights, user) = (call.rights(), call.caller().user);
+    let (rights, user) = (call.rights(), call.who.name().to_owned());
     let id = call.params.get("id").filter(|text| !text.is_empty());
     let id: Option<u64> = id.map(|text| form::number(text, "long")).transpose()?;
     call.reply_blocking(move |services| {
@@ -182,7 +182,7 @@ fn save(call: Call<'_>) -> Result<Answer> {
                 if known.rules.is_some() || body.rules.is_some() {
                     return Err(Error::Invalid("open another proposal for other rules".to_owned()));
                 }
-                let is_own = known.author == caller.user;
+                let is_own = known.author == caller.user();
                 may(&rights, &known, if is_own { Action::Read } else { Action::Write })?;
                 Edit::Revise {
                     id,
@@ -193,7 +193,7 @@ fn save(call: Call<'_>) -> Result<Answer> {
             }
         };
         let steps = services.configs.checked_steps(changes).await?;
-        let id = services.proposals.edit(edit, steps).await?;
+        let id = services.proposals.edit(&caller, edit, steps).await?;
         Ok(json!({"id": id}))
     })
 }
@@ -202,7 +202,7 @@ fn save(call: Call<'_>) -> Result<Answer> {
 /// `atMs`. All but `comment` and `withdraw` need the permission to write each of the configs.
 fn decide(call: Call<'_>) -> Result<Answer> {
     let edit = decision(&call)?;
-    let (rights, who) = (call.rights(), call.caller().user);
+    let (rights, caller) = (call.rights(), call.caller());
     let services = Arc::clone(call.services);
     call.done_after(
         async move {
@@ -210,11 +210,11 @@ fn decide(call: Call<'_>) -> Result<Answer> {
             let known = known(&services, id.unwrap_or_default(), revision).await?;
             let needed = match &edit {
                 Edit::Comment { .. } => Action::Read,
-                Edit::Withdraw { .. } if known.author == who => Action::Read,
+                Edit::Withdraw { .. } if known.author == caller.user() => Action::Read,
                 _ => Action::Write,
             };
             may(&rights, &known, needed)?;
-            services.proposals.edit(edit, Vec::new()).await.map(drop)
+            services.proposals.edit(&caller, edit, Vec::new()).await.map(drop)
         },
         true,
     )
@@ -286,10 +286,12 @@ fn set_rules(call: Call<'_>) -> Result<Answer> {
         namespace_id: namespace.as_public_str().to_owned(),
         rules,
     };
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(
         async move {
-            let set = services.proposals.edit(Edit::SetRules(wanted), Vec::new());
+            let set = services
+                .proposals
+                .edit(&caller, Edit::SetRules(wanted), Vec::new());
             set.await.map(drop)
         },
         true,

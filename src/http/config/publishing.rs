@@ -47,7 +47,7 @@ pub(super) fn publish(mut call: Call<'_>) -> Result<Answer> {
     let publication = call.services.configs.prepare(new, &caller)?;
     let (services, dialect) = (Arc::clone(call.services), call.route.dialect);
     Ok(Answer::later(async move {
-        let warning = services.configs.publish(publication).await?;
+        let warning = services.configs.publish(publication, &caller).await?;
         let mut reply = dialect.done(true);
         if let Some(warning) = warning {
             reply::warn(reply.headers_mut(), &warning);

@@ -38,9 +38,14 @@ fn set(call: Call<'_>) -> Result<Answer> {
         patterns: serde_json::from_str(patterns.unwrap_or("[]"))
             .map_err(|error| Error::Invalid(format!("patterns is not a JSON list: {error}")))?,
     };
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(
-        async move { services.configs.set_syntax_rules(&namespace, &rules).await },
+        async move {
+            services
+                .configs
+                .set_syntax_rules(&namespace, &rules, &caller)
+                .await
+        },
         true,
     )
 }

@@ -143,7 +143,7 @@ fn change_together(mut call: Call<'_>) -> Result<Answer> {
     }
     let services = Arc::clone(call.services);
     call.done_after(
-        async move { services.configs.change_together(together).await },
+        async move { services.configs.change_together(together, &caller).await },
         true,
     )
 }

@@ -56,9 +56,9 @@ fn begin(call: Call<'_>) -> Result<Answer> {
         ..Task::default()
     };
     let take_over = call.params.flag("takeOver")?.unwrap_or(false);
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(
-        async move { services.migration.follow.begin(task, take_over).await },
+        async move { services.migration.follow.begin(task, take_over, &caller).await },
         true,
     )
 }
@@ -67,14 +67,14 @@ fn begin(call: Call<'_>) -> Result<Answer> {
 fn turn(call: Call<'_>) -> Result<Answer> {
     let action = call.params.get("action").ok_or(Error::missing("action"))?;
     let action = action.trim().to_owned();
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(
         async move {
             let follow = &services.migration.follow;
             match &*action {
-                "pause" => follow.turn(Phase::Paused).await,
-                "resume" => follow.turn(Phase::Running).await,
-                "confirm" => follow.confirm().await,
+                "pause" => follow.turn(Phase::Paused, &caller).await,
+                "resume" => follow.turn(Phase::Running, &caller).await,
+                "confirm" => follow.confirm(&caller).await,
                 "dismiss" => follow.dismiss_lost().await,
                 other => Err(Error::Invalid(format!(
                     "action is `pause`, `resume`, `confirm` or `dismiss`, not {other:?}"
@@ -99,7 +99,7 @@ fn remaining(call: Call<'_>) -> Result<Answer> {
 /// Ends following. With `force`, also if somebody still uses the other registry, or if it does not answer.
 fn finish(call: Call<'_>) -> Result<Answer> {
     let force = call.params.flag("force")?.unwrap_or(false);
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_later(async move {
         let remaining = match force {
             true => Vec::new(),
@@ -107,7 +107,7 @@ fn finish(call: Call<'_>) -> Result<Answer> {
         };
         if remaining.is_empty() {
             let phase = if force { Phase::Dropping } else { Phase::Ending };
-            services.migration.follow.turn(phase).await?;
+            services.migration.follow.turn(phase, &caller).await?;
         }
         Ok(json!({"done": remaining.is_empty(), "remaining": remaining}))
     })

@@ -70,13 +70,13 @@ fn enable(call: Call<'_>) -> Result<Answer> {
         Ok((service, Endpoint::new(&one.ip, one.port, &one.cluster_name)))
     });
     let chosen: Vec<_> = chosen.collect::<Result<_>>()?;
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_later(async move {
         let until_ms = seconds.map(|seconds| clock::wall_ms() + seconds * 1_000);
         let count = services
             .naming
             .registry
-            .enable_instances(chosen, enabled, until_ms)
+            .enable_instances(chosen, enabled, until_ms, &caller)
             .await?;
         Ok(json!({"count": count, "untilMs": until_ms}))
     })

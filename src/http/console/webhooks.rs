@@ -56,27 +56,27 @@ fn wanted(params: &Params<'_>) -> Result<HookChange> {
 /// The answer is the only one that has the secret.
 fn add(call: Call<'_>) -> Result<Answer> {
     let change = wanted(&call.params)?;
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_later(async move {
-        let (number, secret) = services.operation.webhooks.add(change).await?;
+        let (number, secret) = services.operation.webhooks.add(change, &caller).await?;
         Ok(json!({"number": number, "secret": secret}))
     })
 }
 
 fn change(call: Call<'_>) -> Result<Answer> {
     let (number, change) = (number(&call.params)?, wanted(&call.params)?);
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(
-        async move { services.operation.webhooks.change(number, change).await },
+        async move { services.operation.webhooks.change(number, change, &caller).await },
         true,
     )
 }
 
 fn remove(call: Call<'_>) -> Result<Answer> {
     let number = number(&call.params)?;
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(
-        async move { services.operation.webhooks.remove(number).await },
+        async move { services.operation.webhooks.remove(number, &caller).await },
         true,
     )
 }

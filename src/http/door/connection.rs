@@ -36,7 +36,6 @@ use crate::http::request::Request;
 use crate::http::router::{self, RouteMatch};
 use crate::http::routes::{Call, Needs, Route, Verb};
 use crate::service::Services;
-use crate::service::author::{Client, on_behalf_of};
 use crate::service::clients::busiest::Counted;
 use engine::clock;
 use engine::error::{Error, Result};
@@ -261,8 +260,7 @@ async fn answer(services: &Arc<Services>, found: RouteMatch, request: Request) -
         params,
         who,
     };
-    // Read requests change nothing, so they need no author for the audit log.
-    let author = (route.verb != Verb::Get).then(|| author(&call));
+    let audited = guard::is_audited(route).then(|| (call.who.clone(), guard::address(&request)));
     let rights = guard::left_to_handler(&call).then(|| call.rights());
     let called = catch_unwind(AssertUnwindSafe(|| {
         if route.needs == Needs::Registry
@@ -277,23 +275,14 @@ async fn answer(services: &Arc<Services>, found: RouteMatch, request: Request) -
     drop(request);
     let result = match called {
         Ok(Ok(Answer::Ready(reply))) => Ok(reply),
-        Ok(Ok(Answer::Later(reply))) => {
-            let reply = match author.clone() {
-                Some(client) => Box::pin(on_behalf_of(client, reply)),
-                None => reply,
-            };
-            catch_panic(reply)
-                .await
-                .unwrap_or_else(|()| Err(panicked(services, route)))
-        }
+        Ok(Ok(Answer::Later(reply))) => catch_panic(reply)
+            .await
+            .unwrap_or_else(|()| Err(panicked(services, route))),
         Ok(Err(error)) => Err(error),
         Err(_panic) => Err(panicked(services, route)),
     };
     let reply = result.unwrap_or_else(|error| failed(route, uri.path(), rights.as_ref(), &error));
-    if let Some(Client {
-        who, address: from, ..
-    }) = author.filter(|_| guard::is_audited(route))
-    {
+    if let Some((who, from)) = audited {
         let (user, method, status) = (who.name(), route.verb.as_str(), reply.status().as_u16());
         tracing::info!(target: "rnacos::audit", user, %from, method, path = route.path, status, "administration");
     }
@@ -301,15 +290,6 @@ async fn answer(services: &Arc<Services>, found: RouteMatch, request: Request) -
         reply::without_body(reply)
     } else {
         reply
-    }
-}
-
-/// Who makes the changes of this request.
-fn author(call: &Call<'_>) -> Client {
-    Client {
-        who: call.who.clone(),
-        address: guard::address(call.request),
-        emergency: call.params.get("emergencyReason").unwrap_or_default().to_owned(),
     }
 }
 

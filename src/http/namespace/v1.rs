@@ -96,9 +96,14 @@ fn create(call: Call<'_>) -> Result<Answer> {
     let id = params.required("customNamespaceId")?.to_owned();
     let name = params.required("namespaceName")?.to_owned();
     let description = params.get("namespaceDesc").unwrap_or_default().to_owned();
-    let services = Arc::clone(services);
+    let (services, caller) = (Arc::clone(services), call.caller());
     Ok(Answer::later(async move {
-        true_or_false(services.namespaces.create(&id, &name, &description).await)
+        true_or_false(
+            services
+                .namespaces
+                .create(&id, &name, &description, &caller)
+                .await,
+        )
     }))
 }
 
@@ -108,9 +113,14 @@ fn update(call: Call<'_>) -> Result<Answer> {
     let id = params.required("namespace")?.to_owned();
     let name = params.required("namespaceShowName")?.to_owned();
     let description = params.get("namespaceDesc").unwrap_or_default().to_owned();
-    let services = Arc::clone(services);
+    let (services, caller) = (Arc::clone(services), call.caller());
     Ok(Answer::later(async move {
-        true_or_false(services.namespaces.update(&id, &name, &description).await)
+        true_or_false(
+            services
+                .namespaces
+                .update(&id, &name, &description, &caller)
+                .await,
+        )
     }))
 }
 
@@ -119,9 +129,9 @@ fn delete(call: Call<'_>) -> Result<Answer> {
     let (services, params) = (call.services, &call.params);
     check_id(params.get("namespaceId"))?;
     let id = params.required("namespaceId")?.to_owned();
-    let services = Arc::clone(services);
+    let (services, caller) = (Arc::clone(services), call.caller());
     Ok(Answer::later(async move {
-        true_or_false(services.namespaces.delete(&id).await)
+        true_or_false(services.namespaces.delete(&id, &caller).await)
     }))
 }
 

@@ -32,11 +32,11 @@ fn list(call: Call<'_>) -> Result<Answer> {
 /// POST: creates a namespace.
 fn create(call: Call<'_>) -> Result<Answer> {
     let form = Form::read(&call)?;
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     let created = async move {
         services
             .namespaces
-            .create(&form.id, &form.name, &form.description)
+            .create(&form.id, &form.name, &form.description, &caller)
             .await
     };
     call.done_after(created, true)
@@ -45,11 +45,11 @@ fn create(call: Call<'_>) -> Result<Answer> {
 /// PUT: changes name and description.
 fn update(call: Call<'_>) -> Result<Answer> {
     let form = Form::read(&call)?;
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     let updated = async move {
         services
             .namespaces
-            .update(&form.id, &form.name, &form.description)
+            .update(&form.id, &form.name, &form.description, &caller)
             .await
     };
     call.done_after(updated, true)
@@ -58,8 +58,11 @@ fn update(call: Call<'_>) -> Result<Answer> {
 /// DELETE: deletes a namespace.
 fn delete(call: Call<'_>) -> Result<Answer> {
     let id = id(&call)?.to_owned();
-    let services = Arc::clone(call.services);
-    call.done_after(async move { services.namespaces.delete(&id).await }, true)
+    let (services, caller) = (Arc::clone(call.services), call.caller());
+    call.done_after(
+        async move { services.namespaces.delete(&id, &caller).await },
+        true,
+    )
 }
 
 fn id<'a>(call: &'a Call<'_>) -> Result<&'a str> {

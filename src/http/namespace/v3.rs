@@ -82,24 +82,37 @@ fn create(call: Call<'_>) -> Result<Answer> {
             "too long namespaceId, over {max}"
         )));
     }
-    let services = Arc::clone(call.services);
-    let created = async move { services.namespaces.create(&id, &name, &description).await };
+    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let created = async move {
+        services
+            .namespaces
+            .create(&id, &name, &description, &caller)
+            .await
+    };
     call.done_after(created, true)
 }
 
 /// PUT: changes name and description.
 fn update(call: Call<'_>) -> Result<Answer> {
     let (id, (name, description)) = (id(&call)?, texts(&call)?);
-    let services = Arc::clone(call.services);
-    let updated = async move { services.namespaces.update(&id, &name, &description).await };
+    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let updated = async move {
+        services
+            .namespaces
+            .update(&id, &name, &description, &caller)
+            .await
+    };
     call.done_after(updated, true)
 }
 
 /// DELETE: deletes a namespace.
 fn delete(call: Call<'_>) -> Result<Answer> {
     let id = id(&call)?;
-    let services = Arc::clone(call.services);
-    call.done_after(async move { services.namespaces.delete(&id).await }, true)
+    let (services, caller) = (Arc::clone(call.services), call.caller());
+    call.done_after(
+        async move { services.namespaces.delete(&id, &caller).await },
+        true,
+    )
 }
 
 /// Name and description in a request.

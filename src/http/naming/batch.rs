@@ -44,12 +44,12 @@ fn change(call: &Call<'_>, patch: fn(domain::naming::Metadata) -> MetadataPatch)
     let given = metadata::parse(Some(required(&call.params, "metadata")?))?;
     check_metadata(&given, call.services.naming.registry.metadata_max())?;
     let chosen = chosen(&call.params)?;
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_later(async move {
         let changed = services
             .naming
             .registry
-            .batch_metadata(service, chosen, patch(given))
+            .batch_metadata(service, chosen, patch(given), &caller)
             .await?;
         Ok(json!({"updated": changed.iter().map(name).collect::<Vec<_>>()}))
     })

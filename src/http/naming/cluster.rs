@@ -42,12 +42,12 @@ fn update(call: Call<'_>) -> Result<Answer> {
         metadata: metadata::parse(params.get("metadata"))?,
     };
     check_metadata(&set.metadata, call.services.naming.registry.metadata_max())?;
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     let updated = async move {
         services
             .naming
             .registry
-            .update_cluster(service, &cluster, set)
+            .update_cluster(service, &cluster, set, &caller)
             .await
     };
     call.done_after(updated, "ok")

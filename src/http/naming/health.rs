@@ -29,12 +29,12 @@ fn update(call: Call<'_>) -> Result<Answer> {
         name: "healthy",
         kind: "",
     })?;
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     let updated = async move {
         services
             .naming
             .registry
-            .set_health(service, endpoint, healthy)
+            .set_health(service, endpoint, healthy, &caller)
             .await
     };
     call.done_after(updated, "ok")

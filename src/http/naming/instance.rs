@@ -86,7 +86,7 @@ pub(super) fn register(call: Call<'_>) -> Result<Answer> {
     let healthy = flag_of(params, &["healthy"]).unwrap_or(true);
     no_loop(call.services, call.request, &service)?;
     let ephemeral = is_ephemeral(call.services, params);
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     let registered = async move {
         if ephemeral {
             services
@@ -98,7 +98,7 @@ pub(super) fn register(call: Call<'_>) -> Result<Answer> {
             services
                 .naming
                 .registry
-                .register_persistent(service, endpoint, instance, healthy)
+                .register_persistent(service, endpoint, instance, healthy, &caller)
                 .await
         }
     };
@@ -114,9 +114,15 @@ pub(super) fn deregister(call: Call<'_>) -> Result<Answer> {
         kind: flag_of(&call.params, &["ephemeral"]).map(Kind::of),
     };
     no_loop(call.services, call.request, &service)?;
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(
-        async move { services.naming.registry.deregister(service, leaving).await },
+        async move {
+            services
+                .naming
+                .registry
+                .deregister(service, leaving, &caller)
+                .await
+        },
         "ok",
     )
 }
@@ -127,12 +133,12 @@ fn update(call: Call<'_>) -> Result<Answer> {
     let (endpoint, instance) =
         new_instance(&call.params)?.check(call.services.naming.registry.metadata_max())?;
     let kind = flag_of(&call.params, &["ephemeral"]).map(Kind::of);
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     let updated = async move {
         services
             .naming
             .registry
-            .set_instance(service, endpoint, instance, kind)
+            .set_instance(service, endpoint, instance, kind, &caller)
             .await
     };
     call.done_after(updated, "ok")
@@ -161,12 +167,12 @@ fn patch(call: Call<'_>) -> Result<Answer> {
         metadata: metadata.map_or(MetadataPatch::Keep, MetadataPatch::Set),
         ..OverridePatch::default()
     };
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     let patched = async move {
         services
             .naming
             .registry
-            .patch_instance(service, endpoint, patch)
+            .patch_instance(service, endpoint, patch, &caller)
             .await
     };
     if dialect == Dialect::V2 {

@@ -59,9 +59,15 @@ fn set_switch(call: Call<'_>) -> Result<Answer> {
     let (entry, value) = (call.params.required("entry")?, call.params.required("value")?);
     let (entry, value) = (entry.to_owned(), value.to_owned());
     let here = flag_of(&call.params, &["debug"]).unwrap_or(false);
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(
-        async move { services.naming.registry.set_switch(&entry, &value, here).await },
+        async move {
+            services
+                .naming
+                .registry
+                .set_switch(&entry, &value, here, &caller)
+                .await
+        },
         "ok",
     )
 }

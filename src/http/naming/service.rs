@@ -93,9 +93,15 @@ fn create(call: Call<'_>) -> Result<Answer> {
     let service = call.bound_service()?;
     let threshold = call.params.number("protectThreshold", "float")?;
     let set = settings(call.services, &call.params, threshold.unwrap_or(0.0))?;
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(
-        async move { services.naming.registry.create_service(service, set).await },
+        async move {
+            services
+                .naming
+                .registry
+                .create_service(service, set, &caller)
+                .await
+        },
         "ok",
     )
 }
@@ -105,9 +111,15 @@ fn update(call: Call<'_>) -> Result<Answer> {
     let service = call.service()?;
     let threshold = number(required(&call.params, "protectThreshold")?)?;
     let set = settings(call.services, &call.params, threshold)?;
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(
-        async move { services.naming.registry.update_service(service, set).await },
+        async move {
+            services
+                .naming
+                .registry
+                .update_service(service, set, &caller)
+                .await
+        },
         "ok",
     )
 }
@@ -115,9 +127,9 @@ fn update(call: Call<'_>) -> Result<Answer> {
 /// DELETE: deletes a service without instances.
 fn delete(call: Call<'_>) -> Result<Answer> {
     let service = call.bound_service()?;
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(
-        async move { services.naming.registry.delete_service(service).await },
+        async move { services.naming.registry.delete_service(service, &caller).await },
         "ok",
     )
 }

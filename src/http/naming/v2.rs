@@ -59,9 +59,15 @@ fn create_service(call: Call<'_>) -> Result<Answer> {
     let service = call.service()?;
     let mut set = service::settings(call.services, &call.params, threshold(&call.params)?)?;
     set.ephemeral = flag_of(&call.params, &["ephemeral"]).unwrap_or(false);
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(
-        async move { services.naming.registry.create_service(service, set).await },
+        async move {
+            services
+                .naming
+                .registry
+                .create_service(service, set, &caller)
+                .await
+        },
         "ok",
     )
 }
@@ -70,9 +76,15 @@ fn create_service(call: Call<'_>) -> Result<Answer> {
 fn update_service(call: Call<'_>) -> Result<Answer> {
     let service = call.service()?;
     let set = service::settings(call.services, &call.params, threshold(&call.params)?)?;
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(
-        async move { services.naming.registry.update_service(service, set).await },
+        async move {
+            services
+                .naming
+                .registry
+                .update_service(service, set, &caller)
+                .await
+        },
         "ok",
     )
 }

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::Identity;
+use crate::service::caller::Caller;
 use crate::service::log::ReplicatedLog;
 use crate::service::outcome::unexpected;
 use crate::service::shared::Shared;
@@ -11,8 +12,7 @@ use domain::access::{
     ADMINISTRATOR, Actions, Directory, DirectoryRefusal, Edit, NAME_BYTES_MAX, PasswordHash,
 };
 use domain::model::{Page, PageRequest};
-use domain::state::{ACCESS_LEVEL, Author, Command, LEVEL_3, Outcome, Reader};
-use engine::clock;
+use domain::state::{ACCESS_LEVEL, Command, LEVEL_3, Outcome, Reader};
 use engine::error::{Error, Result};
 use engine::settings::{self, Company};
 
@@ -351,14 +351,12 @@ impl Accounts {
 
     pub(super) async fn propose(&self, edit: Edit, who: &Identity, address: IpAddr) -> Result<Outcome> {
         self.log.needs_level(ACCESS_LEVEL, "users need")?;
-        let author = Author {
-            now_ms: clock::wall_ms(),
-            user: who.name().to_owned(),
-            address: address.to_string(),
-            ..Author::default()
+        let caller = Caller {
+            who: who.clone(),
+            address: Some(address),
+            ..Caller::default()
         };
-        let command = Command::Access(Box::new(edit));
-        self.log.propose_by(Some(author), command).await
+        self.log.propose(&caller, Command::Access(Box::new(edit))).await
     }
 
     pub(super) fn needs_company_level(&self) -> Result<()> {

@@ -20,6 +20,7 @@ pub mod observed;
 mod passwords;
 pub mod people;
 pub mod review;
+mod rights;
 pub mod shown;
 mod tickets;
 pub(super) mod tokens;
@@ -29,7 +30,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub use crate::service::caller::Identity;
+pub use crate::service::caller::{Area, Identity};
 use crate::service::freshness::Freshness;
 use crate::service::log::ReplicatedLog;
 use crate::service::shared::Shared;
@@ -44,6 +45,7 @@ use failures::Failures;
 use logins::Logins;
 use observed::Observed;
 use passwords::Passwords;
+pub use rights::Rights;
 use tokens::Tokens;
 
 /// Time limit for catching up with the leader before a refusal. Without a leader, this node decides by what it knows.
@@ -96,17 +98,6 @@ pub enum Needs<'a> {
     AnyOf(Kind, &'a str, Option<&'a str>),
     /// The role of administrators.
     Administrator,
-}
-
-/// Areas of the API that can be protected separately.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Area {
-    /// Configs, services and locks, as used by applications.
-    Applications,
-    /// Namespaces, cluster, switches, connections.
-    Administration,
-    /// Users, roles, permissions.
-    Access,
 }
 
 impl Access {
@@ -196,7 +187,9 @@ impl Access {
     /// The client is not logged in, or has no permission.
     pub fn permit(&self, who: &Identity, needs: &Needs<'_>) -> Result<(), Denied> {
         match (needs, who) {
-            (Needs::Nothing, _) | (_, Identity::Server | Identity::Machine) => return Ok(()),
+            (Needs::Nothing, _) | (_, Identity::Server | Identity::Machine | Identity::Follower) => {
+                return Ok(());
+            }
             (_, Identity::Nobody) => return Err(self.unknown()),
             (Needs::Login, _) => return Ok(()),
             (_, Identity::User(_) | Identity::Token(_) | Identity::Program(_)) => {}

@@ -166,7 +166,7 @@ impl Access {
     /// `None` without a login, and if the user was changed a moment ago.
     fn proven(&self, who: &Identity, credentials: &Credentials<'_>) -> Option<Proven> {
         Some(match who {
-            Identity::Nobody => return None,
+            Identity::Nobody | Identity::Follower => return None,
             Identity::User(name) => {
                 let user = Arc::clone(self.directory().user(name)?);
                 // IMPORTANT: the token must be checked after the user was read. Otherwise a token that a new password

@@ -157,7 +157,7 @@ impl Agents {
         let data_id = agent::encode(name);
         let summary = summary_document(namespace, &data_id, &summary, name);
         summary.publish(&self.configs, &mut changes, expected, caller)?;
-        self.configs.change_together(changes).await
+        self.configs.change_together(changes, caller).await
     }
 
     fn agent_summary(&self, namespace: &NamespaceId, name: &str) -> Option<(Arc<Entry>, Summary)> {
@@ -327,7 +327,7 @@ impl Agents {
                     let document = summary_document(namespace, entry.key.data_id(), &summary, name);
                     document.publish(&self.configs, &mut changes, expected, caller)?;
                 }
-                self.configs.change_together(changes).await?;
+                self.configs.change_together(changes, caller).await?;
                 Ok(is_gone || version.is_some())
             });
             if is_done.await? {

@@ -13,6 +13,7 @@ use tokio::time::Instant;
 use super::mcp::McpServers;
 use super::permissions::{Permissions, permit_service};
 use super::refused;
+use crate::service::caller::Caller;
 use crate::service::naming::{Leaving, NewInstance, ServiceRegistry};
 use domain::access::Action;
 use domain::ai::mcp::INSTANCE_VERSION;
@@ -213,7 +214,9 @@ impl McpServers {
                     endpoint: place.endpoint.clone(),
                     kind: Some(Kind::Ephemeral),
                 };
-                self.registry.deregister(place.service.clone(), leaving).await?;
+                self.registry
+                    .deregister(place.service.clone(), leaving, &Caller::default())
+                    .await?;
                 self.http_clients.remove(client, &place);
             }
         }

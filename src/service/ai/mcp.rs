@@ -202,7 +202,7 @@ impl McpServers {
         let mut server = without_nulls(release.server.clone());
         // Programs read a server, change its tools and send all of it back.
         server.retain(|name, _| !mcp::ONLY_SHOWN.contains(&name.as_str()));
-        self.attach_service(release, &mut server, client).await?;
+        self.attach_service(release, &mut server, client, caller).await?;
         let expected = known.as_ref().map_or(Expected::Nothing, Known::expected);
         let mut summary = known.map(|known| known.summary).unwrap_or_default();
         let contents = Contents {
@@ -230,7 +230,7 @@ impl McpServers {
             expected,
             caller,
         )?;
-        self.configs.change_together(changes).await?;
+        self.configs.change_together(changes, caller).await?;
         Ok(id)
     }
 
@@ -483,7 +483,8 @@ impl McpServers {
     ) -> Result<()> {
         let versions = while_others_change(|| self.try_delete_mcp(namespace, named, version, caller)).await?;
         for (name, version) in versions {
-            self.delete_made_service(namespace, &name, &version, client).await;
+            self.delete_made_service(namespace, &name, &version, client, caller)
+                .await;
         }
         Ok(())
     }
@@ -541,7 +542,7 @@ impl McpServers {
                     caller,
                 )?;
             }
-            self.configs.change_together(changes).await?;
+            self.configs.change_together(changes, caller).await?;
             deleted.extend(versions.into_iter().map(|version| (name.clone(), version)));
             if is_gone || version.is_some() {
                 return Ok(deleted);
@@ -577,7 +578,7 @@ impl McpServers {
                 known.expected(),
                 caller,
             )?;
-            self.configs.change_together(changes).await
+            self.configs.change_together(changes, caller).await
         })
         .await
     }

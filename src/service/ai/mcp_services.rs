@@ -2,6 +2,7 @@
 
 use super::mcp::{McpRelease, McpServers, key_of};
 use super::permissions::{Permissions, permit_service};
+use crate::service::caller::Caller;
 use crate::service::naming::NewInstance;
 use domain::access::Action;
 use domain::ai::mcp::{self, ServiceRef};
@@ -64,6 +65,7 @@ impl McpServers {
         release: &McpRelease,
         server: &mut Object,
         client: &dyn Permissions,
+        caller: &Caller,
     ) -> Result<()> {
         let mut direct = None;
         if !mcp::is_local(server) {
@@ -86,14 +88,14 @@ impl McpServers {
         }
         if let Some((service, data)) = direct {
             permit_service(client, &service, Action::Write)?;
-            self.serve_directly(service, data.unwrap_or(&Object::new()))
+            self.serve_directly(service, data.unwrap_or(&Object::new()), caller)
                 .await?;
         }
         Ok(())
     }
 
     /// Makes a service with one persistent instance. Nothing connects to the address, so it is never checked.
-    async fn serve_directly(&self, service: ServiceKey, data: &Object) -> Result<()> {
+    async fn serve_directly(&self, service: ServiceKey, data: &Object, caller: &Caller) -> Result<()> {
         let needed = || {
             Error::Invalid("endpointSpecification.data of the type DIRECT needs address and port".to_owned())
         };
@@ -112,7 +114,7 @@ impl McpServers {
             metadata: [(mcp::SERVICE_MARK, "true")].into_iter().collect(),
             ..ServiceMetadata::default()
         };
-        match self.registry.create_service(service.clone(), set).await {
+        match self.registry.create_service(service.clone(), set, caller).await {
             Ok(()) => {}
             Err(Error::Naming {
                 refusal: NamingRefusal::ServiceExists,
@@ -125,17 +127,17 @@ impl McpServers {
             ..crate::service::naming::lists::unset_cluster()
         };
         self.registry
-            .update_cluster(service.clone(), &endpoint.cluster, unchecked)
+            .update_cluster(service.clone(), &endpoint.cluster, unchecked, caller)
             .await?;
         for other in self.addresses_in(&service) {
             if other != endpoint {
                 self.registry
-                    .deregister_persistent(service.clone(), other)
+                    .deregister_persistent(service.clone(), other, caller)
                     .await?;
             }
         }
         self.registry
-            .register_persistent(service, endpoint, instance, true)
+            .register_persistent(service, endpoint, instance, true, caller)
             .await
     }
 
@@ -155,6 +157,7 @@ impl McpServers {
         name: &str,
         version: &str,
         client: &dyn Permissions,
+        caller: &Caller,
     ) {
         let Ok(service) = key_of(&made_service(namespace, name, version)) else {
             return;
@@ -180,11 +183,11 @@ impl McpServers {
         for endpoint in self.addresses_in(&service) {
             deleted = deleted.and(
                 self.registry
-                    .deregister_persistent(service.clone(), endpoint)
+                    .deregister_persistent(service.clone(), endpoint, caller)
                     .await,
             );
         }
-        deleted = deleted.and(self.registry.delete_service(service.clone()).await);
+        deleted = deleted.and(self.registry.delete_service(service.clone(), caller).await);
         if let Err(error) = deleted {
             tracing::warn!(%service, %error, "the service of a deleted MCP server stays: delete it in the console");
         }

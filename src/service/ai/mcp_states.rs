@@ -111,7 +111,7 @@ impl McpServers {
             known.expected(),
             caller,
         )?;
-        self.configs.change_together(changes).await
+        self.configs.change_together(changes, caller).await
     }
 
     fn stored_mcp(&self, namespace: &NamespaceId, id: &str, version: &str) -> Result<Object> {

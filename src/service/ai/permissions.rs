@@ -4,6 +4,7 @@
 //! service needs a permission of its own. A reference is checked each time it is followed, not only when it is released:
 //! anyone who may write the config of a server can put a reference there.
 
+use crate::service::access::Rights;
 use domain::access::{Action, Resource};
 use domain::ai::mcp;
 use domain::model::{NamespaceId, ServiceKey};
@@ -16,6 +17,12 @@ pub trait Permissions: Sync {
     /// # Errors
     /// The client lacks the permission.
     fn permit(&self, resource: &Resource<'_>, action: Action) -> Result<()>;
+}
+
+impl Permissions for Rights {
+    fn permit(&self, resource: &Resource<'_>, action: Action) -> Result<()> {
+        Rights::permit(self, resource, action)
+    }
 }
 
 /// Checks the permission for a service that an MCP server refers to.

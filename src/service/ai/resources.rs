@@ -7,6 +7,7 @@ use bytes::Bytes;
 use tokio::sync::Semaphore;
 
 use super::while_others_change;
+use crate::service::caller::Caller;
 use crate::service::log::ReplicatedLog;
 use crate::service::outcome::{unexpected, unreadable};
 use crate::service::shared::Shared;
@@ -195,13 +196,15 @@ impl Resources {
         &self,
         key: &Key,
         change: impl Fn(&mut Resource) -> std::result::Result<(T, Contents), ResourceRefusal>,
+        caller: &Caller,
     ) -> Result<T> {
         let (change, resources) = (&change, &self.applied);
         while_others_change(|| async move {
             let before = resources.find(key).ok_or_else(|| missing(key))?;
             let mut after = Resource::clone(&before);
             let (value, contents) = change(&mut after).map_err(refusal)?;
-            self.put(key, before.revision, Some(after), contents).await?;
+            self.put(key, before.revision, Some(after), contents, caller)
+                .await?;
             Ok(value)
         })
         .await
@@ -211,11 +214,11 @@ impl Resources {
     ///
     /// # Errors
     /// As for any write.
-    pub async fn delete(&self, key: &Key) -> Result<()> {
+    pub async fn delete(&self, key: &Key, caller: &Caller) -> Result<()> {
         while_others_change(|| async move {
             match self.applied.find(key) {
                 None => Ok(()),
-                Some(before) => self.put(key, before.revision, None, Vec::new()).await,
+                Some(before) => self.put(key, before.revision, None, Vec::new(), caller).await,
             }
         })
         .await
@@ -228,6 +231,7 @@ impl Resources {
         expected: u64,
         resource: Option<Resource>,
         contents: Contents,
+        caller: &Caller,
     ) -> Result<()> {
         self.log.needs_level(LEVEL_3, "prompts and skills need")?;
         if expected == 0 && self.applied.is_full() {
@@ -241,7 +245,7 @@ impl Resources {
             resource,
             contents,
         };
-        match self.log.propose(Command::Resource(Box::new(put))).await? {
+        match self.log.propose(caller, Command::Resource(Box::new(put))).await? {
             Outcome::ResourceDone => Ok(()),
             Outcome::ResourceRefused => Err(Error::Conflict(format!(
                 "somebody else is changing the {} {}",

@@ -102,7 +102,7 @@ impl NewVersion {
     /// Notes what the resource gets with the version.
     fn describe(&self, resource: &mut Resource, caller: &Caller) -> Result<()> {
         if resource.revision == 0 {
-            resource.owner = caller.user.as_str().into();
+            resource.owner = caller.user().into();
         }
         if let Some(description) = &self.description {
             resource.description = description.as_str().into();
@@ -158,7 +158,7 @@ fn content(bytes: impl Into<Bytes>, message: &str, caller: &Caller) -> Content {
     Content {
         md5: Md5::of(&bytes),
         bytes,
-        author: caller.user.as_str().into(),
+        author: caller.user().into(),
         message: message.into(),
         now_ms: clock::wall_ms(),
     }
@@ -195,7 +195,7 @@ impl Resources {
             if publishes {
                 resource.submit(Some(&version), content.now_ms).map_err(refusal)?;
             }
-            self.put(key, before, Some(resource), contents).await?;
+            self.put(key, before, Some(resource), contents, caller).await?;
             Ok(version.into())
         })
         .await
@@ -220,8 +220,12 @@ impl Resources {
         check_text("commitMsg", message)?;
         let json = serde_json::to_vec(prompt).map_err(|error| Error::Internal(error.to_string()))?;
         let content = &content(json, message, caller);
-        self.change(key, |resource| Ok(((), resource.change_draft(content.clone())?)))
-            .await
+        self.change(
+            key,
+            |resource| Ok(((), resource.change_draft(content.clone())?)),
+            caller,
+        )
+        .await
     }
 
     /// Unpacks an upload. Only a few are unpacked at the same time.
@@ -259,7 +263,7 @@ impl Resources {
             let content = self.packed(skill, &version, &new.message, caller).await?;
             let made = resource.make_draft(Some(&version), new.overwrites, content);
             let (_, contents) = made.map_err(refusal)?;
-            self.put(key, before, Some(resource), contents).await?;
+            self.put(key, before, Some(resource), contents, caller).await?;
             Ok(version)
         })
         .await
@@ -278,7 +282,8 @@ impl Resources {
             let mut after = Resource::clone(&before);
             after.description = skill.description.as_str().into();
             let contents = after.change_draft(content).map_err(refusal)?;
-            self.put(key, before.revision, Some(after), contents).await
+            self.put(key, before.revision, Some(after), contents, caller)
+                .await
         })
         .await
     }

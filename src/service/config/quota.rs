@@ -6,6 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::Configs;
+use crate::service::caller::Caller;
 use crate::service::naming::switches::QUOTA_ENTRY;
 use crate::service::outcome::unexpected;
 use domain::access::Visible;
@@ -102,7 +103,7 @@ impl Configs {
     ///
     /// # Errors
     /// The name is invalid; otherwise as for any write.
-    pub async fn set_quota(&self, scope: &Scope, wanted: QuotaChange) -> Result<()> {
+    pub async fn set_quota(&self, scope: &Scope, wanted: QuotaChange, caller: &Caller) -> Result<()> {
         let checked = match scope {
             Scope::Group(group) => validate::group(group),
             Scope::Namespace(id) => validate::namespace_id(id.as_str()),
@@ -120,7 +121,7 @@ impl Configs {
             name: scope.name().into(),
             value: value.into(),
         });
-        match self.log.propose(command).await? {
+        match self.log.propose(caller, command).await? {
             Outcome::NamingDone => Ok(()),
             other => Err(unexpected(other)),
         }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use serde_json::from_str;
 
 use super::Configs;
+use crate::service::caller::Caller;
 use crate::service::naming::switches::SYNTAX_ENTRY;
 use crate::service::outcome::{unexpected, unreadable};
 use domain::config::{Publish, Variant};
@@ -37,7 +38,12 @@ impl Configs {
     ///
     /// # Errors
     /// There are too many patterns, or some nodes cannot check yet; otherwise as for any write.
-    pub async fn set_syntax_rules(&self, namespace: &NamespaceId, rules: &Rules) -> Result<()> {
+    pub async fn set_syntax_rules(
+        &self,
+        namespace: &NamespaceId,
+        rules: &Rules,
+        caller: &Caller,
+    ) -> Result<()> {
         self.log.needs_level(LEVEL_3, "the syntax check needs")?;
         validate::namespace_id(namespace.as_str()).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
         self.namespaces.get(namespace.as_public_str())?;
@@ -54,7 +60,7 @@ impl Configs {
             name: switch(namespace).into(),
             value: value.into(),
         });
-        match self.log.propose(command).await? {
+        match self.log.propose(caller, command).await? {
             Outcome::NamingDone => Ok(()),
             other => Err(unexpected(other)),
         }

@@ -69,7 +69,7 @@ impl Configs {
     ///
     /// # Errors
     /// There are too many changes; one of them is refused, and the text names it; otherwise as [`Configs::publish`].
-    pub async fn change_together(&self, changes: Together) -> Result<()> {
+    pub async fn change_together(&self, changes: Together, caller: &Caller) -> Result<()> {
         self.log
             .needs_level(LEVEL_3, "changes of several configs together need")?;
         if changes.len() > BATCH_STEPS_MAX {
@@ -83,7 +83,7 @@ impl Configs {
         }
         let keys: Vec<_> = changes.keys().cloned().collect();
         let steps = self.checked_steps(changes).await?;
-        match self.log.propose(Command::ConfigBatch(steps)).await? {
+        match self.log.propose(caller, Command::ConfigBatch(steps)).await? {
             Outcome::ConfigsChanged(_) => Ok(()),
             Outcome::BatchRefused { position, reason } => {
                 let key = usize::try_from(position).ok().and_then(|at| keys.get(at));

@@ -288,7 +288,10 @@ impl Configs {
             Err(error) => return Came::Refused(error.to_string()),
         };
         if target.dry_run {
-            if let Err(error) = self.log.check_changeable(&publication.publish.key) {
+            if let Err(error) = self
+                .log
+                .check_changeable(&target.caller, &publication.publish.key)
+            {
                 return Came::Refused(error.to_string());
             }
             return match self.check_syntax(&mut publication.publish, false).await {
@@ -296,7 +299,7 @@ impl Configs {
                 Err(error) => Came::Refused(error.to_string()),
             };
         }
-        match self.publish(publication).await {
+        match self.publish(publication, &target.caller).await {
             Ok(warning) => Came::Written(warning),
             Err(Error::CasMismatch) => Came::Exists,
             Err(error) => Came::Refused(error.to_string()),

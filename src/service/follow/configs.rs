@@ -19,6 +19,7 @@ use super::report::Removing;
 use super::site::ONLY_HERE;
 use super::theirs::{Counted, Theirs, is_followed};
 use super::{Followed, Note, Side, source};
+use crate::service::caller::Caller;
 use client::{Client, ClientError};
 use domain::follow::{Agreed, NewNames, RemovalEffect, Step};
 use domain::model::{ConfigKey, Md5, NamespaceId};
@@ -339,7 +340,7 @@ impl Follower {
                 && let Err(error) = self
                     .parts
                     .namespaces
-                    .create(id.as_str(), &namespace.name, "")
+                    .create(id.as_str(), &namespace.name, "", &Caller::follower())
                     .await
             {
                 failures.push((id.clone(), error.to_string()));

@@ -7,6 +7,7 @@ use super::Side;
 use super::configs::{Notes, Work};
 use super::leader::Follower;
 use super::memory::{About, Pair};
+use crate::service::caller::Caller;
 use crate::service::config::{Name, NewConfig, NewGray};
 use client::{Attributes, Client, ClientError, Condition, NewConfig as TheirNewConfig};
 use domain::config::Variant;
@@ -105,7 +106,7 @@ impl Follower {
                 if there.is_some() {
                     return Ok(Done::Later);
                 }
-                let caller = self.caller();
+                let caller = Caller::follower();
                 let removed = self.parts.configs.remove(key.clone(), Variant::Formal, &caller);
                 removed.await.map_err(|error| error_text(&error))?;
                 Ok(Done::Gone)
@@ -173,9 +174,12 @@ impl Follower {
         };
         let configs = &self.parts.configs;
         let publication = configs
-            .prepare(new, &self.caller())
+            .prepare(new, &Caller::follower())
             .map_err(|error| error_text(&error))?;
-        match configs.publish(publication.into_copy()).await {
+        match configs
+            .publish(publication.into_copy(), &Caller::follower())
+            .await
+        {
             Ok(_) => Ok(true),
             Err(Error::CasMismatch) => Ok(false),
             Err(error) => Err(error_text(&error)),
@@ -269,17 +273,17 @@ impl Follower {
         };
         let configs = &self.parts.configs;
         let publication = configs
-            .prepare(new, &self.caller())
+            .prepare(new, &Caller::follower())
             .map_err(|error| error_text(&error))?;
         configs
-            .publish(publication.into_copy())
+            .publish(publication.into_copy(), &Caller::follower())
             .await
             .map_err(|error| error_text(&error))?;
         let variant = Variant::Gray {
             name: LOST.into(),
             rule: domain::config::GrayRule::beta("nobody"),
         };
-        let removed = configs.remove(key.clone(), variant, &self.caller()).await;
+        let removed = configs.remove(key.clone(), variant, &Caller::follower()).await;
         removed.map_err(|error| error_text(&error))
     }
 }

@@ -10,6 +10,7 @@ use super::leader::{AGAIN_AFTER, Follower};
 use super::notices::FOLLOWERS;
 use super::services::{is_copy, withdraw};
 use super::{Edit, Phase, Task, source};
+use crate::service::caller::Caller;
 use client::{Client, ClientError, FullInstance};
 use domain::model::{NamespaceId, ServiceKey};
 
@@ -163,7 +164,10 @@ impl Follower {
         let notes = notes.await.map_err(|error| error.to_string())?;
         let notes = notes.map_err(|error| error.to_string())?;
         follow.note(notes).await.map_err(|error| error.to_string())?;
-        follow.edit(Edit::End).await.map_err(|error| error.to_string())
+        follow
+            .edit(Edit::End, &Caller::follower())
+            .await
+            .map_err(|error| error.to_string())
     }
 
     async fn leave_there(&self) -> Result<(), ClientError> {

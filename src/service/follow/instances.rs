@@ -19,6 +19,7 @@ use super::relisting::{LISTED_AGAIN, Pauses, Relisting};
 use super::services::{Cache, There, full, withdraw};
 use super::tallies::Tallies;
 use super::{Edit, Followed, Note};
+use crate::service::caller::Caller;
 use client::Client;
 use domain::follow::{Copy, InstanceStep as Step, Registered, RemovalEffect, Service};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
@@ -455,7 +456,7 @@ impl Follower {
     async fn store_copies(&self, copies: Vec<CopyHere>) -> Result<()> {
         for part in copies.chunks(NAMING_BATCH_MAX) {
             let edit = Edit::Copy(part.to_vec());
-            let done = self.parts.follow.edit(edit).await;
+            let done = self.parts.follow.edit(edit, &Caller::follower()).await;
             done.map_err(|error| error.to_string())?;
         }
         Ok(())

@@ -15,7 +15,6 @@ use super::{Edit, Follow, Phase, Report, Task, site, source};
 use crate::service::caller::Caller;
 use crate::service::config::Configs;
 use crate::service::failure_log::FailureLog;
-use crate::service::log::as_follower;
 use crate::service::namespace::Namespaces;
 use crate::service::naming::ServiceRegistry;
 use client::Client;
@@ -100,8 +99,7 @@ pub async fn run(parts: Arc<FollowerParts>) {
         }
         tracing::info!(url = %follower.task.public_url(), phase = follower.task.phase.as_str(), "following another registry");
         // Boxed, because the compiler cannot tell for so large a future that it can move between threads.
-        let work: Pin<Box<dyn Future<Output = ()> + Send>> =
-            Box::pin(as_follower(Arc::clone(&follower).work()));
+        let work: Pin<Box<dyn Future<Output = ()> + Send>> = Box::pin(Arc::clone(&follower).work());
         tokio::select! {
             () = loses_majority(&parts) => {
                 tracing::warn!("no longer following another registry: another node of the cluster goes on");
@@ -234,7 +232,11 @@ impl Follower {
             report.clone()
         };
         let text = serde_json::to_string(&report).unwrap_or_default();
-        let stored = self.parts.follow.edit(Edit::Report(text.into())).await;
+        let stored = self
+            .parts
+            .follow
+            .edit(Edit::Report(text.into()), &Caller::follower())
+            .await;
         self.report_failures.check(stored);
     }
 
@@ -268,7 +270,7 @@ impl Follower {
         let why = format!("the cluster {other} follows it now, so this one pauses");
         self.report().displaced_by = other;
         self.write_report().await;
-        let paused = self.parts.follow.turn(Phase::Paused).await;
+        let paused = self.parts.follow.turn(Phase::Paused, &Caller::follower()).await;
         paused.map_err(|error| error.to_string())?;
         Err(why)
     }
@@ -292,13 +294,5 @@ impl Follower {
     /// Id of this cluster, by which its copies are marked.
     pub(super) fn cluster(&self) -> &str {
         self.parts.follow.node.cluster_id()
-    }
-
-    /// The author of changes here.
-    pub(super) fn caller(&self) -> Caller {
-        Caller {
-            user: "rnacos".to_owned(),
-            ip: String::new(),
-        }
     }
 }

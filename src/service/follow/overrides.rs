@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::leader::Follower;
+use crate::service::caller::Caller;
 use domain::follow::{Registered, changes};
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::InstanceOverride;
@@ -22,7 +23,7 @@ impl Follower {
         for patch in changes(before, after) {
             let registry = &self.parts.registry;
             let done = registry
-                .patch_instance(service.clone(), endpoint.clone(), patch)
+                .patch_instance(service.clone(), endpoint.clone(), patch, &Caller::follower())
                 .await;
             done.map_err(|error| error.to_string())?;
         }
@@ -51,7 +52,7 @@ impl Follower {
             services: Vec::new(),
             overrides: vec![(service.clone(), endpoint.clone(), index)],
         });
-        let done = self.parts.follow.log.propose(command).await;
+        let done = self.parts.follow.log.propose(&Caller::follower(), command).await;
         done.map(|_| None).map_err(|error| error.to_string())
     }
 }

@@ -9,6 +9,7 @@ use super::report::Removing;
 use super::services::{There, full};
 use super::site::ONLY_HERE;
 use super::{Followed, Note, Side};
+use crate::service::caller::Caller;
 use client::Client;
 use domain::follow::{Agreed, Registered, RemovalEffect, Step};
 use domain::model::{Endpoint, Md5, ServiceKey};
@@ -110,7 +111,8 @@ impl Follower {
             (Step::CopyTo(Side::Ours) | Step::Settle(Side::Theirs), Some(there), _) => {
                 let instance = (*there.instance).clone();
                 let place = (service.clone(), endpoint.clone());
-                let done = registry.register_persistent(place.0, place.1, instance, there.healthy);
+                let caller = Caller::follower();
+                let done = registry.register_persistent(place.0, place.1, instance, there.healthy, &caller);
                 done.await.map_err(|error| error.to_string())?;
                 // Earlier changes by operators here would hide the newer one from there.
                 let kept = self.drop_override(service, endpoint).await?;
@@ -130,7 +132,8 @@ impl Follower {
                 Ok(Some(equal(here)))
             }
             (Step::RemoveFrom(Side::Ours), ..) => {
-                let done = registry.deregister_persistent(service.clone(), endpoint.clone());
+                let caller = Caller::follower();
+                let done = registry.deregister_persistent(service.clone(), endpoint.clone(), &caller);
                 done.await.map_err(|error| error.to_string())?;
                 Ok(None)
             }

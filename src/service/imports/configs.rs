@@ -62,7 +62,7 @@ impl Configs {
             Step::Write(outcome) => outcome,
         };
         if options.dry_run {
-            self.log.check_changeable(&key)?;
+            self.log.check_changeable(&options.caller, &key)?;
         }
         let mut notes = Vec::new();
         if outcome != Outcome::Created {
@@ -91,7 +91,7 @@ impl Configs {
         let publication = publication.with_earlier(earlier.collect()).into_copy();
         let done = options
             .write(outcome, async {
-                notes.extend(self.publish(publication).await?);
+                notes.extend(self.publish(publication, &options.caller).await?);
                 Ok(())
             })
             .await?;
@@ -124,7 +124,7 @@ impl Configs {
             Step::Write(outcome) => outcome,
         };
         if options.dry_run {
-            self.log.check_changeable(&key)?;
+            self.log.check_changeable(&options.caller, &key)?;
         }
         let new = NewConfig {
             cas_md5: (outcome == Outcome::Created).then_some(NEW),
@@ -142,7 +142,7 @@ impl Configs {
         let mut warning = None;
         let done = options
             .write(outcome, async {
-                warning = self.publish(publication).await?;
+                warning = self.publish(publication, &options.caller).await?;
                 Ok(())
             })
             .await?;

@@ -170,7 +170,7 @@ impl Jobs {
         tracing::info!(
             source = job.source,
             dry_run = job.dry_run,
-            user = options.caller.user,
+            user = options.caller.user(),
             "an import begins"
         );
         let (importer, node) = (Arc::clone(&self.importer), Arc::clone(&self.node));

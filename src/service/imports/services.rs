@@ -48,10 +48,17 @@ impl ServiceRegistry {
             Step::Stay(done) => Ok(done),
             Step::Write(Outcome::Created) => {
                 options
-                    .write(Outcome::Created, self.create_service(service, wanted))
+                    .write(
+                        Outcome::Created,
+                        self.create_service(service, wanted, &options.caller),
+                    )
                     .await
             }
-            Step::Write(outcome) => options.write(outcome, self.update_service(service, wanted)).await,
+            Step::Write(outcome) => {
+                options
+                    .write(outcome, self.update_service(service, wanted, &options.caller))
+                    .await
+            }
         }
     }
 
@@ -74,7 +81,8 @@ impl ServiceRegistry {
         match options.step(differences) {
             Step::Stay(done) => Ok(done),
             Step::Write(outcome) => {
-                let write = self.register_persistent(service, endpoint, instance, it.healthy);
+                let write =
+                    self.register_persistent(service, endpoint, instance, it.healthy, &options.caller);
                 options.write(outcome, write).await
             }
         }

@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use super::{ServiceRegistry, wrong_kind};
 use crate::service::bugs;
+use crate::service::caller::Caller;
 use crate::service::outcome::unexpected;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{
@@ -78,6 +79,7 @@ impl ServiceRegistry {
         endpoint: Endpoint,
         instance: Instance,
         healthy: bool,
+        caller: &Caller,
     ) -> Result<()> {
         let named = service.grouped().to_owned();
         if self.kind(&service) == Some(Kind::Ephemeral) {
@@ -99,10 +101,10 @@ impl ServiceRegistry {
             endpoint,
             persistent,
         });
-        match self.log.propose(command).await? {
+        match self.log.propose(caller, command).await? {
             Outcome::NamingDone => {
                 for place in before {
-                    self.deregister_persistent(service.clone(), place).await?;
+                    self.deregister_persistent(service.clone(), place, caller).await?;
                 }
                 Ok(())
             }
@@ -115,10 +117,15 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// As for any write.
-    pub async fn deregister_persistent(&self, service: ServiceKey, mut endpoint: Endpoint) -> Result<()> {
+    pub async fn deregister_persistent(
+        &self,
+        service: ServiceKey,
+        mut endpoint: Endpoint,
+        caller: &Caller,
+    ) -> Result<()> {
         bugs::deregistration(&mut endpoint);
         let command = Command::Naming(NamingCommand::InstanceRemove { service, endpoint });
-        match self.log.propose(command).await? {
+        match self.log.propose(caller, command).await? {
             Outcome::NamingChanged(_) => Ok(()),
             other => Err(unexpected(other)),
         }
@@ -128,7 +135,12 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// The service has settings or instances already; otherwise as for any write.
-    pub async fn create_service(&self, service: ServiceKey, set: ServiceMetadata) -> Result<()> {
+    pub async fn create_service(
+        &self,
+        service: ServiceKey,
+        set: ServiceMetadata,
+        caller: &Caller,
+    ) -> Result<()> {
         check_threshold(&set)?;
         let exists = refused(
             NamingRefusal::ServiceExists,
@@ -139,7 +151,10 @@ impl ServiceRegistry {
         }
         match self
             .log
-            .propose(Command::Naming(NamingCommand::ServiceCreate { service, set }))
+            .propose(
+                caller,
+                Command::Naming(NamingCommand::ServiceCreate { service, set }),
+            )
             .await?
         {
             Outcome::NamingDone => Ok(()),
@@ -152,7 +167,12 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// The service does not exist; otherwise as for any write.
-    pub async fn update_service(&self, service: ServiceKey, mut set: ServiceMetadata) -> Result<()> {
+    pub async fn update_service(
+        &self,
+        service: ServiceKey,
+        mut set: ServiceMetadata,
+        caller: &Caller,
+    ) -> Result<()> {
         check_threshold(&set)?;
         let named = service.grouped().to_owned();
         let Some(kind) = self.listed_kind(&service) else {
@@ -161,7 +181,10 @@ impl ServiceRegistry {
         set.ephemeral = kind == Kind::Ephemeral;
         match self
             .log
-            .propose(Command::Naming(NamingCommand::ServicePut { service, set }))
+            .propose(
+                caller,
+                Command::Naming(NamingCommand::ServicePut { service, set }),
+            )
             .await?
         {
             Outcome::NamingDone => Ok(()),
@@ -174,7 +197,7 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// The service does not exist or has instances; otherwise as for any write.
-    pub async fn delete_service(&self, service: ServiceKey) -> Result<()> {
+    pub async fn delete_service(&self, service: ServiceKey, caller: &Caller) -> Result<()> {
         let missing = no_service(&service);
         let not_empty = refused(
             NamingRefusal::ServiceNotEmpty,
@@ -199,7 +222,10 @@ impl ServiceRegistry {
             let service = service.clone();
             match self
                 .log
-                .propose(Command::Naming(NamingCommand::ServiceCreate { service, set }))
+                .propose(
+                    caller,
+                    Command::Naming(NamingCommand::ServiceCreate { service, set }),
+                )
                 .await?
             {
                 // Another request may have created it in the meantime.
@@ -209,7 +235,7 @@ impl ServiceRegistry {
         }
         match self
             .log
-            .propose(Command::Naming(NamingCommand::ServiceRemove(service)))
+            .propose(caller, Command::Naming(NamingCommand::ServiceRemove(service)))
             .await?
         {
             Outcome::NamingDone => Ok(()),
@@ -229,6 +255,7 @@ impl ServiceRegistry {
         service: ServiceKey,
         cluster: &str,
         set: ClusterMetadata,
+        caller: &Caller,
     ) -> Result<()> {
         let named = service.grouped().to_owned();
         let Some(kind) = self.listed_kind(&service) else {
@@ -243,7 +270,7 @@ impl ServiceRegistry {
             set,
             ephemeral: kind == Kind::Ephemeral,
         });
-        match self.log.propose(command).await? {
+        match self.log.propose(caller, command).await? {
             Outcome::NamingDone => Ok(()),
             Outcome::NamingRefused(ServiceRefusal::WrongKind) => Err(wrong_kind(&named, Kind::Persistent)),
             other => Err(unexpected(other)),
@@ -261,6 +288,7 @@ impl ServiceRegistry {
         endpoint: Endpoint,
         instance: Instance,
         meant: Option<Kind>,
+        caller: &Caller,
     ) -> Result<()> {
         let kind = self.listed_kind(&service);
         if let (Some(holds), Some(meant)) = (kind, meant)
@@ -289,7 +317,7 @@ impl ServiceRegistry {
             ..OverridePatch::default()
         };
         let place = self.place_of(&service, &endpoint);
-        self.put_overrides(&service, vec![place], patch).await
+        self.put_overrides(&service, vec![place], patch, caller).await
     }
 
     /// Overrides some of the client's values of an instance.
@@ -301,6 +329,7 @@ impl ServiceRegistry {
         service: ServiceKey,
         endpoint: Endpoint,
         patch: OverridePatch,
+        caller: &Caller,
     ) -> Result<()> {
         let endpoint = self.place_of(&service, &endpoint);
         let known = self
@@ -309,7 +338,7 @@ impl ServiceRegistry {
         if !known {
             return Err(Error::NotFound("no matched ip found!".to_owned()));
         }
-        self.put_overrides(&service, vec![endpoint], patch).await
+        self.put_overrides(&service, vec![endpoint], patch, caller).await
     }
 
     /// Changes the metadata of several instances. Returns those that exist, with their kind.
@@ -321,6 +350,7 @@ impl ServiceRegistry {
         service: ServiceKey,
         chosen: Chosen,
         metadata: MetadataPatch,
+        caller: &Caller,
     ) -> Result<Vec<(Endpoint, Kind)>> {
         let updated = self.all_of(&service, &chosen);
         let patch = OverridePatch {
@@ -329,7 +359,8 @@ impl ServiceRegistry {
         };
         for part in updated.chunks(NAMING_BATCH_MAX) {
             let endpoints = part.iter().map(|(endpoint, _)| endpoint.clone()).collect();
-            self.put_overrides(&service, endpoints, patch.clone()).await?;
+            self.put_overrides(&service, endpoints, patch.clone(), caller)
+                .await?;
         }
         Ok(updated)
     }
@@ -338,7 +369,13 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// The service has ephemeral instances, or this server checks the cluster; otherwise as for any write.
-    pub async fn set_health(&self, service: ServiceKey, endpoint: Endpoint, healthy: bool) -> Result<()> {
+    pub async fn set_health(
+        &self,
+        service: ServiceKey,
+        endpoint: Endpoint,
+        healthy: bool,
+        caller: &Caller,
+    ) -> Result<()> {
         let (place, cluster, unchecked) = self.discovery.with_registry(|registry, _| {
             let place = registry.place_of(&service, &endpoint);
             // As recorded from Nacos, a cluster named in the request decides whether there are checks, even if the
@@ -377,7 +414,7 @@ impl ServiceRegistry {
             ));
         }
         let command = Command::Naming(NamingCommand::Health(vec![(service, place, healthy)]));
-        match self.log.propose(command).await? {
+        match self.log.propose(caller, command).await? {
             Outcome::NamingChanged(_) => Ok(()),
             other => Err(unexpected(other)),
         }
@@ -388,17 +425,18 @@ impl ServiceRegistry {
         service: &ServiceKey,
         endpoints: Vec<Endpoint>,
         patch: OverridePatch,
+        caller: &Caller,
     ) -> Result<()> {
         // What operators set for copies of ephemeral instances counts only here.
         if self.kind(service) == Some(Kind::Persistent) {
-            self.log.check_owned_here(&service.namespace_id())?;
+            self.log.check_owned_here(caller, &service.namespace_id())?;
         }
         let command = Command::Naming(NamingCommand::OverridePut {
             service: service.clone(),
             endpoints,
             patch,
         });
-        match self.log.propose(command).await? {
+        match self.log.propose(caller, command).await? {
             Outcome::NamingDone => Ok(()),
             Outcome::NamingRefused(refusal @ ServiceRefusal::TooLarge) => {
                 Err(refused(NamingRefusal::Instance, refusal.to_string()))

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::ServiceRegistry;
+use crate::service::caller::Caller;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::OverridePatch;
 use domain::state::{ACCESS_LEVEL, NAMING_BATCH_MAX};
@@ -18,6 +19,7 @@ impl ServiceRegistry {
         chosen: Vec<(ServiceKey, Endpoint)>,
         enabled: bool,
         until_ms: Option<i64>,
+        caller: &Caller,
     ) -> Result<usize> {
         if until_ms.is_some() {
             self.log
@@ -40,7 +42,7 @@ impl ServiceRegistry {
                     until_ms,
                     ..OverridePatch::default()
                 };
-                self.put_overrides(&service, part.to_vec(), patch).await?;
+                self.put_overrides(&service, part.to_vec(), patch, caller).await?;
                 count += part.len();
             }
         }

@@ -24,6 +24,7 @@ use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 
 use super::ServiceRegistry;
+use crate::service::caller::Caller;
 use crate::service::outcome::unexpected;
 use domain::state::{Command, Event, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
 use engine::discovery::Discovery;
@@ -398,7 +399,7 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// There is no such switch, or the value is invalid; on all nodes also as for any write. Nothing is changed.
-    pub async fn set_switch(&self, entry: &str, value: &str, here: bool) -> Result<()> {
+    pub async fn set_switch(&self, entry: &str, value: &str, here: bool, caller: &Caller) -> Result<()> {
         Switches::default().set(entry, value)?;
         if value.len() > NAMING_SWITCH_BYTES_MAX {
             return Err(Error::Invalid(format!(
@@ -413,7 +414,7 @@ impl ServiceRegistry {
         let value = value.into();
         match self
             .log
-            .propose(Command::Naming(NamingCommand::SwitchPut { name, value }))
+            .propose(caller, Command::Naming(NamingCommand::SwitchPut { name, value }))
             .await?
         {
             Outcome::NamingDone => Ok(()),

@@ -10,6 +10,7 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use super::Proposals;
+use crate::service::caller::Caller;
 use crate::service::failure_log::FailureLog;
 use domain::proposal::{Edit, Proposal};
 use domain::state::Event;
@@ -108,7 +109,10 @@ impl Proposals {
             return Err(error);
         }
         let why = error.to_string();
-        match self.edit(Edit::Fail { id, revision, why }, Vec::new()).await {
+        match self
+            .edit(&Caller::default(), Edit::Fail { id, revision, why }, Vec::new())
+            .await
+        {
             Ok(_) => tracing::warn!(proposal = id, %error, "a proposal was not published at its time"),
             // Somebody has changed or ended the proposal meanwhile, so the error is not about its present state.
             Err(Error::Conflict(_) | Error::NotFound(_)) => {}
@@ -127,7 +131,7 @@ impl Proposals {
             revision,
             is_due: true,
         };
-        self.edit(publish, Vec::new()).await
+        self.edit(&Caller::default(), publish, Vec::new()).await
     }
 }
 

@@ -1,0 +1,124 @@
+//! The permissions of the caller of one request, for resources that only the handler or the service knows.
+
+use std::sync::Arc;
+
+use super::observed::Refusable;
+use super::{Access, Denied, Needs};
+use crate::service::caller::Caller;
+use domain::access::{Action, Kind, Resource, Visible};
+use domain::model::NamespaceId;
+use engine::error::Result;
+
+impl Access {
+    /// Checks a permission. Everything is allowed while the caller's area requires no login.
+    ///
+    /// # Errors
+    /// The caller lacks the permission.
+    pub fn allow(&self, caller: &Caller, needs: &Needs<'_>) -> Result<()> {
+        if self.guards(caller.area) {
+            self.permit(&caller.who, needs)?;
+        } else if caller.asked.is_some() {
+            self.note_served(caller, self.permit(&caller.who, needs).err());
+        }
+        Ok(())
+    }
+
+    /// Records a request that would be rejected if logins were required.
+    fn note_served(&self, caller: &Caller, denied: Option<Denied>) {
+        if let Some((request, denied)) = refusable(caller).zip(denied) {
+            self.observed.note_served(&request, denied);
+        }
+    }
+}
+
+/// A caller with the means to check its permissions, for work that continues after the request.
+#[derive(Clone, Debug)]
+pub struct Rights {
+    access: Arc<Access>,
+    caller: Caller,
+}
+
+impl Rights {
+    /// The permissions of `caller`.
+    pub fn new(access: &Arc<Access>, caller: Caller) -> Rights {
+        Rights {
+            access: Arc::clone(access),
+            caller,
+        }
+    }
+
+    /// Checks the permission for a resource.
+    ///
+    /// # Errors
+    /// As [`Access::allow`].
+    pub fn permit(&self, resource: &Resource<'_>, action: Action) -> Result<()> {
+        self.access
+            .allow(&self.caller, &Needs::Resource(*resource, action))
+    }
+
+    /// Checks the permissions for a request about many resources. The caller of this leaves out what is not permitted.
+    ///
+    /// # Errors
+    /// None is permitted.
+    pub fn permit_some<'r>(
+        &self,
+        resources: impl Iterator<Item = Resource<'r>>,
+        action: Action,
+    ) -> Result<()> {
+        let (mut is_some_permitted, mut refused) = (false, None);
+        for resource in resources {
+            match self.permit(&resource, action) {
+                Ok(()) => is_some_permitted = true,
+                Err(error) => refused = Some(error),
+            }
+        }
+        match refused {
+            Some(error) if !is_some_permitted => return Err(error),
+            Some(_) => self.note_refused(Denied::NotAllowed),
+            None => {}
+        }
+        Ok(())
+    }
+
+    /// Checks the permission for something that affects all namespaces.
+    ///
+    /// # Errors
+    /// As [`Access::allow`].
+    pub fn administer(&self) -> Result<()> {
+        self.access.allow(&self.caller, &Needs::Administrator)
+    }
+
+    /// The part of a list that the caller may see, in one namespace or in all.
+    ///
+    /// # Errors
+    /// It may read nothing there.
+    pub fn visible(&self, kind: Kind, namespace: Option<&NamespaceId>) -> Result<Visible> {
+        let Rights { access, caller } = self;
+        let find = || access.visible(&caller.who, kind, namespace.map(NamespaceId::as_str));
+        if access.guards(caller.area) {
+            return Ok(find()?);
+        }
+        if caller.asked.is_some() {
+            access.note_served(caller, find().err());
+        }
+        Ok(Visible::everything())
+    }
+
+    /// Records that the request, or a part of it, was refused.
+    pub fn note_refused(&self, denied: Denied) {
+        if let Some(request) = refusable(&self.caller) {
+            self.access.observed.note_refused(&request, denied);
+        }
+    }
+}
+
+fn refusable(caller: &Caller) -> Option<Refusable<'_>> {
+    let asked = caller.asked.as_ref()?;
+    Some(Refusable {
+        from: caller.address?,
+        client: &asked.client,
+        application: &asked.application,
+        user: caller.user(),
+        asked: (asked.method, &asked.request),
+    })
+}
