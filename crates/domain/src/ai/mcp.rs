@@ -9,11 +9,16 @@
 //! | resources of a version | [`RESOURCES`] | `ID-VERSION-mcp-resources.json` |
 
 mod hidden;
+mod moving;
+mod specification;
 
 use serde_json::{Value, json};
 
+pub use self::hidden::Turn;
+pub use self::moving::{move_to, moved, set_home};
+pub use self::specification::{BadEndpoint, complete, direct_address, made_service, with_service};
 use super::{Object, list, name_in_service, summary, text, utc};
-use crate::model::{Md5, ServiceKey};
+use crate::model::{Md5, NamespaceId, ServiceKey};
 
 /// Group of the summaries.
 pub const VERSIONS: &str = "mcp-server-versions";
@@ -42,10 +47,13 @@ pub const ONLY_SHOWN: [&str; 6] = [
     "toolSpec",
 ];
 
+/// Field of a summary with which an operator switches the server off.
+pub const ENABLED: &str = "enabled";
+
 const VERSIONS_END: &str = "-mcp-versions.json";
 
 /// Fields that a summary takes over from the version that was published last.
-const COMMON: [&str; 11] = [
+const COMMON: [&str; 10] = [
     "name",
     "protocol",
     "frontProtocol",
@@ -54,7 +62,6 @@ const COMMON: [&str; 11] = [
     "packages",
     "icons",
     "websiteUrl",
-    "enabled",
     "status",
     "capabilities",
 ];
@@ -72,6 +79,21 @@ pub fn id_of(data_id: &str) -> Option<&str> {
 /// Data id of a version.
 pub fn server_id(id: &str, version: &str) -> String {
     format!("{id}-{version}-mcp-server.json")
+}
+
+/// The id of the server and the version whose config has this data id. Ids are UUIDs.
+pub fn version_in(data_id: &str) -> Option<(&str, &str)> {
+    let (id, rest) = data_id.strip_suffix("-mcp-server.json")?.split_at_checked(36)?;
+    Some((id, rest.strip_prefix('-')?))
+}
+
+/// Groups and data ids of a version's configs, in the order in which gateways look for them.
+pub fn configs_of(id: &str, version: &str) -> [(&'static str, String); 3] {
+    [
+        (TOOLS, tools_id(id, version)),
+        (RESOURCES, resources_id(id, version)),
+        (SERVERS, server_id(id, version)),
+    ]
 }
 
 /// Data id of the tools of a version.
@@ -361,7 +383,7 @@ impl Summary {
         self.mark_latest();
     }
 
-    /// Takes over what the versions have in common from one of them.
+    /// Takes over what the versions have in common from one of them. A server that is switched off stays off.
     pub fn describe(&mut self, server: &Object) {
         let common = COMMON.iter().filter_map(|name| {
             let value = server.get(*name).filter(|value| !value.is_null())?;
@@ -370,6 +392,10 @@ impl Summary {
         let common: Vec<_> = common.collect();
         self.0.retain(|name, _| !COMMON.contains(&name.as_str()));
         self.0.extend(common);
+        if self.0.get(ENABLED) != Some(&Value::Bool(false)) {
+            let is_enabled = server.get(ENABLED) != Some(&Value::Bool(false));
+            self.0.insert(ENABLED.to_owned(), is_enabled.into());
+        }
     }
 
     /// Removes a version. If it was the latest, the greatest remaining one is. Returns whether any is left.
@@ -380,6 +406,36 @@ impl Summary {
     fn mark_latest(&mut self) {
         let marked = self.all_versions();
         self.0.insert("versionDetails".to_owned(), marked);
+    }
+
+    /// Adds to the specification of a version what clients get with it.
+    pub fn show_in(&self, server: &mut Object, id: &str, namespace: &NamespaceId, version: &str) {
+        let shown = [
+            ("id", Some(id.into())),
+            ("name", Some(self.name().into())),
+            ("namespaceId", Some(namespace.as_public_str().into())),
+            ("version", Some(version.into())),
+            ("versionDetail", self.version(version)),
+            ("allVersions", Some(self.all_versions())),
+            (ENABLED, self.0.get(ENABLED).cloned()),
+            ("status", self.0.get("status").cloned()),
+        ];
+        server.extend(
+            shown
+                .into_iter()
+                .filter_map(|(name, value)| Some((name.to_owned(), value?))),
+        );
+    }
+
+    /// The server as a list shows it.
+    pub fn listed(mut self) -> Object {
+        if let Some(latest) = self.latest().map(str::to_owned) {
+            let detail = self.version(&latest).unwrap_or_default();
+            self.0.insert("versionDetail".to_owned(), detail);
+            self.0.insert("version".to_owned(), latest.into());
+        }
+        self.0.entry(ENABLED).or_insert(true.into());
+        self.0
     }
 
     /// The content of its config.
@@ -452,6 +508,21 @@ mod tests {
         for wrong in ["", "[]", "{}", r#"{"name":""}"#, r#"{"name":7}"#] {
             assert_eq!(Summary::read(wrong.as_bytes()), None, "{wrong}");
         }
+    }
+
+    #[test]
+    fn no_change_of_its_versions_switches_a_server_on() {
+        let server = |version: &str| object(json!({"name": "weather", "version": version, "enabled": true}));
+        let mut summary = Summary::default();
+        summary.release("7", &server("1"), true, 0);
+        assert_eq!(summary.0[ENABLED], true);
+        summary.0.insert(ENABLED.to_owned(), false.into());
+        summary.release("7", &server("2"), true, 0);
+        for version in ["1", "2"] {
+            summary.hide(version, crate::ai::resource::State::Offline, 0);
+        }
+        summary.release("7", &server("3"), true, 0);
+        assert_eq!(summary.0[ENABLED], false);
     }
 
     #[test]

@@ -3,12 +3,15 @@
 //! - [`mcp`] and [`agent`]: MCP servers and agents are ordinary configs, whose names and contents gateways know. These
 //!   modules make and read such configs. `summary` has what both share.
 //! - [`resource`]: prompts and skills have versions with a life cycle. These are its rules; [`version`] orders versions.
-//! - [`skill`]: the file of a skill, which anybody may have made.
+//! - [`prompt`] and [`skill`]: their contents. Anybody may have made the file of a skill.
+//! - [`copy`]: a version of a prompt or skill on its way to another registry.
 //!
 //! All functions depend only on their arguments: no clock, no random number, no lookup.
 
 pub mod agent;
+pub mod copy;
 pub mod mcp;
+pub mod prompt;
 pub mod resource;
 pub mod skill;
 mod summary;

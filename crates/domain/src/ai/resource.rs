@@ -15,6 +15,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::version::Version;
 use crate::model::{Md5, NamespaceId};
@@ -31,7 +32,8 @@ pub const TEXT_MAX: usize = 2_048;
 pub const LATEST: &str = "latest";
 
 /// Kind of a resource.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
 pub enum Kind {
     /// A text with variables, for a language model.
     Prompt,
@@ -40,11 +42,12 @@ pub enum Kind {
 }
 
 impl Kind {
+    /// Both kinds.
+    pub const ALL: [Kind; 2] = [Kind::Prompt, Kind::Skill];
+
     /// Reads what [`Kind::as_str`] writes.
     pub fn parse(text: &str) -> Option<Kind> {
-        [Kind::Prompt, Kind::Skill]
-            .into_iter()
-            .find(|kind| kind.as_str() == text)
+        Kind::ALL.into_iter().find(|kind| kind.as_str() == text)
     }
 
     /// `prompt` or `skill`
@@ -68,7 +71,8 @@ pub struct Key {
 }
 
 /// State of a version.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
 pub enum State {
     /// It can still be changed, and only people who edit it see it.
     Draft,
@@ -190,6 +194,9 @@ pub enum ResourceRefusal {
     /// A version is not written as Semantic Versioning asks.
     #[error("version {0} is not a semantic version, such as 1.0.0")]
     Version(Box<str>),
+    /// A label points to the version.
+    #[error("version {0} has the label {1}: move or remove the label first")]
+    Labelled(Box<str>, Box<str>),
     /// A limit.
     #[error("{0}")]
     Limit(String),
@@ -310,12 +317,63 @@ impl Resource {
         if self.version(&version).is_some() {
             return Err(ResourceRefusal::Exists(version));
         }
-        if self.versions.len() >= VERSIONS_MAX {
-            return Err(ResourceRefusal::Limit(format!(
-                "a resource can have {VERSIONS_MAX} versions"
-            )));
-        }
+        self.check_room()?;
         Ok(version)
+    }
+
+    /// Checks that another version can be added.
+    pub(super) fn check_room(&self) -> Result<(), ResourceRefusal> {
+        if self.versions.len() < VERSIONS_MAX {
+            return Ok(());
+        }
+        Err(ResourceRefusal::Limit(format!(
+            "a resource can have {VERSIONS_MAX} versions: delete old ones with `rnacos prompt rm` or `skill rm` and --keep"
+        )))
+    }
+
+    /// The greatest version that was published. It may be offline now.
+    pub fn newest(&self) -> Option<&Stored> {
+        let published = self.versions.iter().filter(|stored| stored.state != State::Draft);
+        published.max_by_key(|stored| Version::parse_short(&stored.version))
+    }
+
+    /// The version of a skill's upload, which may name one. One that is not above the published ones becomes the next one.
+    pub fn upload_version(&self, named: Option<Version>) -> Version {
+        let newest = self
+            .newest()
+            .and_then(|stored| Version::parse_short(&stored.version));
+        match (named, newest) {
+            (Some(named), Some(newest)) if named <= newest => newest.next(),
+            (Some(named), _) => named,
+            (None, Some(newest)) => newest.next(),
+            (None, None) => Version::first(),
+        }
+    }
+
+    /// Deletes a version.
+    ///
+    /// # Errors
+    /// There is no such version, or a label points to it.
+    pub fn delete_version(&mut self, version: &str) -> Result<Contents, ResourceRefusal> {
+        self.version(version)
+            .ok_or_else(|| ResourceRefusal::NoVersion(cut(version)))?;
+        if let Some((label, _)) = self.labels.iter().find(|(_, labelled)| ***labelled == *version) {
+            return Err(ResourceRefusal::Labelled(version.into(), label.clone()));
+        }
+        self.versions.retain(|stored| &*stored.version != version);
+        Ok(vec![(version.into(), None)])
+    }
+
+    /// Deletes all published versions but the `kept` greatest ones. The latest one stays, and so do those with a label.
+    pub fn delete_old(&mut self, kept: usize) -> Contents {
+        let published = self.versions.iter().filter(|stored| stored.state != State::Draft);
+        let mut old: Vec<_> = published.map(|stored| stored.version.clone()).collect();
+        old.sort_by_cached_key(|version| Version::parse_short(version));
+        old.truncate(old.len().saturating_sub(kept));
+        let labelled = self.labels_with_latest();
+        old.retain(|version| labelled.values().all(|used| used != version));
+        self.versions.retain(|stored| !old.contains(&stored.version));
+        old.into_iter().map(|version| (version, None)).collect()
     }
 
     /// The version after the greatest one.
@@ -469,6 +527,27 @@ impl Resource {
     }
 }
 
+/// Reads tags, separated by commas or as a JSON list.
+pub fn read_tags(text: &str) -> Vec<Box<str>> {
+    let listed: Option<Vec<String>> = serde_json::from_str(text).ok();
+    let listed = listed.unwrap_or_else(|| text.split(',').map(str::to_owned).collect());
+    let tags = listed.iter().map(|tag| tag.trim()).filter(|tag| !tag.is_empty());
+    tags.map(Box::from).collect()
+}
+
+/// Checks the tags of a resource.
+///
+/// # Errors
+/// One is too long, or there are too many.
+pub fn check_tags(tags: &[Box<str>]) -> Result<(), ResourceRefusal> {
+    if tags.len() <= LABELS_MAX && tags.iter().all(|tag| tag.len() <= NAME_BYTES_MAX) {
+        return Ok(());
+    }
+    Err(ResourceRefusal::Limit(format!(
+        "bizTags can have {LABELS_MAX} words of up to {NAME_BYTES_MAX} bytes"
+    )))
+}
+
 /// A text of a client, cut for an error message.
 fn cut(text: &str) -> Box<str> {
     text.chars()
@@ -559,6 +638,27 @@ mod tests {
         assert_eq!(resource.delete_draft(), Ok(vec![("0.0.1".into(), None)]));
         assert_eq!(resource.delete_draft(), Err(ResourceRefusal::NoDraft));
         assert!(resource.versions.is_empty());
+    }
+
+    #[test]
+    fn old_versions_go_but_none_that_clients_ask_for_by_a_label() {
+        let mut resource = Resource::default();
+        for version in ["1.10.0", "1.2.0", "1.3.0", "1.4.0", "2.0.0"] {
+            drafted(&mut resource, Some(version));
+            resource.submit(None, 1).expect("a draft");
+        }
+        drafted(&mut resource, Some("0.1.0"));
+        resource.take_offline("2.0.0", 2).expect("it was published");
+        resource.labels.insert("stable".into(), "1.2.0".into());
+        assert!(matches!(
+            resource.delete_version("1.2.0"),
+            Err(ResourceRefusal::Labelled(..))
+        ));
+        assert!(resource.delete_version("9.0.0").is_err());
+        assert_eq!(resource.delete_version("1.3.0"), Ok(vec![("1.3.0".into(), None)]));
+        assert_eq!(resource.delete_old(1), [("1.4.0".into(), None)]);
+        let left: Vec<_> = resource.versions.iter().map(|stored| &*stored.version).collect();
+        assert_eq!(left, ["1.10.0", "1.2.0", "2.0.0", "0.1.0"]);
     }
 
     #[test]

@@ -8,11 +8,56 @@ use serde_json::{Value, json};
 
 use super::{COMMON, Summary};
 use crate::ai::resource::State;
+use crate::ai::version::Version;
 use crate::ai::{list, text, utc};
 
 const FIELD: &str = "hiddenVersions";
 
+/// A change of the state of a version.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Turn {
+    /// Publishes a draft.
+    Submit,
+    /// Publishes a version that was submitted before.
+    Publish,
+    /// Publishes a version in any state.
+    ForcePublish,
+    /// Takes a published version offline.
+    TakeOffline,
+}
+
+impl Turn {
+    /// The state afterwards, for a version that is in the state `from`; `None` if that does not allow it.
+    pub fn state(self, from: State) -> Option<State> {
+        match (self, from) {
+            (Turn::Submit, State::Draft)
+            | (Turn::Publish, State::Online | State::Offline)
+            | (Turn::ForcePublish, _) => Some(State::Online),
+            (Turn::TakeOffline, State::Online | State::Offline) => Some(State::Offline),
+            _ => None,
+        }
+    }
+}
+
 impl Summary {
+    /// The version after the greatest one.
+    pub fn next_version(&self) -> String {
+        let greatest = self
+            .states()
+            .filter_map(|(version, _)| Version::parse_short(version))
+            .max();
+        greatest
+            .map_or_else(Version::first, |version| version.next())
+            .to_string()
+    }
+
+    /// Adds a draft. The server may be new.
+    pub fn add_draft(&mut self, id: &str, name: &str, version: &str, now_ms: i64) {
+        self.0.insert("id".to_owned(), id.into());
+        self.0.insert("name".to_owned(), name.into());
+        self.hide(version, State::Draft, now_ms);
+    }
+
     /// State of a version; `None` if there is no such version.
     pub fn state(&self, version: &str) -> Option<State> {
         if self.versions().any(|found| found == version) {
@@ -92,6 +137,16 @@ mod tests {
         let server =
             json!({"name": "weather", "frontProtocol": "mcp-sse", "versionDetail": {"version": version}});
         server.as_object().cloned().unwrap_or_default()
+    }
+
+    #[test]
+    fn only_a_submitted_version_is_published() {
+        assert_eq!(Turn::Submit.state(State::Draft), Some(State::Online));
+        assert_eq!(Turn::Submit.state(State::Online), None);
+        assert_eq!(Turn::Publish.state(State::Draft), None);
+        assert_eq!(Turn::Publish.state(State::Offline), Some(State::Online));
+        assert_eq!(Turn::ForcePublish.state(State::Draft), Some(State::Online));
+        assert_eq!(Turn::TakeOffline.state(State::Draft), None);
     }
 
     #[test]

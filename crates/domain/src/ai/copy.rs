@@ -1,0 +1,262 @@
+//! Prompts and skills on their way from one registry or namespace to another.
+//!
+//! They travel version by version: all versions of a skill together would not fit into a request or an entry of the log.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::prompt::{Prompt, TEMPLATE_BYTES_MAX};
+use super::resource::{Contents, Kind, Resource, ResourceRefusal, State, Stored, TEXT_MAX, check_tags};
+use super::skill::{self, Skill};
+use super::version::Version;
+use crate::model::Md5;
+
+/// What all versions of a prompt or skill have in common.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Settings {
+    /// What it is for.
+    pub description: Box<str>,
+    /// Words to search by.
+    pub tags: Vec<Box<str>>,
+    /// Whether strangers may read it.
+    pub is_public: bool,
+    /// Whether an operator has switched it off.
+    pub is_disabled: bool,
+}
+
+/// A version of a prompt or skill, with all that a copy needs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct VersionCopy {
+    /// Prompt or skill.
+    pub kind: Kind,
+    /// Id of the namespace; empty for the default one.
+    pub namespace: String,
+    /// Name of the prompt or skill.
+    pub name: String,
+    /// What its versions have in common.
+    pub settings: Settings,
+    /// Number of the version.
+    pub version: String,
+    /// State of the version.
+    pub state: State,
+    /// The labels that point to it, sorted.
+    pub labels: Vec<Box<str>>,
+    /// Who made it.
+    pub author: String,
+    /// What the author says about it.
+    pub message: String,
+    /// When it was made, ms since the epoch.
+    pub created_ms: i64,
+    /// MD5 of the content, if the source lists it.
+    #[serde(skip)]
+    pub md5: Option<Md5>,
+    /// The content as it is stored; empty until it was read.
+    #[serde(serialize_with = "write_content", deserialize_with = "read_content")]
+    pub content: Bytes,
+}
+
+fn write_content<S: Serializer>(content: &Bytes, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(&STANDARD.encode(content))
+}
+
+fn read_content<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Bytes, D::Error> {
+    let decoded = STANDARD.decode(String::deserialize(deserializer)?);
+    decoded.map(Bytes::from).map_err(serde::de::Error::custom)
+}
+
+impl VersionCopy {
+    /// Checks the content and the texts, which anybody may have made. Unpacks a skill, so it can take a second.
+    ///
+    /// # Errors
+    /// The reason why this registry cannot store it.
+    pub fn check(&self) -> Result<(), String> {
+        if Version::parse_short(&self.version).is_none() || self.version.trim() != self.version {
+            return Err("its version is not a semantic version, such as 1.0.0".to_owned());
+        }
+        let description = (self.kind == Kind::Prompt).then_some(&*self.settings.description);
+        let mut texts = [&*self.author, &self.message].into_iter().chain(description);
+        if texts.any(|text| text.chars().count() > TEXT_MAX) {
+            return Err(format!(
+                "its author, message and description can have {TEXT_MAX} characters"
+            ));
+        }
+        check_tags(&self.settings.tags).map_err(|refusal| refusal.to_string())?;
+        match self.kind {
+            Kind::Prompt => match Prompt::read(&self.content) {
+                Ok(prompt) if prompt.template.len() <= TEMPLATE_BYTES_MAX => Ok(()),
+                Ok(_) => Err(format!(
+                    "its template has more than {} KiB",
+                    TEMPLATE_BYTES_MAX >> 10
+                )),
+                Err(error) => Err(format!("its content is not that of a prompt: {error}")),
+            },
+            Kind::Skill => match skill::unpack(&self.content).and_then(Skill::of_files) {
+                Ok(skill) if skill.name == self.name => Ok(()),
+                Ok(skill) => Err(format!("its SKILL.md has the name {}", skill.name)),
+                Err(error) => Err(error.to_string()),
+            },
+        }
+    }
+
+    /// Whether `other` is the same content. Two registries may pack the files of a skill differently.
+    pub fn has_content(&self, other: &[u8]) -> bool {
+        let files = |packed: &[u8]| skill::unpack(packed).ok();
+        self.content == other
+            || (self.kind == Kind::Skill && files(other).is_some_and(|it| Some(it) == files(&self.content)))
+    }
+
+    /// Names what differs in another version of this number, apart from the content.
+    pub fn differences(&self, state: State, labels: &[Box<str>], settings: &Settings) -> Vec<&'static str> {
+        let own = &self.settings;
+        let all = [
+            ("state", self.state != state),
+            ("labels", self.labels != labels),
+            ("description", own.description != settings.description),
+            ("tags", own.tags != settings.tags),
+            ("scope", own.is_public != settings.is_public),
+            ("enabled", own.is_disabled != settings.is_disabled),
+        ];
+        let differing = all.into_iter().filter(|(_, differs)| *differs);
+        differing.map(|(what, _)| what).collect()
+    }
+}
+
+impl std::fmt::Display for VersionCopy {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let namespace = crate::model::NamespaceId::new(&self.namespace);
+        let (kind, namespace) = (self.kind.as_str(), namespace.as_public_str());
+        write!(f, "{kind} {namespace}/{} {}", self.name, self.version)
+    }
+}
+
+impl Resource {
+    /// Names what differs from a version whose content has this MD5; `None` if there is no version of that number.
+    pub fn differences(&self, copy: &VersionCopy, md5: Option<Md5>) -> Option<Vec<&'static str>> {
+        let stored = self.version(&copy.version)?;
+        let labels = self
+            .labels
+            .iter()
+            .filter(|(_, version)| **version == stored.version);
+        let labels: Vec<_> = labels.map(|(label, _)| label.clone()).collect();
+        let settings = Settings {
+            description: self.description.clone(),
+            tags: self.tags.clone(),
+            is_public: self.is_public,
+            is_disabled: self.is_disabled,
+        };
+        let content = md5.is_some_and(|md5| md5 != stored.md5).then_some("content");
+        let others = copy.differences(stored.state, &labels, &settings);
+        Some(content.into_iter().chain(others).collect())
+    }
+
+    /// Adds a version from elsewhere, or replaces the one of its number. Without `overwrites`, the settings of a resource
+    /// that is there stay, and so do its labels.
+    ///
+    /// # Errors
+    /// It is a second draft, or exceeds a limit. The resource must not be stored then.
+    pub fn take(&mut self, copy: &VersionCopy, overwrites: bool) -> Result<Contents, ResourceRefusal> {
+        let version: Box<str> = copy.version.as_str().into();
+        if self.revision == 0 {
+            self.owner = copy.author.as_str().into();
+        }
+        if overwrites || self.revision == 0 {
+            let settings = copy.settings.clone();
+            (self.description, self.tags) = (settings.description, settings.tags);
+            (self.is_public, self.is_disabled) = (settings.is_public, settings.is_disabled);
+        }
+        let place = self.versions.iter().position(|stored| stored.version == version);
+        self.versions.retain(|stored| stored.version != version);
+        if let Some(draft) = self.draft().filter(|_| copy.state == State::Draft) {
+            return Err(ResourceRefusal::HasDraft(draft.version.clone()));
+        }
+        self.check_room()?;
+        let stored = Stored {
+            version: version.clone(),
+            state: copy.state,
+            md5: Md5::of(&copy.content),
+            bytes: copy.content.len() as u64,
+            author: copy.author.as_str().into(),
+            message: copy.message.as_str().into(),
+            created_ms: copy.created_ms,
+            modified_ms: copy.created_ms,
+        };
+        self.versions.insert(place.unwrap_or(self.versions.len()), stored);
+        let mut labels = self.labels.clone();
+        labels.retain(|_, labelled| *labelled != version);
+        for label in &copy.labels {
+            if overwrites || !labels.contains_key(label) {
+                labels.insert(label.clone(), version.clone());
+            }
+        }
+        self.set_labels(labels)?;
+        Ok(vec![(version, Some(copy.content.clone()))])
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn copy(version: &str, state: State) -> VersionCopy {
+        VersionCopy {
+            kind: Kind::Prompt,
+            namespace: String::new(),
+            name: "greeting".to_owned(),
+            settings: Settings::default(),
+            version: version.to_owned(),
+            state,
+            labels: vec!["stable".into()],
+            author: "ann".to_owned(),
+            message: String::new(),
+            created_ms: 7,
+            md5: None,
+            content: Bytes::from_static(br#"{"template":"Hi","variables":[]}"#),
+        }
+    }
+
+    #[test]
+    fn a_copy_changes_settings_and_labels_only_if_it_may_overwrite() {
+        let (first, mut second) = (copy("1.0.0", State::Online), copy("2.0.0", State::Offline));
+        second.settings.is_disabled = true;
+        let mut resource = Resource::default();
+        assert_eq!(resource.differences(&first, None), None);
+        resource.take(&first, false).expect("it is new");
+        resource.revision = 1;
+        assert_eq!(
+            resource.differences(&first, Some(Md5::of(&first.content))),
+            Some(vec![])
+        );
+        resource.take(&second, false).expect("another version");
+        let differences = resource.differences(&second, Some(Md5::of(b"other")));
+        assert_eq!(differences, Some(vec!["content", "labels", "enabled"]));
+        resource.take(&second, true).expect("it is replaced");
+        assert_eq!(resource.differences(&second, None), Some(vec![]));
+        assert_eq!(resource.versions.len(), 2);
+    }
+
+    #[test]
+    fn a_copy_is_checked_like_an_upload() {
+        let good = copy("1.0.0", State::Online);
+        let sent = serde_json::to_string(&good).expect("JSON");
+        assert_eq!(
+            serde_json::from_str::<VersionCopy>(&sent).ok().as_ref(),
+            Some(&good)
+        );
+        assert_eq!(good.check(), Ok(()));
+        let [mut no_prompt, mut no_zip] = [good.clone(), good];
+        no_prompt.content = Bytes::from_static(b"Hi");
+        no_zip.kind = Kind::Skill;
+        for bad in [
+            no_prompt,
+            no_zip,
+            copy("a\0b", State::Online),
+            copy("", State::Online),
+        ] {
+            assert!(bad.check().is_err(), "{bad}");
+        }
+    }
+}

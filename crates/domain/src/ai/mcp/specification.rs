@@ -1,0 +1,189 @@
+//! What the registry adds to the specification of a version before it is stored.
+
+use serde_json::{Value, json};
+
+use super::{
+    Address, ENDPOINTS, ONLY_SHOWN, ServiceRef, is_local, move_to, refer, resources_id, set_home, tools_id,
+    version_of,
+};
+use crate::ai::{Object, name_in_service, text, utc, without_nulls};
+use crate::model::NamespaceId;
+
+/// Field of a version with the address for which the registry makes its service. It is stored, so that the service follows
+/// from the configs, however and whenever they are published.
+const DIRECT: &str = "directEndpoint";
+
+/// Why an `endpointSpecification` is refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum BadEndpoint {
+    /// The type is unknown.
+    #[error("endpointSpecification.type must be DIRECT or REF")]
+    Type,
+    /// A reference is incomplete.
+    #[error("endpointSpecification.data of the type REF needs namespaceId, groupName and serviceName")]
+    Reference,
+    /// An address is incomplete.
+    #[error("endpointSpecification.data of the type DIRECT needs address and port")]
+    Address,
+}
+
+/// The service of a version that names no other.
+pub fn made_service(namespace: &NamespaceId, name: &str, version: &str) -> ServiceRef {
+    ServiceRef {
+        namespace: namespace.as_public_str().to_owned(),
+        group: ENDPOINTS.to_owned(),
+        service: format!("{name}::{version}"),
+        protocol: None,
+    }
+}
+
+/// The address that [`made_service`] has, if the version was released with one.
+pub fn direct_address(server: &Object) -> Option<Address> {
+    address(server.get(DIRECT)?.as_object()?)
+}
+
+fn address(data: &Object) -> Option<Address> {
+    let port = match data.get("port")? {
+        Value::String(port) => port.trim().parse().ok()?,
+        port => u16::try_from(port.as_u64()?).ok()?,
+    };
+    Some((text(data, "address")?.to_owned(), port))
+}
+
+/// The specification of a client with the service that has its addresses.
+///
+/// # Errors
+/// See [`BadEndpoint`].
+pub fn with_service(
+    given: &Object,
+    endpoint: Option<&Object>,
+    namespace: &NamespaceId,
+) -> Result<Object, BadEndpoint> {
+    let mut server = without_nulls(given.clone());
+    // Programs read a server, change it and send all of it back, also to another namespace.
+    if text(&server, "namespaceId").is_some() {
+        move_to(&mut server, None, namespace);
+    }
+    server.retain(|name, _| !ONLY_SHOWN.contains(&name.as_str()));
+    let mut direct = direct_address(&server);
+    server.remove(DIRECT);
+    if !is_local(&server) {
+        let name = text(&server, "name").unwrap_or_default();
+        let made = made_service(namespace, name, version_of(&server).unwrap_or_default());
+        let sent_back = server.get("remoteServerConfig");
+        let sent_back = sent_back.and_then(|remote| ServiceRef::read(remote.get("serviceRef")?));
+        let with_protocol = |protocol| ServiceRef {
+            protocol,
+            ..made.clone()
+        };
+        let service = match (endpoint.map(read_endpoint).transpose()?, sent_back) {
+            (Some(Endpoint::Service(service)), _) => service,
+            (Some(Endpoint::Direct(address, protocol)), _) => {
+                direct = Some(address);
+                with_protocol(protocol)
+            }
+            // A new version with the address of an earlier one.
+            (None, Some(service)) if direct.is_some() && name_in_service(&service.service) == Some(name) => {
+                with_protocol(service.protocol)
+            }
+            (None, service) => service.unwrap_or_else(|| made.clone()),
+        };
+        if let Some((address, port)) = direct.filter(|_| service == with_protocol(service.protocol.clone())) {
+            server.insert(DIRECT.to_owned(), json!({"address": address, "port": port}));
+        }
+        refer(&mut server, &service);
+    }
+    set_home(&mut server, namespace);
+    Ok(server)
+}
+
+/// Where a version is served.
+enum Endpoint {
+    /// By the instances of a service.
+    Service(ServiceRef),
+    /// At one address, with its protocol.
+    Direct(Address, Option<String>),
+}
+
+fn read_endpoint(endpoint: &Object) -> Result<Endpoint, BadEndpoint> {
+    let data = endpoint.get("data");
+    match text(endpoint, "type").map(str::to_ascii_uppercase).as_deref() {
+        Some("REF") => data
+            .and_then(ServiceRef::read)
+            .map(Endpoint::Service)
+            .ok_or(BadEndpoint::Reference),
+        Some("DIRECT") => {
+            let data = data.and_then(Value::as_object).ok_or(BadEndpoint::Address)?;
+            let protocol = text(data, "transportProtocol").map(str::to_owned);
+            Ok(Endpoint::Direct(
+                address(data).ok_or(BadEndpoint::Address)?,
+                protocol,
+            ))
+        }
+        _ => Err(BadEndpoint::Type),
+    }
+}
+
+/// Adds the id, the time, and the references to its tools and resources to a specification.
+pub fn complete(server: &mut Object, id: &str, has_tools: bool, has_resources: bool, now_ms: i64) {
+    let version = version_of(server).unwrap_or_default().to_owned();
+    let parts = [
+        ("toolsDescriptionRef", has_tools, "TOOL", tools_id(id, &version)),
+        (
+            "resourceDescriptionRef",
+            has_resources,
+            "RESOURCE",
+            resources_id(id, &version),
+        ),
+    ];
+    let mut capabilities = Vec::new();
+    for (name, is_there, capability, data_id) in parts {
+        server.remove(name);
+        if is_there {
+            server.insert(name.to_owned(), data_id.into());
+            capabilities.push(Value::from(capability));
+        }
+    }
+    let detail = json!({"version": version, "release_date": utc(now_ms)});
+    server.insert("capabilities".to_owned(), capabilities.into());
+    server.insert("id".to_owned(), id.into());
+    server.insert("version".to_owned(), version.into());
+    server.insert("versionDetail".to_owned(), detail);
+    server.entry(super::ENABLED).or_insert(true.into());
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ai::mcp::service_of;
+
+    fn object(value: &Value) -> Object {
+        value.as_object().cloned().expect("an object")
+    }
+
+    #[test]
+    fn a_direct_address_stays_with_a_server_that_is_sent_to_another_namespace() {
+        let (test, prod) = (NamespaceId::new("test"), NamespaceId::new("prod"));
+        let given = object(&json!({"name": "pay", "version": "1"}));
+        let direct = object(&json!({"type": "direct", "data": {"address": "10.0.0.1", "port": " 80"}}));
+        let mut stored = with_service(&given, Some(&direct), &test).expect("it is complete");
+        stored.insert("version".to_owned(), "2".into());
+        let copy = with_service(&stored, None, &prod).expect("it is complete");
+        assert_eq!(service_of(&copy), Some(made_service(&prod, "pay", "2")));
+        assert_eq!(direct_address(&copy), Some(("10.0.0.1".to_owned(), 80)));
+
+        let other =
+            json!({"type": "REF", "data": {"namespaceId": "test", "groupName": "g", "serviceName": "s"}});
+        let referring = with_service(&copy, Some(&object(&other)), &prod).expect("it is complete");
+        assert_eq!(direct_address(&referring), None);
+        assert_eq!(
+            service_of(&referring).map(|it| it.namespace).as_deref(),
+            Some("test")
+        );
+        let no_port = object(&json!({"type": "DIRECT", "data": {"address": "10.0.0.1", "port": 70_000}}));
+        assert_eq!(
+            with_service(&given, Some(&no_port), &test),
+            Err(BadEndpoint::Address)
+        );
+    }
+}
