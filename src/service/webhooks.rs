@@ -49,7 +49,7 @@ use engine::error::{Error, Result};
 use engine::metrics::{Page, names};
 
 /// Prefix of the names of hooks and positions.
-use domain::state::WEBHOOK_ENTRY as ENTRY;
+use domain::kinds::document::WEBHOOK as ENTRY;
 
 /// Maximum number of hooks.
 pub const HOOKS_MAX: u32 = 20;
@@ -313,7 +313,11 @@ impl Webhooks {
             return Err(Error::Invalid("the webhook is too long".to_owned()));
         }
         let (name, value) = (name.into(), value.into());
-        let command = Command::Naming(NamingCommand::SwitchPut { name, value });
+        let command = Command::Naming(NamingCommand::SwitchPut {
+            name,
+            value,
+            expected: None,
+        });
         match self.log.propose(caller, command).await? {
             Outcome::NamingDone => Ok(()),
             other => Err(unexpected(other)),

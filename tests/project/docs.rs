@@ -11,7 +11,7 @@ use std::fs;
 use std::path::Path;
 
 /// Page, mark, and the text that must be between `<!-- mark:begin -->` and `<!-- mark:end -->`.
-fn tables() -> [(&'static str, &'static str, String); 6] {
+fn tables() -> [(&'static str, &'static str, String); 8] {
     [
         ("docs/settings.md", "settings", engine::settings::markdown()),
         (
@@ -23,6 +23,12 @@ fn tables() -> [(&'static str, &'static str, String); 6] {
         ("docs/api.md", "routes", rnacos::http::table::markdown()),
         ("docs/command-line.md", "exit-codes", cli::exit_codes_markdown()),
         ("docs/metrics.md", "metrics", engine::metrics::names::markdown()),
+        ("docs/storage-format.md", "kinds", domain::kinds::markdown()),
+        (
+            "docs/storage-format.md",
+            "kind-limits",
+            domain::kinds::limits_markdown(),
+        ),
     ]
 }
 

@@ -27,6 +27,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
+            "kinds",
             "ai",
             "follow",
             "migration",
@@ -45,7 +46,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
     ("identity", &["client", "settings", "access", "clock", "error"]),
-    ("migration", &["client", "archive", "model"]),
+    ("migration", &["kinds", "client", "archive", "model"]),
     ("client", &["model", "clock", "error"]),
     ("backup", &["clock", "state", "config", "access"]),
     ("local_command", &[]),
@@ -127,6 +128,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "service",
         &[
+            "kinds",
             "ai",
             "proposal",
             "identity",
@@ -171,6 +173,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "state",
         &[
+            "kinds",
             "ai",
             "proposal",
             "follow",
@@ -181,6 +184,19 @@ const ARROWS: &[(&str, &[&str])] = &[
             "naming",
             "model",
             "seeded",
+        ],
+    ),
+    (
+        "kinds",
+        &[
+            "access",
+            "ai",
+            "config",
+            "lock",
+            "model",
+            "namespace",
+            "proposal",
+            "syntax",
         ],
     ),
     ("cluster", &["tls", "clock", "shutdown", "settings"]),
@@ -291,6 +307,11 @@ const BANNED: &[(&str, &[&str], &str)] = &[
         "FIXME",
         &[],
         "mend it or say what is missing and why: TODO(reason)",
+    ),
+    (
+        ": Table = Table(",
+        &["crates/domain/src/kinds/tables.rs", "storage/src/"],
+        "every table belongs to a kind: domain::kinds",
     ),
     (
         "unbounded_channel",

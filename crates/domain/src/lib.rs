@@ -9,6 +9,7 @@ pub mod archive;
 pub mod config;
 pub mod distro;
 pub mod follow;
+pub mod kinds;
 pub mod lock;
 pub mod model;
 pub mod namespace;

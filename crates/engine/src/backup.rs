@@ -205,7 +205,9 @@ impl Backup {
             cluster_id: ClusterId(rand::rng().random_range(1..=u128::MAX)),
             now_ms: u64::try_from(clock::wall_ms()).unwrap_or_default(),
         };
-        storage::backup::restore(dir, &self.file, &new, restored)?;
+        storage::backup::restore(dir, &self.file, &new, |row, start| {
+            restored(row, start, new.now_ms)
+        })?;
         Ok(new.cluster_id)
     }
 }

@@ -565,6 +565,10 @@ pub struct NamingSwitchPut {
     /// Value of the switch, as it was given; at most 16 KiB.
     #[prost(string, tag = "2")]
     pub value: ::prost::alloc::string::String,
+    /// Present (16 bytes): only if the stored value has this MD5; a missing value counts as empty.
+    /// An empty new value then removes the row. Level 4.
+    #[prost(bytes = "bytes", optional, tag = "3")]
+    pub expected_md5: ::core::option::Option<::prost::bytes::Bytes>,
 }
 /// Who proposed a command; the same id is never applied twice.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

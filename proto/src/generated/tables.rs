@@ -298,6 +298,9 @@ pub struct LevelRow {
     /// The feature level.
     #[prost(uint32, tag = "1")]
     pub level: u32,
+    /// When the cluster was restored from a backup, ms since the epoch; 0 if it never was. No command depends on it.
+    #[prost(uint64, tag = "2")]
+    pub restored_ms: u64,
 }
 /// A switch of naming that was turned on all nodes.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

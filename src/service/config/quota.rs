@@ -120,6 +120,7 @@ impl Configs {
         let command = Command::Naming(NamingCommand::SwitchPut {
             name: scope.name().into(),
             value: value.into(),
+            expected: None,
         });
         match self.log.propose(caller, command).await? {
             Outcome::NamingDone => Ok(()),

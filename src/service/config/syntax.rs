@@ -59,6 +59,7 @@ impl Configs {
         let command = Command::Naming(NamingCommand::SwitchPut {
             name: switch(namespace).into(),
             value: value.into(),
+            expected: None,
         });
         match self.log.propose(caller, command).await? {
             Outcome::NamingDone => Ok(()),

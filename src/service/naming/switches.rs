@@ -414,7 +414,14 @@ impl ServiceRegistry {
         let value = value.into();
         match self
             .log
-            .propose(caller, Command::Naming(NamingCommand::SwitchPut { name, value }))
+            .propose(
+                caller,
+                Command::Naming(NamingCommand::SwitchPut {
+                    name,
+                    value,
+                    expected: None,
+                }),
+            )
             .await?
         {
             Outcome::NamingDone => Ok(()),
@@ -425,7 +432,7 @@ impl ServiceRegistry {
 
 /// True for webhooks and their positions. Their values contain secrets.
 fn is_of_webhooks(name: &str) -> bool {
-    name.starts_with(domain::state::WEBHOOK_ENTRY)
+    name.starts_with(domain::kinds::document::WEBHOOK)
 }
 
 /// The name under which a value is stored.

@@ -75,7 +75,7 @@ impl Kind {
             .find(|kind| kind.as_str() == text)
     }
 
-    pub(super) fn as_str(self) -> &'static str {
+    pub(crate) fn as_str(self) -> &'static str {
         match self {
             Kind::Config => "config",
             Kind::Naming => "naming",

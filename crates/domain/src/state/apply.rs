@@ -19,7 +19,7 @@ use storage::{SecretHash, StorageError, Tables, TablesBatch};
 pub(super) use trim::TrimCursor;
 
 use super::audit;
-use super::command::{ACCESS_LEVEL, Author, Command, CommandError, Envelope, LEVEL_3};
+use super::command::{Author, Command, CommandError, Envelope, LEVEL_3};
 use super::dedup::DedupResult;
 use super::digest::Digest;
 use super::event::Event;
@@ -36,6 +36,7 @@ use crate::config::{
     Versions,
 };
 use crate::follow::Task;
+use crate::kinds::document::Documents;
 use crate::model::{ConfigKey, OperationId};
 use crate::namespace::Namespaces;
 use crate::seeded;
@@ -137,6 +138,7 @@ struct Pending {
     access: Option<Directory>,
     /// The registry that is followed from now on, if that has changed.
     followed: Option<Option<Arc<Task>>>,
+    documents: Option<Documents>,
     naming: naming::RowCache,
     /// Digest of the state with all changes of the range so far.
     digest: Digest,
@@ -159,6 +161,7 @@ impl Pending {
             namespaces: None,
             access: None,
             followed: None,
+            documents: None,
             naming: naming::RowCache::default(),
             digest,
             has_proposed: false,
@@ -550,7 +553,7 @@ impl State {
         let mut head = self.head(pending, &key, formal.as_deref())?;
         let day = append_history(&mut pending.batch, &mut head.now, &edit.history, true, authorship);
         self.trim_from.lower_to(day);
-        if self.level >= ACCESS_LEVEL {
+        if audit::is_recorded(&edit, formal.as_deref(), &grays, self.level) {
             let md5s = changed_md5s(&edit.after, formal.as_deref(), &grays);
             let record = audit::of_config(&edit.history, md5s, self.level);
             self.note_change(pending, record);
@@ -668,7 +671,10 @@ impl State {
             pending.digest -= Digest::of_level(self.level);
             pending.digest += Digest::of_level(level);
             self.level = level;
-            pending.batch.put(rows::LEVEL, rows::ONLY, rows::level(level));
+            let restored_ms = rows::read_restored_ms(self.tables.get(rows::LEVEL, rows::ONLY)?)?;
+            pending
+                .batch
+                .put(rows::LEVEL, rows::ONLY, rows::level(level, restored_ms));
             pending
                 .done
                 .events
@@ -689,6 +695,7 @@ impl State {
             namespaces,
             access,
             followed,
+            documents,
             naming: _,
             digest,
             has_proposed,
@@ -717,6 +724,9 @@ impl State {
         self.reader.walked(points);
         if let Some(followed) = followed {
             self.reader.follow(followed);
+        }
+        if let Some(documents) = documents {
+            self.reader.set_documents(documents);
         }
         if has_proposed {
             self.reader.set_guarded(&self.rules, &self.proposals);

@@ -1,27 +1,26 @@
 //! The audit log: one row for each change that somebody makes to configs, namespaces, service settings, switches, users
-//! or permissions. Written from feature level [`ACCESS_LEVEL`](super::ACCESS_LEVEL) on.
+//! or permissions. Written from feature level [`ACCESS_LEVEL`] on.
 //!
 //! Rows are numbered without gaps. At most [`ROWS_MAX`] rows are kept; the oldest are removed first, and rows can also
 //! be removed by age.
 
 use storage::TablesBatch;
 
-use super::command::{Author, Command, LEVEL_3, NamingCommand};
+use super::command::{ACCESS_LEVEL, Author, Command, LEVEL_3, LEVEL_4, NamingCommand};
 use super::outcome::Outcome;
 use super::rows;
 use crate::access::{Edit, Kind, Resource};
 use crate::ai::resource::Put;
-use crate::config::{History, Operation, Variant};
+use crate::config::change::After;
+use crate::config::{Edit as ConfigEdit, Entry, GrayVersions, History, Operation, Variant};
 use crate::follow::{Edit as FollowEdit, Phase};
+use crate::kinds::{Action, StoredKind, document};
 use crate::model::{Md5, date_time};
 use crate::naming::{MetadataPatch, OverridePatch};
 use crate::proposal::Edit as ProposalEdit;
 
 /// Maximum number of rows kept. Part of the log format, as are the limits in `state/mod.rs`.
 pub const ROWS_MAX: u64 = 1_000_000;
-
-/// Webhooks are stored among the switches, with names that begin so. Their values contain secrets.
-pub const WEBHOOK_ENTRY: &str = "webhook";
 
 /// Maximum length of a switch's value in an audit row.
 const VALUE_BYTES_MAX: usize = 256;
@@ -105,13 +104,33 @@ pub(super) struct Md5Change {
     pub(super) new: Option<Md5>,
 }
 
+/// Whether a change of a config gets a row. From level 4 on, a publish that changes nothing gets none: a program that
+/// repeats it would push all other rows out. `formal` and `grays` are the versions before the change.
+pub(super) fn is_recorded(
+    edit: &ConfigEdit,
+    formal: Option<&Entry>,
+    grays: &GrayVersions,
+    level: u32,
+) -> bool {
+    if level < LEVEL_4 || edit.noticeable {
+        return level >= ACCESS_LEVEL;
+    }
+    match &edit.after {
+        After::Formal(new) => formal.is_none_or(|old| old.attributes != new.entry.attributes),
+        After::Gray(new, _) => grays
+            .by_name(&new.name)
+            .is_none_or(|old| old.attributes != new.attributes),
+        After::NoFormal | After::NoGray(..) => true,
+    }
+}
+
 /// The row for a change of a config.
 pub(super) fn of_config(change: &History, md5s: Md5Change, level: u32) -> Record {
     let has_all = level >= LEVEL_3;
     let md5s = if has_all { md5s } else { Md5Change::default() };
     let action = match change.operation {
-        Operation::Insert | Operation::Update => "config.publish",
-        Operation::Delete => "config.remove",
+        Operation::Insert | Operation::Update => Action::ConfigPublish,
+        Operation::Delete => Action::ConfigRemove,
     };
     let mut target = Resource::config(&change.key).text();
     if let Variant::Gray { name, .. } = &change.variant {
@@ -121,7 +140,7 @@ pub(super) fn of_config(change: &History, md5s: Md5Change, level: u32) -> Record
         at_ms: change.at_ms,
         user: change.user.to_string(),
         address: change.ip.to_string(),
-        action: action.to_owned(),
+        action: action.name().to_owned(),
         target,
         reason: if has_all {
             change.message.to_string()
@@ -134,13 +153,13 @@ pub(super) fn of_config(change: &History, md5s: Md5Change, level: u32) -> Record
     }
 }
 
-/// The row for any other command, from the kind and target given by [`describe`] and the author.
-pub(super) fn of_command(action: &'static str, target: String, author: Author) -> Record {
+/// The row for any other command, from the action and target given by [`describe`] and the author.
+pub(super) fn of_command(action: Action, target: String, author: Author) -> Record {
     Record {
         at_ms: author.now_ms,
         user: author.user,
         address: author.address,
-        action: action.to_owned(),
+        action: action.name().to_owned(),
         target,
         ..Record::default()
     }
@@ -159,26 +178,26 @@ pub(super) fn is_change(outcome: Outcome) -> bool {
     )
 }
 
-/// Kind and target of a command, for its audit row. They never contain a content, password or token. `None` when the
+/// Action and target of a command, for its audit row. They never contain a content, password or token. `None` when the
 /// row is made elsewhere (configs), or when the command is not an administrative change. `level` is the feature level of the
 /// cluster, because all nodes must make the same row. `apply/subject.rs` names what only the state can name.
-pub(super) fn describe(command: &Command, level: u32) -> Option<(&'static str, String)> {
+pub(super) fn describe(command: &Command, level: u32) -> Option<(Action, String)> {
     Some(match command {
-        Command::NamespaceCreate(wanted) => ("namespace.create", wanted.id.to_string()),
-        Command::NamespaceUpdate(wanted) => ("namespace.update", wanted.id.to_string()),
-        Command::NamespaceDelete(id) => ("namespace.delete", id.to_string()),
+        Command::NamespaceCreate(wanted) => (Action::NamespaceCreate, wanted.id.to_string()),
+        Command::NamespaceUpdate(wanted) => (Action::NamespaceUpdate, wanted.id.to_string()),
+        Command::NamespaceDelete(id) => (Action::NamespaceDelete, id.to_string()),
         Command::Naming(NamingCommand::ServiceCreate { service, .. }) => {
-            ("service.create", Resource::service(service).to_string())
+            (Action::ServiceCreate, Resource::service(service).to_string())
         }
         Command::Naming(NamingCommand::ServicePut { service, .. }) => {
-            ("service.update", Resource::service(service).to_string())
+            (Action::ServiceUpdate, Resource::service(service).to_string())
         }
         Command::Naming(NamingCommand::ServiceRemove(service)) => {
-            ("service.delete", Resource::service(service).to_string())
+            (Action::ServiceDelete, Resource::service(service).to_string())
         }
         Command::Naming(NamingCommand::ClusterPut { service, cluster, .. }) => {
             let service = Resource::service(service);
-            ("cluster.update", format!("{service} cluster {cluster}"))
+            (Action::ClusterUpdate, format!("{service} cluster {cluster}"))
         }
         Command::Naming(NamingCommand::OverridePut {
             service,
@@ -195,9 +214,12 @@ pub(super) fn describe(command: &Command, level: u32) -> Option<(&'static str, S
                 _ => String::new(),
             };
             let service = Resource::service(service);
-            ("instance.update", format!("{service} {first}{others}{changes}"))
+            (
+                Action::InstanceUpdate,
+                format!("{service} {first}{others}{changes}"),
+            )
         }
-        Command::Naming(NamingCommand::SwitchPut { name, value }) => {
+        Command::Naming(NamingCommand::SwitchPut { name, value, .. }) => {
             return describe_switch(name, value, level);
         }
         Command::Access(edit) => return describe_edit(edit, level),
@@ -222,24 +244,24 @@ pub(super) fn describe(command: &Command, level: u32) -> Option<(&'static str, S
     })
 }
 
-fn describe_switch(name: &str, value: &str, level: u32) -> Option<(&'static str, String)> {
-    if level < LEVEL_3 || !name.starts_with(WEBHOOK_ENTRY) {
+fn describe_switch(name: &str, value: &str, level: u32) -> Option<(Action, String)> {
+    if level < LEVEL_3 || StoredKind::of_switch(name) != StoredKind::Webhook {
         let value = if value.len() <= VALUE_BYTES_MAX {
             value
         } else {
             "..."
         };
-        return Some(("switch.set", format!("{name}={value}")));
+        return Some((Action::SwitchSet, format!("{name}={value}")));
     }
     // Other names are those of positions, which the server writes by itself.
     let (entry, number) = name.split_once(':')?;
     let action = if value.is_empty() {
-        "webhook.remove"
+        Action::WebhookRemove
     } else {
-        "webhook.set"
+        Action::WebhookSet
     };
     let name = webhook_name(value).unwrap_or_else(|| number.to_owned());
-    (entry == WEBHOOK_ENTRY).then_some((action, name))
+    (entry == document::WEBHOOK).then_some((action, name))
 }
 
 /// The name in the stored value of a webhook.
@@ -268,13 +290,13 @@ fn describe_patch(patch: &OverridePatch) -> String {
     changes.join(", ")
 }
 
-fn describe_resource(put: &Put) -> (&'static str, String) {
+fn describe_resource(put: &Put) -> (Action, String) {
     use crate::ai::resource::Kind::{Prompt, Skill};
     let action = match (put.key.kind, &put.resource) {
-        (Prompt, Some(_)) => "prompt.change",
-        (Prompt, None) => "prompt.delete",
-        (Skill, Some(_)) => "skill.change",
-        (Skill, None) => "skill.delete",
+        (Prompt, Some(_)) => Action::PromptChange,
+        (Prompt, None) => Action::PromptDelete,
+        (Skill, Some(_)) => Action::SkillChange,
+        (Skill, None) => Action::SkillDelete,
     };
     let resource = Resource {
         name: Some(&put.key.name),
@@ -283,71 +305,80 @@ fn describe_resource(put: &Put) -> (&'static str, String) {
     (action, resource.to_string())
 }
 
-fn describe_proposal(edit: &ProposalEdit) -> Option<(&'static str, String)> {
+fn describe_proposal(edit: &ProposalEdit) -> Option<(Action, String)> {
     let (action, id) = match edit {
         // The number is known when it is applied.
-        ProposalEdit::Open { .. } => return Some(("proposal.open", String::new())),
-        ProposalEdit::SetRules(wanted) => return Some(("approvals.set", wanted.namespace_id.clone())),
+        ProposalEdit::Open { .. } => return Some((Action::ProposalOpen, String::new())),
+        ProposalEdit::SetRules(wanted) => return Some((Action::ApprovalsSet, wanted.namespace_id.clone())),
         ProposalEdit::Comment { .. } => return None,
-        ProposalEdit::Revise { id, .. } => ("proposal.change", id),
-        ProposalEdit::Schedule { id, .. } => ("proposal.schedule", id),
-        ProposalEdit::Approve { id, .. } => ("proposal.approve", id),
-        ProposalEdit::Reject { id, .. } => ("proposal.reject", id),
-        ProposalEdit::Withdraw { id } => ("proposal.withdraw", id),
-        ProposalEdit::Publish { id, .. } => ("proposal.publish", id),
-        ProposalEdit::Fail { id, .. } => ("proposal.fail", id),
+        ProposalEdit::Revise { id, .. } => (Action::ProposalChange, id),
+        ProposalEdit::Schedule { id, .. } => (Action::ProposalSchedule, id),
+        ProposalEdit::Approve { id, .. } => (Action::ProposalApprove, id),
+        ProposalEdit::Reject { id, .. } => (Action::ProposalReject, id),
+        ProposalEdit::Withdraw { id } => (Action::ProposalWithdraw, id),
+        ProposalEdit::Publish { id, .. } => (Action::ProposalPublish, id),
+        ProposalEdit::Fail { id, .. } => (Action::ProposalFail, id),
     };
     Some((action, id.to_string()))
 }
 
-fn describe_following(edit: &FollowEdit) -> Option<(&'static str, String)> {
+fn describe_following(edit: &FollowEdit) -> Option<(Action, String)> {
     let action = match edit {
-        FollowEdit::Begin(task) => return Some(("follow.begin", task.address())),
-        FollowEdit::Turn(Phase::Running) => "follow.resume",
-        FollowEdit::Turn(Phase::Paused) => "follow.pause",
-        FollowEdit::Turn(Phase::Ending | Phase::Dropping) => "follow.finish",
-        FollowEdit::Confirm => "follow.confirm",
+        FollowEdit::Begin(task) => return Some((Action::FollowBegin, task.address())),
+        FollowEdit::Turn(Phase::Running) => Action::FollowResume,
+        FollowEdit::Turn(Phase::Paused) => Action::FollowPause,
+        FollowEdit::Turn(Phase::Ending | Phase::Dropping) => Action::FollowFinish,
+        FollowEdit::Confirm => Action::FollowConfirm,
         FollowEdit::Note(_) | FollowEdit::Copy(_) | FollowEdit::Report(_) | FollowEdit::End => return None,
     };
     Some((action, String::new()))
 }
 
-fn describe_edit(edit: &Edit, level: u32) -> Option<(&'static str, String)> {
+fn describe_edit(edit: &Edit, level: u32) -> Option<(Action, String)> {
     let joined = |parts: &[&str]| parts.join(" ");
     Some(match edit {
-        Edit::Begin { user, .. } => ("user.create", joined(&[user, "(the first administrator)"])),
-        Edit::CreateUser { user, .. } => ("user.create", user.to_string()),
+        Edit::Begin { user, .. } => (Action::UserCreate, joined(&[user, "(the first administrator)"])),
+        Edit::CreateUser { user, .. } => (Action::UserCreate, user.to_string()),
         Edit::SetPassword {
             user,
             keep_tokens: true,
             ..
-        } if level >= LEVEL_3 => ("user.password", joined(&[user, "(logins stay valid)"])),
-        Edit::SetPassword { user, .. } => ("user.password", user.to_string()),
-        Edit::DeleteUser(user) => ("user.delete", user.to_string()),
-        Edit::Bind { role, user } => ("role.bind", joined(&[role, user])),
-        Edit::Unbind { role, user } => ("role.unbind", joined(&[role, user])),
-        Edit::DeleteRole(role) => ("role.delete", role.to_string()),
+        } if level >= LEVEL_3 => (Action::UserPassword, joined(&[user, "(logins stay valid)"])),
+        Edit::SetPassword { user, .. } => (Action::UserPassword, user.to_string()),
+        Edit::DeleteUser(user) => (Action::UserDelete, user.to_string()),
+        Edit::Bind { role, user } => (Action::RoleBind, joined(&[role, user])),
+        Edit::Unbind { role, user } => (Action::RoleUnbind, joined(&[role, user])),
+        Edit::DeleteRole(role) => (Action::RoleDelete, role.to_string()),
         Edit::Grant {
             role,
             resource,
             actions,
             ..
-        } => ("permission.grant", joined(&[role, resource, actions.as_str()])),
+        } => (
+            Action::PermissionGrant,
+            joined(&[role, resource, actions.as_str()]),
+        ),
         Edit::Revoke {
             role,
             resource,
             actions,
-        } => ("permission.revoke", joined(&[role, resource, actions.as_str()])),
-        Edit::RequireLogins(required) => ("logins.require", required.to_string()),
-        Edit::CreateToken { name, token } => ("token.create", joined(&[name, &token.role])),
-        Edit::RevokeToken(name) => ("token.revoke", name.to_string()),
+        } => (
+            Action::PermissionRevoke,
+            joined(&[role, resource, actions.as_str()]),
+        ),
+        Edit::RequireLogins(required) => (Action::LoginsRequire, required.to_string()),
+        Edit::CreateToken { name, token } => (Action::TokenCreate, joined(&[name, &token.role])),
+        Edit::RevokeToken(name) => (Action::TokenRevoke, name.to_string()),
         Edit::CompanyLogin(login) => {
             let roles: Vec<&str> = login.company.roles.iter().map(AsRef::as_ref).collect();
-            ("user.login", format!("{} ({})", login.user, roles.join(", ")))
+            (
+                Action::UserLogin,
+                format!("{} ({})", login.user, roles.join(", ")),
+            )
         }
-        Edit::Link { user, account } => ("user.link", format!("{user} ({})", account.source)),
-        Edit::LockUser { user, locked: true } => ("user.lock", user.to_string()),
-        Edit::LockUser { user, locked: false } => ("user.unlock", user.to_string()),
+        Edit::Link { user, account } => (Action::UserLink, format!("{user} ({})", account.source)),
+        Edit::LockUser { user, locked: true } => (Action::UserLock, user.to_string()),
+        Edit::LockUser { user, locked: false } => (Action::UserUnlock, user.to_string()),
         Edit::KeepSecret(_) | Edit::ChangeSecrets(_) | Edit::ForgetSecrets(_) => return None,
     })
 }

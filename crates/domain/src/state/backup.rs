@@ -1,8 +1,9 @@
 //! Which parts of the state a backup contains, how they change when a new cluster is made from it, and how its rows are
 //! read.
 //!
-//! A backup leaves out what is only valid within the cluster it was made from: sessions, outcomes of operations and
-//! locks. From feature level 3 on, it contains the secrets that sign login tokens, because applications keep their tokens
+//! [`StoredKind`] says which backups contain a kind, and whether it has a secret.
+//!
+//! From feature level 3 on, a backup contains the secrets that sign login tokens, because applications keep their tokens
 //! for hours ([`crate::access::TokenSecrets`]). Clusters below that level cannot tell tokens of the cluster before a
 //! restore from their own, so a new password would not end them.
 
@@ -13,16 +14,14 @@ use raft::{Configuration, LogBase};
 use storage::Table;
 use storage::backup::Row;
 
-use super::reader::Reader;
-use super::rows::{self, RowError, access, audit, follow, lock, naming, proposal};
+use super::reader::{ReadError, Reader};
+use super::rows::{self, RowError, access, audit, follow, naming, proposal};
 use super::{FEATURE_LEVEL_MIN, LEVEL_3};
 use crate::access::DirectoryChange;
 use crate::config::{Detail, Gray, History};
+use crate::kinds::{InBackups, Secret, StoredKind};
 use crate::model::NamespaceId;
 use crate::namespace::Namespace;
-
-/// Tables of the audit log. With the tables of users and permissions they are the personal data of a backup.
-const AUDIT: [Table; 2] = [audit::HEAD, audit::AUDIT];
 
 /// What a backup contains besides configs, namespaces and services.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,6 +64,16 @@ pub enum Stored {
 }
 
 impl Reader {
+    /// When the cluster was restored from a backup, ms since the epoch; 0 if it never was.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn restored_ms(&self) -> Result<u64, ReadError> {
+        Ok(rows::read_restored_ms(
+            self.view_of_tables()?.get(rows::LEVEL, rows::ONLY)?,
+        )?)
+    }
+
     /// Writes the current state to `out`. `manifest` is called with the log position that the backup represents, and with the
     /// feature level at it.
     ///
@@ -90,53 +99,89 @@ impl Reader {
             &manifest(view.applied(), level),
             &view,
             &configuration,
-            |table, key, value| {
-                let ends_with_cluster = [rows::SESSIONS, rows::OUTCOMES, lock::LOCKS].contains(&table);
-                let about_people =
-                    access::TABLES.contains(&table) || AUDIT.contains(&table) || table == proposal::LOGINS;
-                let signs_tokens = table == access::SETTINGS && access::is_secret(key);
-                if ends_with_cluster || (about_people && !scope.users) || (signs_tokens && level < LEVEL_3) {
-                    return Ok(None);
-                }
-                match scope.has_secrets() {
-                    true => Ok(Some(value)),
-                    false => without_secret(table, key, value).map_err(io::Error::other),
-                }
-            },
+            |table, key, value| in_backup(scope, level, table, key, value).map_err(io::Error::other),
         )
     }
 }
 
-/// A row without its secret; `None` if nothing of it is left. This is the list of all secrets in the tables.
-fn without_secret(table: Table, key: &[u8], row: Bytes) -> Result<Option<Bytes>, RowError> {
-    Ok(match table {
-        access::USERS => Some(access::without_password(row)?),
-        // A restored copy would accept the API tokens of the original.
-        access::TOKENS => None,
-        access::SETTINGS if access::is_secret(key) => None,
-        naming::SWITCHES if naming::is_webhook(key) => None,
-        follow::TASK => Some(follow::without_password(row)?),
-        rows::HISTORY => Some(rows::history_without_login(row)?),
-        audit::AUDIT => Some(audit::without_login(row)?),
-        _ => Some(row),
+/// What a backup has of a row; `None` if it leaves the row out.
+fn in_backup(
+    scope: BackupScope,
+    level: u32,
+    table: Table,
+    key: &[u8],
+    row: Bytes,
+) -> Result<Option<Bytes>, RowError> {
+    let kind = kind_of(table, key)?;
+    let is_included = match kind.in_backups() {
+        InBackups::All => true,
+        InBackups::WithUsers => scope.users,
+        InBackups::None => false,
+    };
+    if !is_included || (kind == StoredKind::SigningSecret && level < LEVEL_3) {
+        return Ok(None);
+    }
+    match scope.has_secrets() {
+        true => Ok(Some(row)),
+        false => without_secret(kind, table, row),
+    }
+}
+
+/// A row of no known kind is an error, because it may hold a secret.
+fn kind_of(table: Table, key: &[u8]) -> Result<StoredKind, RowError> {
+    StoredKind::of_row(table, key).ok_or_else(|| RowError {
+        table: "of an unknown kind",
+        why: format!("its number is {}", table.0),
     })
 }
 
-/// Whether a row of a backup has a secret: the hash of a password or of an API token, a secret that signs login tokens, a
-/// webhook, or the login for a followed registry.
+/// A row without its secret; `None` if nothing of it is left.
+fn without_secret(kind: StoredKind, table: Table, row: Bytes) -> Result<Option<Bytes>, RowError> {
+    Ok(match (kind.secret(), table) {
+        (Secret::None, _) => Some(row),
+        (Secret::Part(_), access::USERS) => Some(access::without_password(row)?),
+        (Secret::Part(_), follow::TASK) => Some(follow::without_password(row)?),
+        (Secret::Part(_), rows::HISTORY) => Some(rows::history_without_login(row)?),
+        (Secret::Part(_), audit::AUDIT) => Some(audit::without_login(row)?),
+        // The other tables of these kinds.
+        (
+            Secret::Part(_),
+            proposal::LOGINS
+            | follow::NOTES
+            | follow::COPIES
+            | rows::HISTORY_HEADS
+            | rows::HISTORY_DAYS
+            | audit::HEAD,
+        ) => Some(row),
+        // A secret that no arm above takes out of its row must not be given away either.
+        (Secret::Whole | Secret::Part(_), _) => None,
+    })
+}
+
+/// Whether a row of a backup has a secret, see [`StoredKind::secret`].
 ///
 /// # Errors
 /// A row that this version cannot read.
 pub fn has_secret((table, key, row): &Row) -> Result<bool, RowError> {
-    Ok(without_secret(*table, key, row.clone())?.as_ref() != Some(row))
+    Ok(without_secret(kind_of(*table, key)?, *table, row.clone())?.as_ref() != Some(row))
 }
 
-/// The row to store in a new cluster whose log begins at `point` with the given membership.
-pub fn restored(row: &Row, (point, configuration): (LogBase, &Configuration)) -> Bytes {
+/// The row to store in a new cluster whose log begins at `point` with the given membership. `now_ms` is the time of
+/// the restore.
+pub fn restored(row: &Row, (point, configuration): (LogBase, &Configuration), now_ms: u64) -> Bytes {
     match row {
+        (rows::LEVEL, _, row) => match rows::read_level(row.clone()) {
+            Ok(level) => rows::level(level, now_ms),
+            // The node refuses to start with this row, and says why.
+            Err(_) => row.clone(),
+        },
         (rows::MEMBERSHIP, ..) => rows::membership(point.id.index, configuration),
         (follow::TASK, _, row) => follow::at_rest(row),
-        (naming::SWITCHES, key, row) => naming::at_rest(key, row),
+        (naming::SWITCHES, key, row)
+            if StoredKind::of_row(naming::SWITCHES, key) == Some(StoredKind::Webhook) =>
+        {
+            naming::at_rest(key, row)
+        }
         (proposal::PROPOSALS, _, row) => proposal::at_rest(row),
         (_, _, value) => value.clone(),
     }

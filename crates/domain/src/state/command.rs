@@ -27,6 +27,7 @@ use crate::access::Edit;
 use crate::ai::resource::Put;
 use crate::config::batch::{Step, StepChange};
 use crate::config::{Authorship, ConfigId, Expectation, GrayRule, Publish, Removal, RuleKind, Variant};
+use crate::kinds::StoredKind;
 use crate::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use crate::namespace::NamespaceData;
 use crate::proposal;
@@ -208,6 +209,12 @@ impl Command {
             level: match (author, self) {
                 (
                     _,
+                    Command::Naming(NamingCommand::SwitchPut {
+                        expected: Some(_), ..
+                    }),
+                ) => LEVEL_4,
+                (
+                    _,
                     Command::Follow(_)
                     | Command::ConfigBatch(_)
                     | Command::Resource(_)
@@ -309,30 +316,42 @@ impl Command {
         )
     }
 
-    /// Returns whether the command is accepted when the disk is nearly full. This holds for commands that free space,
-    /// and for `OpenSession`, without which a node could not propose them.
+    /// Returns whether the command is accepted when the disk is nearly full. This holds for commands that remove a kind
+    /// that [may be removed then](StoredKind::is_removable_on_full_disk), and for `OpenSession`, without which a node could
+    /// not propose them.
     pub fn frees_space(&self) -> bool {
+        use crate::follow::Edit as FollowEdit;
+        use StoredKind as K;
+        let removes = StoredKind::is_removable_on_full_disk;
         match self {
-            Command::Lock(edit) => !matches!(**edit, crate::lock::Edit::Acquire { .. }),
+            Command::Lock(edit) => !matches!(**edit, crate::lock::Edit::Acquire { .. }) && removes(K::Lock),
             Command::Follow(edit) => {
-                matches!(**edit, crate::follow::Edit::Turn(_) | crate::follow::Edit::End)
+                matches!(**edit, FollowEdit::Turn(_) | FollowEdit::End) && removes(K::Follow)
             }
-            Command::Resource(put) => put.resource.is_none(),
-            Command::ConfigBatch(steps) => steps
-                .iter()
-                .all(|step| matches!(step.change, StepChange::Remove(_))),
+            Command::Resource(put) => {
+                let mut contents = put.contents.iter();
+                let drops_versions =
+                    !put.contents.is_empty() && contents.all(|(_, content)| content.is_none());
+                (put.resource.is_none() || drops_versions) && removes(put.key.kind.into())
+            }
+            Command::ConfigBatch(steps) => steps.iter().all(|step| {
+                matches!(step.change, StepChange::Remove(_)) && removes(K::of_group(step.key().group()))
+            }),
             Command::Proposal(_) => false,
-            Command::OpenSession
-            | Command::ConfigRemove(_)
-            | Command::ConfigRemoveBatch { .. }
-            | Command::NamespaceDelete(_)
-            | Command::TrimHistory { .. }
-            | Command::TrimAudit { .. }
-            | Command::Naming(
-                NamingCommand::InstanceRemove { .. }
-                | NamingCommand::ServiceRemove(_)
-                | NamingCommand::Sweep { .. },
-            ) => true,
+            Command::OpenSession => true,
+            Command::ConfigRemove(Removal { variant: Some(_), .. }) => removes(K::Variant),
+            Command::ConfigRemove(removal) => removes(K::of_group(removal.key.group())),
+            Command::ConfigRemoveBatch { .. } => removes(K::Config),
+            Command::NamespaceDelete(_) => removes(K::Namespace),
+            Command::TrimHistory { .. } => removes(K::History),
+            Command::TrimAudit { .. } => removes(K::Audit),
+            Command::Naming(NamingCommand::InstanceRemove { .. }) => removes(K::Instance),
+            Command::Naming(NamingCommand::ServiceRemove(_)) => removes(K::Service),
+            Command::Naming(NamingCommand::Sweep { .. }) => removes(K::Service) && removes(K::Override),
+            Command::Naming(NamingCommand::SwitchPut { name, value, .. }) => {
+                value.is_empty() && removes(K::of_switch(name))
+            }
+            Command::Access(edit) => access::taken_away(edit).is_some_and(removes),
             Command::ConfigPut(_)
             | Command::NamespaceCreate(_)
             | Command::NamespaceUpdate(_)
@@ -343,10 +362,8 @@ impl Command {
                 | NamingCommand::ServiceCreate { .. }
                 | NamingCommand::ServicePut { .. }
                 | NamingCommand::ClusterPut { .. }
-                | NamingCommand::OverridePut { .. }
-                | NamingCommand::SwitchPut { .. },
-            )
-            | Command::Access(_) => false,
+                | NamingCommand::OverridePut { .. },
+            ) => false,
         }
     }
 

@@ -52,7 +52,7 @@ use raft::{Configuration, Index, LogBase, SnapshotMeta};
 use storage::{Snapshots, StorageError, Table, Tables};
 
 pub use apply::{Applied, AppliedRange, ApplyFault, first_id};
-pub use audit::{ROWS_MAX as AUDIT_ROWS_MAX, Record, WEBHOOK_ENTRY};
+pub use audit::{ROWS_MAX as AUDIT_ROWS_MAX, Record};
 pub use command::{
     ACCESS_LEVEL, Author, BATCH_STEPS_MAX, COMMAND_LEVEL, Command, CommandError, EARLIER_MAX,
     ENVELOPE_VERSION, Envelope, LEVEL_3, LEVEL_4, LOCK_ENDS_MAX, NAMING_BATCH_MAX, NAMING_SWITCH_BYTES_MAX,

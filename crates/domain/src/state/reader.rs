@@ -2,6 +2,7 @@
 
 mod audit;
 mod follow;
+mod holdings;
 mod lock;
 mod naming;
 mod proposal;
@@ -34,6 +35,7 @@ use crate::config::{
     Client, ConfigId, Detail, Entry, Gray, GrayVersions, History, HistoryId, Query, Selected, Store, Variant,
 };
 use crate::follow::Task;
+use crate::kinds::document::Documents;
 use crate::model::{ConfigKey, Md5, NamespaceId, Page, PageRequest};
 use crate::namespace::{Namespaces, Summary};
 use crate::proposal::Rules;
@@ -75,6 +77,7 @@ pub(super) struct View {
     access: ArcSwap<Directory>,
     /// The registry that this cluster follows.
     followed: ArcSwapOption<Task>,
+    documents: ArcSwap<Documents>,
 }
 
 /// Reason why reading from the tables failed.
@@ -365,6 +368,15 @@ impl Reader {
         self.view.load().followed.store(task);
     }
 
+    /// Webhooks, syntax rules and quotas, from memory.
+    pub fn documents(&self) -> Arc<Documents> {
+        self.view.load().documents.load_full()
+    }
+
+    pub(super) fn set_documents(&self, documents: Documents) {
+        self.view.load().documents.store(Arc::new(documents));
+    }
+
     pub(super) fn namespaces_now(&self) -> Arc<Namespaces> {
         self.view.load().namespaces.load_full()
     }
@@ -482,7 +494,14 @@ impl View {
         }
         let followed = tables.get(rows::follow::TASK, &rows::follow::task_key())?;
         let followed = followed.map(rows::follow::read_task).transpose()?;
+        let mut documents = Documents::default();
+        for row in tables.scan(rows::naming::SWITCHES, &[]) {
+            let (key, row) = row?;
+            let (name, text) = rows::naming::read_switch(&key, row)?;
+            documents.set(&name, &text);
+        }
         let view = View {
+            documents: ArcSwap::from_pointee(documents),
             store,
             namespaces: ArcSwap::from_pointee(namespaces),
             access: ArcSwap::from_pointee(access),

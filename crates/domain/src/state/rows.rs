@@ -68,16 +68,9 @@ use crate::follow::reason_without_login;
 use crate::model::{Attributes, ConfigKey, HttpDate};
 use crate::namespace::Namespace;
 
-pub(super) const MEMBERSHIP: Table = Table(1);
-pub(super) const LEVEL: Table = Table(2);
-pub(super) const SESSIONS: Table = Table(3);
-pub(super) const OUTCOMES: Table = Table(4);
-pub(super) const NAMESPACES: Table = Table(5);
-pub(super) const CONFIGS: Table = Table(6);
-pub(super) const GRAYS: Table = Table(7);
-pub(super) const HISTORY_HEADS: Table = Table(8);
-pub(super) const HISTORY: Table = Table(9);
-pub(super) const HISTORY_DAYS: Table = Table(10);
+pub(super) use crate::kinds::tables::{
+    CONFIGS, GRAYS, HISTORY, HISTORY_DAYS, HISTORY_HEADS, LEVEL, MEMBERSHIP, NAMESPACES, OUTCOMES, SESSIONS,
+};
 
 /// The tables that may lose damaged rows if an operator accepts it, with names for the report. The rest of the state is
 /// then still consistent, and no user, permission or approval rule is gone.
@@ -139,8 +132,14 @@ pub(super) fn read_membership(row: Bytes) -> Result<(Index, Configuration), RowE
     Ok((Index(row.index), configuration))
 }
 
-pub(super) fn level(level: u32) -> Bytes {
-    wire::LevelRow { level }.encode_to_vec().into()
+pub(super) fn level(level: u32, restored_ms: u64) -> Bytes {
+    wire::LevelRow { level, restored_ms }.encode_to_vec().into()
+}
+
+/// When the cluster was restored from a backup, from the row of the level; 0 if it never was.
+pub(super) fn read_restored_ms(row: Option<Bytes>) -> Result<u64, RowError> {
+    let row = wire::LevelRow::decode(row.unwrap_or_default());
+    Ok(row.map_err(row_error("level"))?.restored_ms)
 }
 
 pub(super) fn read_level(row: Bytes) -> Result<u32, RowError> {

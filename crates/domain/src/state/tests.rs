@@ -8,6 +8,7 @@ mod dedup;
 mod determinism;
 mod digest;
 mod history;
+mod kinds;
 mod level_2;
 mod level_3;
 mod limits;

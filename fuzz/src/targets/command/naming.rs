@@ -152,6 +152,7 @@ pub(super) fn command(kind: usize, input: &mut Input<'_>) -> Command {
         8 => Command::Naming(NamingCommand::SwitchPut {
             name: input.text().into(),
             value: input.text().into(),
+            expected: (input.below(2) == 0).then(|| domain::model::Md5::of(input.text().as_bytes())),
         }),
         _ => Command::Naming(NamingCommand::Sweep {
             services: (0..input.below(4))

@@ -11,7 +11,7 @@ use raft::Index;
 use storage::{StorageError, Table, Tables};
 
 use super::{ApplyFault, Pending};
-use crate::model::{Endpoint, ServiceKey};
+use crate::model::{Endpoint, Md5, ServiceKey};
 use crate::naming::{
     ClusterMetadata, InstanceOverride, OverridePatch, Persistent, Replicated, ServiceMetadata, ServiceRefusal,
 };
@@ -129,18 +129,11 @@ impl State {
                 self.remove_instance(pending, service, endpoint, index)
             }
             NamingCommand::Health(results) => self.set_health(pending, results, index),
-            NamingCommand::SwitchPut { name, value } => {
-                pending.write(
-                    rows::SWITCHES,
-                    name.as_bytes().to_vec(),
-                    Some(rows::switch(&value)),
-                )?;
-                pending
-                    .done
-                    .events
-                    .push(Event::NamingSwitched { name, value, index });
-                Ok(Outcome::NamingDone)
-            }
+            NamingCommand::SwitchPut {
+                name,
+                value,
+                expected,
+            } => self.put_switch(pending, name, value, expected, index),
             NamingCommand::ServiceCreate { service, set } => {
                 if self.has_instances(pending, &service)? || self.service(pending, &service)?.is_some() {
                     return Ok(Outcome::NamingRefused(ServiceRefusal::Exists));
@@ -172,6 +165,39 @@ impl State {
             } => self.put_overrides(pending, &service, endpoints, &patch, index),
             NamingCommand::Sweep { services, overrides } => self.sweep(pending, services, overrides, index),
         }
+    }
+
+    fn put_switch(
+        &self,
+        pending: &mut Pending,
+        name: Box<str>,
+        value: Box<str>,
+        expected: Option<Md5>,
+        index: Index,
+    ) -> Result<Outcome, ApplyFault> {
+        let key = name.as_bytes();
+        if let Some(expected) = expected {
+            let row = pending.read(rows::SWITCHES, key.to_vec())?;
+            let (_, stored) = rows::read_switch(key, row.unwrap_or_default())?;
+            if Md5::of(stored.as_bytes()) != expected {
+                return Ok(Outcome::CasMismatch);
+            }
+        }
+        let is_removal = expected.is_some() && value.is_empty();
+        pending.write(
+            rows::SWITCHES,
+            key.to_vec(),
+            (!is_removal).then(|| rows::switch(&value)),
+        )?;
+        let documents = pending
+            .documents
+            .get_or_insert_with(|| self.reader.documents().as_ref().clone());
+        documents.set(&name, &value);
+        pending
+            .done
+            .events
+            .push(Event::NamingSwitched { name, value, index });
+        Ok(Outcome::NamingDone)
     }
 
     fn put_instance(

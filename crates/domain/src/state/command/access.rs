@@ -8,6 +8,7 @@ use crate::access::{
     Account, Actions, ApiToken, CompanyLogin, CompanyUser, Edit, MAPPED_ROLES_MAX, NAME_BYTES_MAX,
     PasswordHash, SECRET_TEXT_MAX, SET_MAX, SecretsChange, TokenHash,
 };
+use crate::kinds::StoredKind;
 
 /// Returns whether nodes below feature level 3 do not know the change.
 pub(super) fn is_of_level_3(edit: &Edit) -> bool {
@@ -20,6 +21,17 @@ pub(super) fn is_of_level_3(edit: &Edit) -> bool {
             | Edit::LockUser { .. }
             | Edit::Grant { is_mapped: true, .. }
     )
+}
+
+/// The kind that an edit takes away from somebody. Locking a user counts as deleting the user.
+pub(super) fn taken_away(edit: &Edit) -> Option<StoredKind> {
+    match edit {
+        Edit::DeleteUser(_) | Edit::LockUser { locked: true, .. } => Some(StoredKind::User),
+        Edit::Unbind { .. } | Edit::DeleteRole(_) => Some(StoredKind::Role),
+        Edit::Revoke { .. } => Some(StoredKind::Permission),
+        Edit::RevokeToken(_) => Some(StoredKind::Token),
+        _ => None,
+    }
 }
 
 pub(super) fn to_wire(edit: &Edit) -> wire::AccessEdit {

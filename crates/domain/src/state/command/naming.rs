@@ -7,7 +7,7 @@ use proto::command as wire;
 use raft::Index;
 
 use super::{CommandError, NAMING_BATCH_MAX, NAMING_SWITCH_BYTES_MAX};
-use crate::model::{Endpoint, NamespaceId, ServiceKey};
+use crate::model::{Endpoint, Md5, NamespaceId, ServiceKey};
 use crate::naming::{
     ClusterMetadata, Instance, Metadata, MetadataPatch, OverridePatch, Persistent, ServiceMetadata,
 };
@@ -84,12 +84,15 @@ pub enum NamingCommand {
         /// Instances with overrides that have been gone for long enough, with the index of the newest change.
         overrides: Vec<(ServiceKey, Endpoint, Index)>,
     },
-    /// Sets a naming switch on all nodes. The state stores the value without interpreting it.
+    /// Sets a naming switch on all nodes, or a [document](crate::kinds::document). The state stores the value without interpreting it.
     SwitchPut {
         /// Name of the switch.
         name: Box<str>,
         /// Value of the switch, at most [`NAMING_SWITCH_BYTES_MAX`].
         value: Box<str>,
+        /// MD5 that the stored value must have; a missing value counts as empty. With it, an empty `value` removes the row.
+        /// Needs feature level 4.
+        expected: Option<Md5>,
     },
 }
 
@@ -147,9 +150,14 @@ impl NamingCommand {
             NamingCommand::Sweep { services, overrides } => {
                 Wire::NamingSweep(sweep_to_wire(services, overrides))
             }
-            NamingCommand::SwitchPut { name, value } => Wire::NamingSwitchPut(wire::NamingSwitchPut {
+            NamingCommand::SwitchPut {
+                name,
+                value,
+                expected,
+            } => Wire::NamingSwitchPut(wire::NamingSwitchPut {
                 name: name.to_string(),
                 value: value.to_string(),
+                expected_md5: expected.map(|md5| md5.as_bytes().to_vec().into()),
             }),
         }
     }
@@ -200,6 +208,11 @@ impl NamingCommand {
             Wire::NamingSwitchPut(put) => NamingCommand::SwitchPut {
                 name: storable(&put.name)?.into(),
                 value: put.value.into(),
+                expected: put
+                    .expected_md5
+                    .as_deref()
+                    .map(super::md5_from_wire)
+                    .transpose()?,
             },
             _ => return Err(CommandError::Kind),
         })

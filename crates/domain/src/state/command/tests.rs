@@ -214,6 +214,7 @@ fn of_naming() -> Vec<(&'static str, Command)> {
             Command::Naming(NamingCommand::SwitchPut {
                 name: "check".into(),
                 value: "false".into(),
+                expected: None,
             }),
         ),
     ]
@@ -466,6 +467,7 @@ fn impossible_values_of_naming_are_malformed() {
     }));
     for (name, bytes) in [("", 1), ("a\0", 1), ("check", NAMING_SWITCH_BYTES_MAX + 1)] {
         impossible.push(Wire::NamingSwitchPut(wire::NamingSwitchPut {
+            expected_md5: None,
             name: name.to_owned(),
             value: "v".repeat(bytes),
         }));

@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 use storage::TablesView;
 
 use super::{ReadError, Reader};
+use crate::kinds::Action;
 use crate::state::audit::{Head, Record};
 use crate::state::rows;
 
@@ -90,7 +91,7 @@ fn record(tables: &TablesView, number: u64) -> Result<Record, ReadError> {
         .map(rows::audit::read_record)
         .transpose()?
         .unwrap_or_else(|| Record {
-            action: "audit.lost".to_owned(),
+            action: Action::AuditLost.name().to_owned(),
             ..Record::default()
         }))
 }

@@ -14,11 +14,7 @@ use crate::access::{
 };
 use crate::state::command::{account_from_wire, account_to_wire};
 
-pub(in crate::state) const USERS: Table = Table(16);
-pub(in crate::state) const ROLES: Table = Table(17);
-pub(in crate::state) const PERMISSIONS: Table = Table(18);
-pub(in crate::state) const SETTINGS: Table = Table(19);
-pub(in crate::state) const TOKENS: Table = Table(23);
+pub(in crate::state) use crate::kinds::tables::{PERMISSIONS, ROLES, SETTINGS, TOKENS, USERS};
 
 /// All tables of this module.
 pub(in crate::state) const TABLES: [Table; 5] = [USERS, ROLES, PERMISSIONS, SETTINGS, TOKENS];
@@ -123,11 +119,6 @@ fn read_user(row: Bytes) -> Result<User, RowError> {
         company,
         locked: row.locked,
     })
-}
-
-/// Returns whether a row of [`SETTINGS`] has secrets that sign tokens.
-pub(in crate::state) fn is_secret(key: &[u8]) -> bool {
-    [SECRET, SECRETS].iter().any(|secret| secret.as_bytes() == key)
 }
 
 /// The row of a user without the hash of the password.

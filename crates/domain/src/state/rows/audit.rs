@@ -5,15 +5,13 @@ use std::borrow::Cow;
 use bytes::Bytes;
 use prost::Message;
 use proto::tables as wire;
-use storage::Table;
 
 use super::{RowError, row_error};
 use crate::follow::reason_without_login;
 use crate::model::Md5;
 use crate::state::audit::{Head, Record};
 
-pub(in crate::state) const HEAD: Table = Table(20);
-pub(in crate::state) const AUDIT: Table = Table(21);
+pub(in crate::state) use crate::kinds::tables::{AUDIT, AUDIT_HEAD as HEAD};
 
 pub(in crate::state) fn key(number: u64) -> [u8; 8] {
     number.to_be_bytes()

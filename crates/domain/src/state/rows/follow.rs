@@ -11,10 +11,7 @@ use crate::follow::{Followed, Note, Phase, Report, Task};
 use crate::model::{ConfigKey, Endpoint, ServiceKey};
 use crate::state::command::{memory_from_wire, memory_to_wire, task_from_wire, task_to_wire};
 
-pub(in crate::state) const TASK: Table = Table(32);
-pub(in crate::state) const NOTES: Table = Table(33);
-/// Copies on this side. The rows are those of persistent instances.
-pub(in crate::state) const COPIES: Table = Table(34);
+pub(in crate::state) use crate::kinds::tables::{COPIES, NOTES, TASK};
 
 /// All of them.
 pub(in crate::state) const TABLES: [Table; 3] = [TASK, NOTES, COPIES];

@@ -3,12 +3,11 @@
 use bytes::Bytes;
 use prost::Message;
 use proto::tables as wire;
-use storage::Table;
 
 use super::{RowError, row_error};
 use crate::lock::{Holder, Kind, Lock, LockKey, Waiter};
 
-pub(in crate::state) const LOCKS: Table = Table(22);
+pub(in crate::state) use crate::kinds::tables::LOCKS;
 
 pub(in crate::state) fn key(key: &LockKey) -> Vec<u8> {
     [key.kind.as_str(), &key.name].join("\0").into_bytes()

@@ -9,17 +9,12 @@ use storage::Table;
 use super::{RowError, row_error};
 use crate::model::{Endpoint, ServiceKey};
 use crate::naming::{ClusterMetadata, InstanceOverride, Persistent, ServiceMetadata};
-use crate::state::audit::WEBHOOK_ENTRY;
 use crate::state::command::{
     cluster_from_wire, cluster_to_wire, instance_from_wire, instance_to_wire, metadata_from_wire,
     metadata_to_wire, service_from_wire, service_to_wire,
 };
 
-pub(in crate::state) const SERVICES: Table = Table(11);
-pub(in crate::state) const CLUSTERS: Table = Table(12);
-pub(in crate::state) const INSTANCES: Table = Table(13);
-pub(in crate::state) const OVERRIDES: Table = Table(14);
-pub(in crate::state) const SWITCHES: Table = Table(15);
+pub(in crate::state) use crate::kinds::tables::{CLUSTERS, INSTANCES, OVERRIDES, SERVICES, SWITCHES};
 
 /// All of them.
 pub(in crate::state) const TABLES: [Table; 5] = [SERVICES, CLUSTERS, INSTANCES, OVERRIDES, SWITCHES];
@@ -167,15 +162,10 @@ pub(in crate::state) fn read_switch(key: &[u8], row: Bytes) -> Result<NamingSwit
     Ok((name.into(), row.value.into()))
 }
 
-/// Whether the row is a webhook, whose address and secret are secrets.
-pub(in crate::state) fn is_webhook(key: &[u8]) -> bool {
-    key.starts_with(WEBHOOK_ENTRY.as_bytes())
-}
-
-/// The row for a cluster that was restored. Webhooks rest until an administrator turns them on: the cluster that the backup
+/// The row of a webhook for a cluster that was restored. Webhooks rest until an administrator turns them on: the cluster that the backup
 /// is from may still use them.
 pub(in crate::state) fn at_rest(key: &[u8], row: &Bytes) -> Bytes {
-    let stored = read_switch(key, row.clone()).ok().filter(|_| is_webhook(key));
+    let stored = read_switch(key, row.clone()).ok();
     let hook = stored.and_then(|(_, value)| serde_json::from_str::<serde_json::Value>(&value).ok());
     match hook {
         Some(mut hook) if hook.get("isOn").is_some() => {

@@ -10,14 +10,7 @@ use crate::config::batch::Step;
 use crate::proposal::{Proposal, Rule};
 use crate::state::command::{batch_from_wire, batch_to_wire};
 
-/// Proposals without their texts: JSON.
-pub(in crate::state) const PROPOSALS: Table = Table(48);
-/// Texts of open proposals: a `ConfigBatch`.
-pub(in crate::state) const TEXTS: Table = Table(49);
-/// Rules by namespace: JSON.
-pub(in crate::state) const RULES: Table = Table(50);
-/// Log index of the newest password or company account, by user.
-pub(in crate::state) const LOGINS: Table = Table(51);
+pub(in crate::state) use crate::kinds::tables::{LOGINS, PROPOSALS, RULES, TEXTS};
 
 /// All of them.
 pub(in crate::state) const TABLES: [Table; 4] = [PROPOSALS, TEXTS, RULES, LOGINS];

@@ -3,16 +3,13 @@
 use bytes::Bytes;
 use prost::Message;
 use proto::command as wire;
-use storage::Table;
 
 use super::{RowError, row_error};
 use crate::ai::resource::{Key, Kind, Resource};
 use crate::model::NamespaceId;
 use crate::state::command::{resource_from_wire, resource_to_wire};
 
-pub(in crate::state) const RESOURCES: Table = Table(40);
-/// Contents of their versions. The digest leaves them out: the row of a resource has their MD5s.
-pub(in crate::state) const CONTENTS: Table = Table(41);
+pub(in crate::state) use crate::kinds::tables::{CONTENTS, RESOURCES};
 
 pub(in crate::state) fn key(key: &Key) -> Vec<u8> {
     [key.kind.as_str(), key.namespace.as_str(), &key.name]

@@ -111,7 +111,7 @@ fn a_changed_instance_tells_what_was_changed() {
             patch,
         });
         let (action, target) = describe(&command, level).expect("a row");
-        assert_eq!(action, "instance.update");
+        assert_eq!(action.name(), "instance.update");
         target.replace("public:g:naming/s 10.0.0.1:80:DEFAULT and 1 more", "")
     };
     let enable = |enabled, until_ms| OverridePatch {
@@ -142,6 +142,7 @@ fn rows_name_webhooks_and_the_followed_registry() {
         Command::Naming(NamingCommand::SwitchPut {
             name: "webhook:3".into(),
             value: value.into(),
+            expected: None,
         })
     };
     let follow = |edit| Command::Follow(Box::new(edit));

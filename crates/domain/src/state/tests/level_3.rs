@@ -31,6 +31,7 @@ pub(super) fn entry(random: &mut Random, node: &Node, log: &mut Log) -> Entry {
             value: random
                 .word(&["", r#"{"name":"chat","url":"http://127.0.0.1:1/token"}"#])
                 .into(),
+            expected: None,
         }),
         _ => Command::Proposal(Box::new(proposal(random, node))),
     };

@@ -178,6 +178,7 @@ fn of_naming() -> Vec<(Command, Expected)> {
         Command::Naming(NamingCommand::SwitchPut {
             name: "s".into(),
             value: "v".repeat(bytes).into(),
+            expected: None,
         })
     };
     let set = |bytes: usize| {

@@ -128,6 +128,7 @@ pub(super) fn command(random: &mut Random, index: Index) -> Command {
         13 => Command::Naming(NamingCommand::SwitchPut {
             name: random.word(&["check", "distro"]).into(),
             value: random.word(&["true", "false", ""]).into(),
+            expected: None,
         }),
         11..=12 => Command::Naming(NamingCommand::OverridePut {
             service: some_service(random),
@@ -278,7 +279,7 @@ impl Model {
                 }
                 return Outcome::NamingChanged(changed);
             }
-            Command::Naming(NamingCommand::SwitchPut { name, value }) => {
+            Command::Naming(NamingCommand::SwitchPut { name, value, .. }) => {
                 self.switches.insert(name, value);
             }
             other => panic!("not of naming: {other:?}"),

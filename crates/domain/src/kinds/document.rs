@@ -1,0 +1,129 @@
+//! Documents: small values in JSON that are read and replaced as a whole. Webhooks, syntax rules and quotas are such.
+//!
+//! They share the table of the switches, each kind under its own prefix. Every node has all of them in memory. An empty
+//! value means that there is no document.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::StoredKind;
+use crate::model::{Md5, NamespaceId};
+use crate::syntax;
+
+/// Prefix of the names of webhooks and of their positions.
+pub const WEBHOOK: &str = "webhook";
+/// Prefix of the names of syntax rules.
+pub const SYNTAX: &str = "syntax";
+/// Prefix of the names of quotas.
+pub const QUOTA: &str = "quota";
+
+/// Maximum number of webhooks.
+pub const WEBHOOKS_MAX: u32 = 20;
+/// Maximum number of quotas.
+pub const QUOTAS_MAX: usize = 20_000;
+
+/// A type that is stored as a document.
+pub trait Document: Serialize + DeserializeOwned {
+    /// What tells the documents of this type apart.
+    type Key;
+
+    /// The name under which a document is stored. It begins with the prefix of its kind.
+    fn name(key: &Self::Key) -> String;
+}
+
+impl Document for syntax::Rules {
+    type Key = NamespaceId;
+
+    fn name(namespace: &NamespaceId) -> String {
+        [SYNTAX, ":", namespace.as_public_str()].concat()
+    }
+}
+
+/// A stored document that is not what its type expects. The error never quotes the value, which may hold a secret.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the stored value of {name} cannot be read: set it again, or delete it")]
+pub struct Unreadable {
+    /// Name of the document.
+    pub name: String,
+}
+
+/// A document as it was read. A write names it as its condition.
+#[derive(Clone)]
+pub struct Seen {
+    name: String,
+    text: Option<Arc<str>>,
+}
+
+impl Seen {
+    /// Name of the document.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Whether there is a document, readable or not.
+    pub fn exists(&self) -> bool {
+        self.text.is_some()
+    }
+
+    /// MD5 of the stored text, which is empty if there is no document.
+    pub fn md5(&self) -> Md5 {
+        Md5::of(self.text.as_deref().unwrap_or_default().as_bytes())
+    }
+
+    /// The value; `None` if there is no document.
+    ///
+    /// # Errors
+    /// The stored text is no such value.
+    pub fn value<T: Document>(&self) -> Result<Option<T>, Unreadable> {
+        let parsed = self.text.as_deref().map(serde_json::from_str).transpose();
+        parsed.map_err(|_cause| Unreadable {
+            name: self.name.clone(),
+        })
+    }
+}
+
+/// All documents of the cluster.
+#[derive(Clone, Default)]
+pub struct Documents(BTreeMap<Arc<str>, Arc<str>>);
+
+impl std::fmt::Debug for Documents {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_set().entries(self.0.keys()).finish()
+    }
+}
+
+impl Documents {
+    /// The document of a type with this key.
+    pub fn get<T: Document>(&self, key: &T::Key) -> Seen {
+        let name = T::name(key);
+        let text = self.0.get(name.as_str()).cloned();
+        Seen { name, text }
+    }
+
+    /// Names of the documents of a kind.
+    pub fn names(&self, kind: StoredKind) -> impl Iterator<Item = &str> {
+        let names = self.0.keys().map(|name| &**name);
+        names.filter(move |name| StoredKind::of_switch(name) == kind)
+    }
+
+    /// Takes over a row of the table of switches, unless it is a switch.
+    pub(crate) fn set(&mut self, name: &str, text: &str) {
+        if text.is_empty() {
+            self.0.remove(name);
+        } else if StoredKind::of_switch(name) != StoredKind::Switch {
+            self.0.insert(name.into(), text.into());
+        }
+    }
+}
+
+/// The namespace that the document with this name belongs to.
+pub(crate) fn namespace_in(name: &str) -> Option<&str> {
+    match name.split_once(':')? {
+        (SYNTAX, namespace) => Some(namespace),
+        (QUOTA, scope) => scope.strip_prefix("namespace:"),
+        _ => None,
+    }
+}

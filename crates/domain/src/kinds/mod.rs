@@ -1,0 +1,472 @@
+//! The list of everything that the cluster stores, and what each part of the program does with each kind.
+//!
+//! Backups, copiers, the audit log, webhooks and the full disk ask this list instead of knowing kinds themselves. Each
+//! question is a `match` without a default, so a new kind does not compile until it has all its answers.
+
+mod action;
+mod copying;
+pub mod document;
+mod manual;
+mod subject;
+pub(crate) mod tables;
+
+use serde::{Deserialize, Serialize};
+use storage::Table;
+
+pub use action::Action;
+pub use copying::{Copier, Copying, Reference};
+pub use manual::{limits_markdown, markdown};
+pub use subject::Subject;
+
+use crate::access;
+use crate::ai::{agent, mcp, resource};
+
+/// Declares the enum and the list of its values together, so that the list cannot lack one.
+macro_rules! kinds {
+    ($($(#[$comment:meta])* $kind:ident: $name:literal,)*) => {
+        /// A kind of stored thing.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        #[serde(rename_all = "camelCase")]
+        pub enum StoredKind {
+            $($(#[$comment])* $kind,)*
+        }
+
+        impl StoredKind {
+            /// All kinds.
+            pub const ALL: &[StoredKind] = &[$(StoredKind::$kind,)*];
+
+            /// The name for people, in the plural.
+            pub fn name(self) -> &'static str {
+                match self {
+                    $(StoredKind::$kind => $name,)*
+                }
+            }
+        }
+    };
+}
+
+kinds! {
+    /// The members of the cluster and its feature level.
+    Membership: "members and feature level",
+    /// What the nodes have proposed lately, so that no command is applied twice.
+    Session: "sessions of nodes",
+    /// A namespace besides the default one.
+    Namespace: "namespaces",
+    /// The formal version of a config.
+    Config: "configs",
+    /// A version of a config that only some clients get.
+    Variant: "variants",
+    /// The earlier versions of a config.
+    History: "histories of configs",
+    /// An MCP server. Its versions are configs.
+    McpServer: "MCP servers",
+    /// An agent. Its versions are configs.
+    Agent: "agents",
+    /// A prompt with its versions.
+    Prompt: "prompts",
+    /// A skill with its versions.
+    Skill: "skills",
+    /// What is set for a service and its clusters.
+    Service: "settings of services",
+    /// A persistent instance.
+    Instance: "persistent instances",
+    /// What an operator has set for an instance, such as its weight.
+    Override: "settings of instances",
+    /// A proposal with its texts.
+    Proposal: "proposals",
+    /// A rule that asks for approvals.
+    ApprovalRule: "approval rules",
+    /// What a namespace does with syntax errors.
+    SyntaxRule: "syntax rules",
+    /// The quota of a namespace or group.
+    Quota: "quotas",
+    /// A switch of the service registry.
+    Switch: "switches",
+    /// A webhook and its position in the audit log.
+    Webhook: "webhooks",
+    /// A user, with a password or an account of the company.
+    User: "users",
+    /// A role of a user.
+    Role: "roles",
+    /// A permission of a role.
+    Permission: "permissions",
+    /// An API token.
+    Token: "API tokens",
+    /// Whether logins are required, and whether there is a first administrator.
+    LoginSetting: "settings of logins",
+    /// The secrets that sign login tokens.
+    SigningSecret: "secrets that sign logins",
+    /// A row of the audit log.
+    Audit: "rows of the audit log",
+    /// A distributed lock.
+    Lock: "locks",
+    /// The registry that the cluster follows, what is remembered of it, and copies of its instances.
+    Follow: "followed registries",
+}
+
+/// Where the rows of a kind are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Place {
+    /// In these tables, unless another kind claims a row by its prefix.
+    Tables(&'static [Table]),
+    /// In these tables, under the keys that begin with this text.
+    Prefix(&'static [Table], &'static str),
+    /// Among the configs, in these groups. Only the first group has exactly one config for each thing.
+    Groups(&'static [&'static str]),
+}
+
+/// Who may change things of a kind while logins are required.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Writer {
+    /// Whoever has a permission of this type for the thing.
+    Permitted(access::Kind),
+    /// Administrators.
+    Administrator,
+    /// Only the server.
+    Server,
+}
+
+/// The backups that contain a kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum InBackups {
+    /// All of them.
+    All,
+    /// Those with users: the kind is personal data.
+    WithUsers,
+    /// None: the kind has a meaning only in the cluster that wrote it.
+    None,
+}
+
+/// What a backup for others must leave out of a kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Secret {
+    /// Nothing. What people write into contents and metadata does not count.
+    None,
+    /// This part of its rows.
+    Part(&'static str),
+    /// All its rows.
+    Whole,
+}
+
+/// The kind of message under which webhooks are told of changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Topic {
+    /// `config`
+    Config,
+    /// `proposal`
+    Proposal,
+    /// `administration`
+    Administration,
+}
+
+/// Whether approval rules hold for a kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Covered {
+    /// Yes.
+    Yes,
+    /// Only rules that name its group: programs write it by themselves.
+    IfNamed,
+    /// No.
+    No,
+}
+
+/// How many things of a kind there can be.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Limit {
+    /// As many as the disk holds.
+    Disk,
+    /// The program decides the number, as this text says. No request can raise it.
+    Fixed(&'static str),
+    /// Requests are refused beyond a number.
+    Count {
+        /// The number.
+        max: usize,
+        /// What is counted, such as `versions of one prompt`.
+        of: &'static str,
+        /// What to do at the limit.
+        way_out: &'static str,
+    },
+}
+
+use StoredKind::{
+    Agent, ApprovalRule, Audit, Config, Follow, History, Instance, Lock, LoginSetting, McpServer, Membership,
+    Namespace, Override, Permission, Prompt, Proposal, Quota, Role, Service, Session, SigningSecret, Skill,
+    Switch, SyntaxRule, Token, User, Variant, Webhook,
+};
+
+impl StoredKind {
+    /// Where its rows are.
+    pub fn place(self) -> Place {
+        use Place::{Groups, Prefix, Tables};
+        use tables as t;
+        match self {
+            Membership => Tables(&[t::MEMBERSHIP, t::LEVEL]),
+            Session => Tables(&[t::SESSIONS, t::OUTCOMES]),
+            Namespace => Tables(&[t::NAMESPACES]),
+            Config => Tables(&[t::CONFIGS]),
+            Variant => Tables(&[t::GRAYS]),
+            History => Tables(&[t::HISTORY_HEADS, t::HISTORY, t::HISTORY_DAYS]),
+            McpServer => Groups(&[mcp::VERSIONS, mcp::SERVERS, mcp::TOOLS, mcp::RESOURCES]),
+            Agent => Groups(&[agent::AGENTS, agent::CARDS]),
+            Prompt => Prefix(&[t::RESOURCES, t::CONTENTS], "prompt"),
+            Skill => Prefix(&[t::RESOURCES, t::CONTENTS], "skill"),
+            Service => Tables(&[t::SERVICES, t::CLUSTERS]),
+            Instance => Tables(&[t::INSTANCES]),
+            Override => Tables(&[t::OVERRIDES]),
+            Proposal => Tables(&[t::PROPOSALS, t::TEXTS]),
+            ApprovalRule => Tables(&[t::RULES]),
+            SyntaxRule => Prefix(&[t::SWITCHES], document::SYNTAX),
+            Quota => Prefix(&[t::SWITCHES], document::QUOTA),
+            Switch => Tables(&[t::SWITCHES]),
+            Webhook => Prefix(&[t::SWITCHES], document::WEBHOOK),
+            User => Tables(&[t::USERS, t::LOGINS]),
+            Role => Tables(&[t::ROLES]),
+            Permission => Tables(&[t::PERMISSIONS]),
+            Token => Tables(&[t::TOKENS]),
+            LoginSetting => Tables(&[t::SETTINGS]),
+            SigningSecret => Prefix(&[t::SETTINGS], "secret"),
+            Audit => Tables(&[t::AUDIT_HEAD, t::AUDIT]),
+            Lock => Tables(&[t::LOCKS]),
+            Follow => Tables(&[t::TASK, t::NOTES, t::COPIES]),
+        }
+    }
+
+    /// Whether it belongs to a namespace. Otherwise it belongs to the whole cluster.
+    pub fn is_in_namespace(self) -> bool {
+        match self {
+            Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill | Service
+            | Instance | Override | Proposal | ApprovalRule | SyntaxRule | Quota => true,
+            Membership | Session | Switch | Webhook | User | Role | Permission | Token | LoginSetting
+            | SigningSecret | Audit | Lock | Follow => false,
+        }
+    }
+
+    /// Who may change it. For a proposal: who may publish it.
+    pub fn writer(self) -> Writer {
+        match self {
+            Config | Variant | Proposal => Writer::Permitted(access::Kind::Config),
+            McpServer | Agent | Prompt | Skill => Writer::Permitted(access::Kind::Ai),
+            Service | Instance | Override => Writer::Permitted(access::Kind::Naming),
+            Lock => Writer::Permitted(access::Kind::Lock),
+            Membership | Namespace | ApprovalRule | SyntaxRule | Quota | Switch | Webhook | User | Role
+            | Permission | Token | LoginSetting | Follow => Writer::Administrator,
+            Session | History | SigningSecret | Audit => Writer::Server,
+        }
+    }
+
+    /// The actions under which the audit log records its changes.
+    pub fn actions(self) -> &'static [Action] {
+        use Action as A;
+        match self {
+            Namespace => &[A::NamespaceCreate, A::NamespaceUpdate, A::NamespaceDelete],
+            Config | Variant | McpServer | Agent => &[A::ConfigPublish, A::ConfigRemove],
+            Prompt => &[A::PromptChange, A::PromptDelete],
+            Skill => &[A::SkillChange, A::SkillDelete],
+            Service => &[
+                A::ServiceCreate,
+                A::ServiceUpdate,
+                A::ServiceDelete,
+                A::ClusterUpdate,
+            ],
+            Override => &[A::InstanceUpdate],
+            Proposal => &[
+                A::ProposalOpen,
+                A::ProposalChange,
+                A::ProposalSchedule,
+                A::ProposalApprove,
+                A::ProposalReject,
+                A::ProposalWithdraw,
+                A::ProposalPublish,
+                A::ProposalFail,
+            ],
+            ApprovalRule => &[A::ApprovalsSet],
+            SyntaxRule | Quota | Switch => &[A::SwitchSet],
+            Webhook => &[A::WebhookSet, A::WebhookRemove],
+            User => &[
+                A::UserCreate,
+                A::UserPassword,
+                A::UserDelete,
+                A::UserLogin,
+                A::UserLink,
+                A::UserLock,
+                A::UserUnlock,
+            ],
+            Role => &[A::RoleBind, A::RoleUnbind, A::RoleDelete],
+            Permission => &[A::PermissionGrant, A::PermissionRevoke],
+            Token => &[A::TokenCreate, A::TokenRevoke],
+            LoginSetting => &[A::LoginsRequire],
+            Follow => &[
+                A::FollowBegin,
+                A::FollowPause,
+                A::FollowResume,
+                A::FollowConfirm,
+                A::FollowFinish,
+            ],
+            Audit => &[A::AuditLost],
+            // The server or applications write these in their normal work.
+            Membership | Session | History | Instance | SigningSecret | Lock => &[],
+        }
+    }
+
+    /// The kind of message under which webhooks are told of its changes; `None` if the audit log has none.
+    pub fn topic(self) -> Option<Topic> {
+        match self {
+            Config | Variant | McpServer | Agent => Some(Topic::Config),
+            Proposal => Some(Topic::Proposal),
+            Namespace | Prompt | Skill | Service | Override | ApprovalRule | SyntaxRule | Quota | Switch
+            | Webhook | User | Role | Permission | Token | LoginSetting | Audit | Follow => {
+                Some(Topic::Administration)
+            }
+            Membership | Session | History | Instance | SigningSecret | Lock => None,
+        }
+    }
+
+    /// The backups that contain it.
+    pub fn in_backups(self) -> InBackups {
+        match self {
+            Membership | Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill
+            | Service | Instance | Override | Proposal | ApprovalRule | SyntaxRule | Quota | Switch
+            | Webhook | Follow => InBackups::All,
+            User | Role | Permission | Token | LoginSetting | SigningSecret | Audit => InBackups::WithUsers,
+            Session | Lock => InBackups::None,
+        }
+    }
+
+    /// What a backup for others leaves out of it.
+    pub fn secret(self) -> Secret {
+        match self {
+            // A restored copy would accept the tokens of the original. The address of a chat contains its token.
+            Token | SigningSecret | Webhook => Secret::Whole,
+            User => Secret::Part("hash of the password"),
+            Follow => Secret::Part("password"),
+            // Version 0.3 wrote it into the reasons of changes.
+            History | Audit => Secret::Part("login for a followed registry"),
+            Membership | Session | Namespace | Config | Variant | McpServer | Agent | Prompt | Skill
+            | Service | Instance | Override | Proposal | ApprovalRule | SyntaxRule | Quota | Switch
+            | Role | Permission | LoginSetting | Lock => Secret::None,
+        }
+    }
+
+    /// Whether approval rules hold for it. For a namespace that means deleting it, for a rule lowering it.
+    pub fn covered(self) -> Covered {
+        match self {
+            Namespace | Config | Variant | ApprovalRule => Covered::Yes,
+            McpServer | Agent | Prompt | Skill => Covered::IfNamed,
+            Membership | Session | History | Service | Instance | Override | Proposal | SyntaxRule
+            | Quota | Switch | Webhook | User | Role | Permission | Token | LoginSetting | SigningSecret
+            | Audit | Lock | Follow => Covered::No,
+        }
+    }
+
+    /// Whether it can be removed while the disk is nearly full. That frees space, or stops whoever fills the disk.
+    pub fn is_removable_on_full_disk(self) -> bool {
+        match self {
+            Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill | Service
+            | Instance | Override | Proposal | Webhook | User | Role | Permission | Token | Audit | Lock
+            | Follow => true,
+            // These are small, and only ever replaced.
+            Membership | Session | ApprovalRule | SyntaxRule | Quota | Switch | LoginSetting
+            | SigningSecret => false,
+        }
+    }
+
+    /// How many of it there can be.
+    pub fn limit(self) -> Limit {
+        let count = |max, of, way_out| Limit::Count { max, of, way_out };
+        match self {
+            Config | McpServer | Agent | Service | Instance | Override => Limit::Disk,
+            Membership | Session => Limit::Fixed("one for each node"),
+            Switch | LoginSetting | SigningSecret => Limit::Fixed("one for each name that the server knows"),
+            SyntaxRule => count(
+                crate::syntax::PATTERNS_MAX,
+                "patterns of one namespace",
+                "join patterns with `*`",
+            ),
+            Follow => Limit::Fixed("one"),
+            History => {
+                Limit::Fixed("`RNACOS_CONFIG_HISTORY_MAX` versions of one config; the oldest is removed")
+            }
+            Audit => Limit::Fixed("a million; the oldest is removed"),
+            Namespace => count(crate::namespace::NAMESPACES_MAX, "namespaces", "delete one"),
+            Variant => count(
+                crate::config::gray::VARIANTS_MAX,
+                "variants of one config",
+                "delete one",
+            ),
+            Prompt => count(
+                resource::VERSIONS_MAX,
+                "versions of one prompt",
+                "`rnacos prompt rm NAME --keep N`",
+            ),
+            Skill => count(
+                resource::VERSIONS_MAX,
+                "versions of one skill",
+                "`rnacos skill rm NAME --keep N`",
+            ),
+            Proposal => count(
+                crate::proposal::OPEN_MAX,
+                "open proposals",
+                "publish, reject or withdraw one",
+            ),
+            ApprovalRule => count(
+                crate::proposal::RULES_MAX,
+                "rules of one namespace",
+                "join rules with `*`",
+            ),
+            Quota => count(
+                document::QUOTAS_MAX,
+                "quotas",
+                "set one back to the default values",
+            ),
+            Webhook => count(document::WEBHOOKS_MAX as usize, "webhooks", "delete one"),
+            User | Role | Permission | Token => count(access::ENTRIES_MAX, self.name(), "delete one"),
+            Lock => count(
+                crate::lock::LOCKS_MAX,
+                "locks",
+                "release one, or wait until a lease ends",
+            ),
+        }
+    }
+
+    /// The kind of a row; `None` for a table that this version does not know. Rows of MCP servers and agents count as
+    /// configs here, see [`StoredKind::of_group`].
+    pub fn of_row(table: Table, key: &[u8]) -> Option<StoredKind> {
+        let mut owner = None;
+        for &kind in StoredKind::ALL {
+            match kind.place() {
+                Place::Prefix(tables, prefix)
+                    if tables.contains(&table) && key.starts_with(prefix.as_bytes()) =>
+                {
+                    return Some(kind);
+                }
+                Place::Tables(tables) if tables.contains(&table) => owner = Some(kind),
+                Place::Prefix(..) | Place::Tables(_) | Place::Groups(_) => {}
+            }
+        }
+        owner
+    }
+
+    /// The kind of what is stored among the switches under this name.
+    pub fn of_switch(name: &str) -> StoredKind {
+        StoredKind::of_row(tables::SWITCHES, name.as_bytes()).unwrap_or(Switch)
+    }
+
+    /// The kind that the configs of this group belong to.
+    pub fn of_group(group: &str) -> StoredKind {
+        let has_group =
+            |kind: &StoredKind| matches!(kind.place(), Place::Groups(groups) if groups.contains(&group));
+        StoredKind::ALL.iter().copied().find(has_group).unwrap_or(Config)
+    }
+}
+
+impl From<resource::Kind> for StoredKind {
+    fn from(kind: resource::Kind) -> StoredKind {
+        match kind {
+            resource::Kind::Prompt => Prompt,
+            resource::Kind::Skill => Skill,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,95 @@
+//! Reads from a row of the audit log which thing was changed.
+
+use super::{Action, StoredKind, document};
+use crate::model::NamespaceId;
+
+/// The thing that a row of the audit log is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Subject<'a> {
+    /// Its kind. Variants, MCP servers and agents count as configs.
+    pub kind: StoredKind,
+    /// The namespace that the row names; `public` for the default one. That of a permission may contain `*`.
+    pub namespace: Option<&'a str>,
+    /// Group and name, if it is a config or a service, or a proposal for configs.
+    pub item: Option<(&'a str, &'a str)>,
+}
+
+impl<'a> Subject<'a> {
+    /// The subject of a row with this action and target.
+    pub fn of(action: Action, target: &'a str) -> Subject<'a> {
+        use StoredKind as K;
+        let mut kinds = K::ALL.iter().copied();
+        let kind = match action {
+            Action::SwitchSet => K::of_switch(target),
+            _ => kinds
+                .find(|kind| kind.actions().contains(&action))
+                .unwrap_or(K::Audit),
+        };
+        let resource = |kind| Subject::of_resource(kind, target);
+        let within = |namespace: Option<&'a str>| Subject {
+            kind,
+            namespace: namespace.map(or_public),
+            item: None,
+        };
+        match kind {
+            K::Config
+            | K::Variant
+            | K::McpServer
+            | K::Agent
+            | K::Service
+            | K::Override
+            | K::Prompt
+            | K::Skill => resource(kind).unwrap_or(within(None)),
+            // One for rules names their namespace instead of a config.
+            K::Proposal => {
+                let namespace = target.rsplit_once(" proposal ").map(|(namespace, _)| namespace);
+                resource(kind).unwrap_or(within(namespace))
+            }
+            K::Namespace | K::ApprovalRule => within(Some(target)),
+            K::SyntaxRule | K::Quota => {
+                within(document::namespace_in(target.split('=').next().unwrap_or(target)))
+            }
+            // The target is a role, a pattern of resources, and actions.
+            K::Permission => {
+                let pattern = target.rsplit(' ').nth(1);
+                within(pattern.and_then(|pattern| Some(pattern.split_once(':')?.0)))
+            }
+            K::Membership
+            | K::Session
+            | K::History
+            | K::Instance
+            | K::Switch
+            | K::Webhook
+            | K::User
+            | K::Role
+            | K::Token
+            | K::LoginSetting
+            | K::SigningSecret
+            | K::Audit
+            | K::Lock
+            | K::Follow => within(None),
+        }
+    }
+
+    /// The subject of a text that begins with `namespace:group:type/name`.
+    pub fn of_resource(kind: StoredKind, text: &'a str) -> Option<Subject<'a>> {
+        let (namespace, rest) = text.split_once(':')?;
+        let (front, name) = rest.split_once('/')?;
+        let (group, resource_type) = front.rsplit_once(':')?;
+        // What follows a blank describes the change.
+        let name = name.split(' ').next().unwrap_or(name);
+        Some(Subject {
+            kind,
+            namespace: Some(or_public(namespace)),
+            item: (resource_type != "ai").then_some((group, name)),
+        })
+    }
+}
+
+fn or_public(namespace: &str) -> &str {
+    if namespace.is_empty() {
+        NamespaceId::PUBLIC
+    } else {
+        namespace
+    }
+}

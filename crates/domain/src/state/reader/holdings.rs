@@ -1,0 +1,90 @@
+//! Counting what a namespace has of each kind.
+
+use std::collections::BTreeMap;
+
+use storage::Table;
+
+use super::{ReadError, Reader};
+use crate::kinds::{Place, StoredKind, document, tables};
+use crate::model::NamespaceId;
+use crate::proposal::{Phase, Proposal};
+
+impl Reader {
+    /// How many things of each kind a namespace has, for all kinds that [belong to one](StoredKind::is_in_namespace).
+    /// Proposals count while they are open.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn holdings(&self, namespace: &NamespaceId) -> Result<BTreeMap<StoredKind, usize>, ReadError> {
+        let kinds = StoredKind::ALL.iter().filter(|kind| kind.is_in_namespace());
+        kinds
+            .map(|&kind| Ok((kind, self.count(kind, namespace)?)))
+            .collect()
+    }
+
+    fn count(&self, kind: StoredKind, namespace: &NamespaceId) -> Result<usize, ReadError> {
+        use StoredKind as K;
+        let id = namespace.as_str();
+        Ok(match kind {
+            K::Namespace => usize::from(!namespace.is_default() && self.namespace(namespace).is_some()),
+            K::Config | K::McpServer | K::Agent => {
+                let is_counted = |group: &str| match kind.place() {
+                    Place::Groups(groups) => groups.first() == Some(&group),
+                    Place::Tables(_) | Place::Prefix(..) => K::of_group(group) == kind,
+                };
+                let mut count = 0;
+                self.for_each_key(namespace, |key| count += usize::from(is_counted(key.group())));
+                count
+            }
+            K::Variant => self.count_rows(tables::GRAYS, &[id])?,
+            K::History => self.count_rows(tables::HISTORY_HEADS, &[id])?,
+            K::Prompt => self.count_rows(tables::RESOURCES, &["prompt", id])?,
+            K::Skill => self.count_rows(tables::RESOURCES, &["skill", id])?,
+            K::Service => self.count_rows(tables::SERVICES, &[id])?,
+            K::Instance => self.count_rows(tables::INSTANCES, &[id])?,
+            K::Override => self.count_rows(tables::OVERRIDES, &[id])?,
+            K::Proposal => {
+                let is_counted = |one: &&Proposal| one.phase == Phase::Open && concerns(one, namespace);
+                self.proposals()?.iter().filter(is_counted).count()
+            }
+            K::ApprovalRule => self.approval_rules().of(namespace).len(),
+            K::SyntaxRule | K::Quota => {
+                let is_counted =
+                    |name: &&str| document::namespace_in(name) == Some(namespace.as_public_str());
+                self.documents().names(kind).filter(is_counted).count()
+            }
+            K::Membership
+            | K::Session
+            | K::Switch
+            | K::Webhook
+            | K::User
+            | K::Role
+            | K::Permission
+            | K::Token
+            | K::LoginSetting
+            | K::SigningSecret
+            | K::Audit
+            | K::Lock
+            | K::Follow => 0,
+        })
+    }
+
+    /// Number of rows whose keys begin with these texts, each followed by a zero byte.
+    fn count_rows(&self, table: Table, parts: &[&str]) -> Result<usize, ReadError> {
+        let prefix = parts.join("\0") + "\0";
+        let mut count = 0;
+        for row in self.tables()?.scan(table, prefix.as_bytes()) {
+            row?;
+            count += 1;
+        }
+        self.whole(count)
+    }
+}
+
+fn concerns(proposal: &Proposal, namespace: &NamespaceId) -> bool {
+    let of_configs = proposal.configs.iter().map(|config| &config.namespace_id);
+    let of_rules = proposal.rules.iter().map(|rules| &rules.namespace_id);
+    of_configs
+        .chain(of_rules)
+        .any(|id| NamespaceId::new(id) == *namespace)
+}
