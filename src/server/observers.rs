@@ -14,6 +14,7 @@ use crate::service::locks::AppliedLocks;
 use crate::service::naming::lost::LostServices;
 use crate::service::naming::switches::Board;
 use crate::service::proposals::Schedules;
+use crate::service::webhooks::Wakeups;
 use domain::state::{Event, Reader};
 use engine::consensus::Handle;
 use engine::discovery::Discovery;
@@ -36,6 +37,8 @@ pub(super) struct Observers {
     pub(super) followed: Arc<Changes>,
     /// Runtime switches.
     pub(super) board: Arc<Board>,
+    /// Wakes the tasks of webhooks.
+    pub(super) hooks: Arc<Wakeups>,
     pub(super) locks: Arc<AppliedLocks>,
     /// Wakes the task that publishes proposals at a given time.
     pub(super) schedules: Arc<Schedules>,
@@ -83,6 +86,7 @@ impl Observers {
             lost,
             followed,
             board,
+            hooks: Arc::default(),
             locks,
             schedules: Arc::default(),
             mcp_servers: Arc::new(mcp_servers),
@@ -99,6 +103,7 @@ impl Observers {
             discovery::on_change(&parts.discovery, &events);
             parts.checks.on_change(&events);
             parts.board.on_change(&events);
+            parts.hooks.on_change(&events);
             parts.locks.on_change(&events);
             parts.schedules.on_change(&events);
             parts.followed.on_state(&events);

@@ -114,7 +114,7 @@ fn operation(from: &Foundation<'_>, shared: &Shared) -> Operation {
     Operation {
         backups: Arc::new(Backups::new(shared, &from.settings.storage)),
         metrics: Arc::clone(&shared.metrics),
-        webhooks: Arc::new(Webhooks::new(shared, Arc::clone(&from.observers.board), egress)),
+        webhooks: Arc::new(Webhooks::new(shared, Arc::clone(&from.observers.hooks), egress)),
     }
 }
 
@@ -173,7 +173,6 @@ fn configs(from: &Foundation<'_>, shared: &Shared) -> Configs {
     Configs::new(
         shared,
         Arc::clone(&from.observers.config_push),
-        Arc::clone(&from.observers.board),
         from.settings.config,
     )
 }
@@ -261,11 +260,12 @@ pub(super) async fn start(
 
 fn start_webhooks(services: &Services, from: &Foundation<'_>) {
     let (hooks, discovery) = (&services.operation.webhooks, &from.observers.discovery);
+    let lost = Arc::clone(&from.observers.lost);
     let monitor = webhooks::Monitor {
         webhooks: Arc::clone(hooks),
         access: Arc::clone(&services.access),
         backups: Arc::clone(&services.operation.backups),
-        subscribers: Arc::clone(&services.naming.subscribers),
+        lost_services: Box::new(move || lost.names()),
         discovery: Arc::clone(discovery),
         others: services.cluster.others.clone(),
     };

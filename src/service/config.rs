@@ -7,10 +7,8 @@ mod history;
 pub mod listen;
 mod listening;
 pub mod preview;
-pub mod quota;
 mod request;
 pub mod stages;
-pub mod syntax;
 mod together;
 pub mod transfer;
 pub mod watch;
@@ -19,7 +17,6 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tokio::sync::Semaphore;
 
 pub use self::history::Histories;
 pub use self::listening::Listeners;
@@ -31,9 +28,10 @@ use super::freshness::Freshness;
 use super::log::ReplicatedLog;
 use super::metrics::Metrics;
 use super::namespace::Namespaces;
-use super::naming::switches::Board;
 use super::outcome::{unexpected, unreadable};
+use super::quota::Quotas;
 use super::shared::Shared;
+use super::syntax::Checks;
 use domain::access::Visible;
 use domain::config::{
     Authorship, Client, ConfigId, Detail, EarlierChange, Entry, Expectation, Gray, GrayError, GrayVersions,
@@ -104,30 +102,25 @@ pub struct Configs {
     pub history: Histories,
     /// Who listens, for operators.
     pub listeners: Listeners,
+    /// What namespaces do with syntax errors.
+    pub syntax: Checks,
+    /// Quotas of groups and namespaces.
+    pub quotas: Quotas,
     pub(super) log: ReplicatedLog,
     pub(super) state: Arc<Reader>,
     namespaces: Namespaces,
     /// The configs that clients listen to.
     pub(super) push: Arc<ConfigPush>,
     freshness: Freshness,
-    /// Holds the quotas.
-    board: Arc<Board>,
     metrics: Arc<Metrics>,
-    /// Syntax checks that may begin.
-    checks: Arc<Semaphore>,
     /// Ends waiting requests when the server stops.
     stopping: Shutdown,
     pub(super) settings: settings::Config,
 }
 
 impl Configs {
-    /// `push` must be notified of changes of the state. `board` holds the quotas.
-    pub fn new(
-        shared: &Shared,
-        push: Arc<ConfigPush>,
-        board: Arc<Board>,
-        settings: settings::Config,
-    ) -> Configs {
+    /// `push` must be notified of changes of the state.
+    pub fn new(shared: &Shared, push: Arc<ConfigPush>, settings: settings::Config) -> Configs {
         Configs {
             history: Histories {
                 state: Arc::clone(&shared.state),
@@ -142,9 +135,9 @@ impl Configs {
             namespaces: Namespaces::new(shared),
             push,
             freshness: Freshness::default(),
-            board,
+            syntax: Checks::new(shared),
+            quotas: Quotas::new(shared),
             metrics: Arc::clone(&shared.metrics),
-            checks: Arc::new(Semaphore::new(syntax::AT_ONCE)),
             stopping: shared.stopping.clone(),
             settings,
         }
@@ -342,6 +335,7 @@ impl Configs {
     /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
     pub async fn publish(&self, mut publication: Publication, caller: &Caller) -> Result<Option<String>> {
         let warning = self
+            .syntax
             .check_syntax(&mut publication.publish, publication.is_copy)
             .await?;
         match self

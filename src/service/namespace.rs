@@ -1,11 +1,13 @@
 //! Operations on namespaces.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::log::ReplicatedLog;
-use super::outcome::unexpected;
+use super::outcome::{unexpected, unreadable};
 use super::shared::Shared;
 use crate::service::caller::Caller;
+use domain::kinds::StoredKind;
 use domain::model::{NamespaceId, validate};
 use domain::namespace::{NamespaceData, NamespaceRefusal, Summary};
 use domain::state::{Command, Outcome, Reader};
@@ -44,6 +46,14 @@ impl Namespaces {
         self.state
             .namespace(&NamespaceId::new(id))
             .ok_or_else(|| Error::NoNamespace { id: id.to_owned() })
+    }
+
+    /// How many things of each kind a namespace has, whether somebody has created it or not. Blocks.
+    ///
+    /// # Errors
+    /// The tables cannot be read.
+    pub fn holdings(&self, id: &NamespaceId) -> Result<BTreeMap<StoredKind, usize>> {
+        self.state.holdings(id).map_err(unreadable)
     }
 
     /// True if a namespace has this id.

@@ -10,64 +10,83 @@
 //! next. It is stored in the log: a new leader continues there, and a receiver gets each change at least once and in order.
 //! Nothing here is in the path of a request. A receiver that does not answer only delays its own messages.
 //!
-//! Hooks and positions are stored among the switches of the replicated state, with names that begin with `webhook`. Addresses
-//! are secrets, because those of chat programs contain a token: only their host is ever shown.
+//! Hooks and positions are [documents](domain::kinds::document). Addresses are secrets, because those of chat programs contain
+//! a token: only their host is ever shown.
 
 mod delivery;
+mod filter;
 mod format;
 mod hook;
 mod message;
 mod monitor;
 mod sender;
+mod sentences;
 mod troubles;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 use rand::RngExt as _;
 use serde::Serialize;
+use tokio::sync::Notify;
 
 pub use self::delivery::deliver;
+pub use self::filter::{Filter, Kind};
 pub use self::format::Format;
-pub use self::hook::{Filter, Hook, Kind};
-use self::hook::{Progress, hook_switch, progress_switch};
+use self::hook::Progress;
+pub use self::hook::{Hook, HookChange};
 pub use self::monitor::Monitor;
 pub(super) use self::monitor::troubles_here;
 pub use self::sender::Egress;
 use self::sender::{ReceiverAnswer, Sender};
-pub(super) use self::troubles::Trouble;
+pub use self::sentences::Language;
+use self::troubles::Findings;
+use super::caller::Caller;
+use super::documents::{self, ATTEMPTS_MAX, Documents};
 use super::log::ReplicatedLog;
-use super::naming::switches::Board;
 use super::node::ThisNode;
-use super::outcome::{unexpected, unreadable};
+use super::outcome::unreadable;
 use super::shared::Shared;
-use crate::service::caller::Caller;
-use domain::state::{Command, LEVEL_3, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
+use domain::kinds::StoredKind;
+use domain::kinds::document::Seen;
+pub use domain::kinds::document::WEBHOOKS_MAX as HOOKS_MAX;
+use domain::state::{Event, LEVEL_3, LEVEL_4, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::metrics::{Page, names};
-
-/// Prefix of the names of hooks and positions.
-use domain::kinds::document::WEBHOOK as ENTRY;
-
-/// Maximum number of hooks.
-pub const HOOKS_MAX: u32 = 20;
 
 /// The hooks of the cluster.
 #[derive(Debug)]
 pub struct Webhooks {
     log: ReplicatedLog,
     state: Arc<Reader>,
-    board: Arc<Board>,
+    documents: Documents,
+    wakeups: Arc<Wakeups>,
     node: Arc<ThisNode>,
     egress: Egress,
     /// What is wrong at present; `None` before the leader has looked.
-    troubles: ArcSwapOption<BTreeSet<Trouble>>,
+    findings: ArcSwapOption<Findings>,
+}
+
+/// Wakes the tasks of the hooks when a hook has changed.
+#[derive(Debug, Default)]
+pub struct Wakeups(Notify);
+
+impl Wakeups {
+    /// Called on the applier's thread.
+    pub fn on_change(&self, events: &[Event]) {
+        let is_of_hooks = |event: &Event| match event {
+            Event::NamingSwitched { name, .. } => StoredKind::of_switch(name) == StoredKind::Webhook,
+            event => matches!(event, Event::Reloaded { .. }),
+        };
+        if events.iter().any(is_of_hooks) {
+            self.0.notify_waiters();
+        }
+    }
 }
 
 /// A hook as it is shown: without its address and secret.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct HookStatus {
     /// Number of the webhook.
@@ -78,6 +97,8 @@ pub struct HookStatus {
     pub host: String,
     /// Format of the messages.
     pub form: Format,
+    /// Language of messages for chats.
+    pub language: Language,
     /// What it is told.
     #[serde(flatten)]
     pub filter: Filter,
@@ -95,66 +116,64 @@ pub struct HookStatus {
     pub behind: u64,
 }
 
-/// A new or changed hook. What is `None` stays as it is.
-#[derive(Clone, Debug, Default)]
-pub struct HookChange {
-    /// Name of the webhook.
-    pub name: Option<String>,
-    /// Address of the receiver.
-    pub url: Option<String>,
-    /// Secret for signatures. A new hook in the plain format gets one if there is none.
-    pub secret: Option<String>,
-    /// Format of the messages.
-    pub form: Option<Format>,
-    /// What it is told.
-    pub filter: Option<Filter>,
-    /// Whether it is told anything.
-    pub is_on: Option<bool>,
-}
-
 impl Webhooks {
-    /// Creates this part of the services. `board` holds the hooks.
-    pub fn new(shared: &Shared, board: Arc<Board>, egress: Egress) -> Webhooks {
+    /// Creates this part of the services. `wakeups` must be notified of changes of the state.
+    pub fn new(shared: &Shared, wakeups: Arc<Wakeups>, egress: Egress) -> Webhooks {
         Webhooks {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
-            board,
+            documents: Documents::new(&shared.log, &shared.state),
+            wakeups,
             node: Arc::clone(&shared.node),
             egress,
-            troubles: ArcSwapOption::empty(),
+            findings: ArcSwapOption::empty(),
         }
     }
 
-    /// All hooks, by number.
+    /// All hooks, by number. One that cannot be read is shown as stopped, with the error.
     ///
     /// # Errors
     /// The tables cannot be read.
     pub fn all(&self) -> Result<Vec<HookStatus>> {
         let end = self.state.audit_since(u64::MAX, 0).map_err(unreadable)?.next;
-        let numbered = (1..=HOOKS_MAX).filter_map(|number| Some((number, self.hook(number)?)));
-        Ok(numbered
-            .map(|(number, hook)| self.status(number, hook, end))
-            .collect())
+        Ok(self.statuses(end).collect())
     }
 
-    fn status(&self, number: u32, hook: Hook, end: u64) -> HookStatus {
-        let progress = self.progress(number);
-        HookStatus {
-            number,
-            host: hook.host(),
-            name: hook.name,
-            form: hook.form,
-            filter: hook.filter,
-            is_on: hook.is_on,
-            failing_since_ms: progress.failing_since_ms,
-            error: progress.error,
-            is_stopped: progress.is_stopped,
-            behind: end.saturating_sub(progress.next),
-        }
+    fn statuses(&self, end: u64) -> impl Iterator<Item = HookStatus> {
+        (1..=HOOKS_MAX).filter_map(move |number| {
+            let hook = self.hook(number).transpose()?;
+            let progress = hook.clone().and_then(|_| self.progress(number));
+            let progress = progress.unwrap_or_else(|error| Progress {
+                next: end,
+                error: error.to_string(),
+                is_stopped: true,
+                ..Progress::default()
+            });
+            let hook = hook.unwrap_or_else(|_| Hook {
+                name: number.to_string(),
+                is_on: true,
+                ..Hook::default()
+            });
+            Some(HookStatus {
+                number,
+                host: hook.host(),
+                name: hook.name,
+                form: hook.form,
+                language: hook.language,
+                filter: hook.filter,
+                is_on: hook.is_on,
+                failing_since_ms: progress.failing_since_ms,
+                error: progress.error,
+                is_stopped: progress.is_stopped,
+                behind: end.saturating_sub(progress.next),
+            })
+        })
     }
 
+    /// A hook that cannot be read counts as on, so that its task reports the error.
     fn is_on(&self, number: u32) -> bool {
-        self.hook(number).is_some_and(|hook| hook.is_on)
+        self.hook(number)
+            .map_or(true, |hook| hook.is_some_and(|hook| hook.is_on))
     }
 
     fn has_hooks(&self) -> bool {
@@ -164,7 +183,7 @@ impl Webhooks {
     /// Waits until this is true. It can only change with a hook, so a cluster without hooks does nothing here.
     async fn until(&self, is_true: impl Fn(&Webhooks) -> bool) {
         loop {
-            let changed = self.board.webhook_changed();
+            let changed = self.wakeups.0.notified();
             if is_true(self) {
                 return;
             }
@@ -172,15 +191,16 @@ impl Webhooks {
         }
     }
 
-    fn hook(&self, number: u32) -> Option<Hook> {
-        let stored = self.board.value(&hook_switch(number))?;
-        serde_json::from_str(&stored).ok()
+    fn hook(&self, number: u32) -> Result<Option<Hook>> {
+        self.documents.get::<Hook>(&number)
     }
 
-    fn progress(&self, number: u32) -> Progress {
-        let stored = self.board.value(&progress_switch(number));
-        let stored = stored.and_then(|text| serde_json::from_str(&text).ok());
-        stored.unwrap_or_default()
+    fn known(&self, number: u32) -> Result<Hook> {
+        self.hook(number)?.ok_or_else(|| unknown(number))
+    }
+
+    fn progress(&self, number: u32) -> Result<Progress> {
+        Ok(self.documents.get::<Progress>(&number)?.unwrap_or_default())
     }
 
     /// Adds a hook, which is told of changes from now on. Returns its number and its secret, which is shown only once.
@@ -189,36 +209,51 @@ impl Webhooks {
     /// There are too many, a value is invalid, or some nodes do not know hooks yet; otherwise as for any write.
     pub async fn add(&self, change: HookChange, caller: &Caller) -> Result<(u32, String)> {
         self.log.needs_level(LEVEL_3, "webhooks need")?;
-        let free = (1..=HOOKS_MAX).find(|number| self.hook(*number).is_none());
-        let number = free.ok_or_else(|| Error::Invalid(format!("there are {HOOKS_MAX} webhooks already")))?;
         if change.url.is_none() {
             return Err(Error::missing("url"));
         }
         let id: u64 = rand::rng().random();
-        let mut hook = Hook {
+        let new = Hook {
             id: format!("{id:016x}"),
             is_on: true,
             ..Hook::default()
         };
-        hook.change(change)?;
-        hook.check_address(&self.egress.guard)?;
+        let mut hook = self.changed(new, &change)?;
         if hook.form == Format::Plain && hook.secret.is_empty() {
             hook.secret = sender::new_secret(rand::rng().random());
         }
-        self.begin_now(number, 0).await?;
-        self.store(number, Some(&hook), caller).await?;
-        Ok((number, hook.secret))
+        for _ in 0..ATTEMPTS_MAX {
+            // Read while the number is free. So if another hook takes the number first, this position skips none of its changes.
+            let end = self.end().await?;
+            let (number, position, free) = self.free_number()?;
+            let start = Progress::starting_at(end, &position);
+            if self.documents.replace(caller, &position, Some(&start)).await?
+                && self.documents.replace(caller, &free, Some(&hook)).await?
+            {
+                return Ok((number, hook.secret));
+            }
+        }
+        Err(documents::contended())
     }
 
-    /// Sets the position of a hook to the newest change. The next message says that `missed` were left out.
-    async fn begin_now(&self, number: u32, missed: u64) -> Result<()> {
-        let progress = Progress {
-            next: self.end().await?,
-            missed,
-            resumed: self.progress(number).resumed + 1,
-            ..Progress::default()
-        };
-        self.store_progress(number, &progress).await
+    /// The lowest number without a hook, and the documents of its position and its hook.
+    fn free_number(&self) -> Result<(u32, Seen, Seen)> {
+        let all = self.state.documents();
+        let free = (1..=HOOKS_MAX).find(|number| !all.get::<Hook>(number).exists());
+        let number = free.ok_or_else(|| Error::Invalid(format!("there are {HOOKS_MAX} webhooks already")))?;
+        Ok((number, all.get::<Progress>(&number), all.get::<Hook>(&number)))
+    }
+
+    /// A hook with a change, if that is allowed.
+    fn changed(&self, mut hook: Hook, change: &HookChange) -> Result<Hook> {
+        if change.language.is_some_and(|language| !language.is_default()) {
+            self.log.needs_level(LEVEL_4, "webhooks in Chinese need")?;
+        }
+        hook.change(change.clone())?;
+        if change.url.is_some() {
+            hook.check_address(&self.egress.guard)?;
+        }
+        Ok(hook)
     }
 
     /// Number that the next change will have.
@@ -234,48 +269,51 @@ impl Webhooks {
     /// # Errors
     /// There is none with this number, or a value is invalid; otherwise as for any write.
     pub async fn change(&self, number: u32, change: HookChange, caller: &Caller) -> Result<()> {
-        let mut hook = self.known(number)?;
-        let was_on = hook.is_on;
-        let has_moved = change.url.is_some();
-        hook.change(change)?;
-        if has_moved {
-            hook.check_address(&self.egress.guard)?;
-        }
-        if hook.is_on && !was_on {
+        let before = self.known(number)?;
+        let was_on = before.is_on;
+        if self.changed(before, &change)?.is_on && !was_on {
             // It is not told what happened while it was off.
-            self.begin_now(number, 0).await?;
+            let end = self.end().await?;
+            let start = |seen: &Seen| Ok(Some(Progress::starting_at(end, seen)));
+            self.documents.update::<Progress>(caller, &number, start).await?;
         }
-        self.store(number, Some(&hook), caller).await
+        let changed = |seen: &Seen| {
+            let hook = documents::value(seen)?.ok_or_else(|| unknown(number))?;
+            self.changed(hook, &change).map(Some)
+        };
+        self.documents.update::<Hook>(caller, &number, changed).await
     }
 
-    /// Removes a hook.
+    /// Removes a hook, also one that cannot be read.
     ///
     /// # Errors
     /// There is none with this number; otherwise as for any write.
     pub async fn remove(&self, number: u32, caller: &Caller) -> Result<()> {
-        self.known(number)?;
-        self.store(number, None, caller).await
+        let removed = |seen: &Seen| seen.exists().then_some(None).ok_or_else(|| unknown(number));
+        self.documents.update::<Hook>(caller, &number, removed).await
     }
 
     /// Sends again after the server has given up. With `skips`, the changes until now are left out, and the next message says
-    /// how many there were.
+    /// how many there were. That also replaces a position that cannot be read.
     ///
     /// # Errors
     /// There is none with this number; otherwise as for any write.
-    pub async fn resume(&self, number: u32, skips: bool) -> Result<()> {
+    pub async fn resume(&self, number: u32, skips: bool, caller: &Caller) -> Result<()> {
         self.known(number)?;
-        let before = self.progress(number);
-        if skips {
-            let waiting = self.end().await?.saturating_sub(before.next);
-            return self.begin_now(number, before.missed + waiting).await;
-        }
-        let progress = Progress {
-            next: before.next,
-            missed: before.missed,
-            resumed: before.resumed + 1,
-            ..Progress::default()
+        let end = self.end().await?;
+        let resumed = |seen: &Seen| {
+            let (next, missed) = match (documents::value::<Progress>(seen), skips) {
+                (Ok(Some(before)), true) => (end, before.missed + end.saturating_sub(before.next)),
+                (Ok(Some(before)), false) => (before.next, before.missed),
+                (Err(error), false) => return Err(error),
+                (Ok(None) | Err(_), _) => (end, 0),
+            };
+            Ok(Some(Progress {
+                missed,
+                ..Progress::starting_at(next, seen)
+            }))
         };
-        self.store_progress(number, &progress).await
+        self.documents.update::<Progress>(caller, &number, resumed).await
     }
 
     /// Sends a message for a test, and returns the answer of the receiver.
@@ -288,46 +326,12 @@ impl Webhooks {
         Ok(Sender::new(&hook, &self.egress).send(&message).await)
     }
 
-    fn known(&self, number: u32) -> Result<Hook> {
-        self.hook(number)
-            .ok_or_else(|| Error::NotFound(format!("there is no webhook {number}")))
-    }
-
-    async fn store(&self, number: u32, hook: Option<&Hook>, caller: &Caller) -> Result<()> {
-        let value = hook.map_or(Ok(String::new()), serde_json::to_string);
-        self.put(hook_switch(number), value, caller).await
-    }
-
-    async fn store_progress(&self, number: u32, progress: &Progress) -> Result<()> {
-        self.put(
-            progress_switch(number),
-            serde_json::to_string(progress),
-            &Caller::default(),
-        )
-        .await
-    }
-
-    async fn put(&self, name: String, value: serde_json::Result<String>, caller: &Caller) -> Result<()> {
-        let value = value.map_err(|error| Error::Internal(error.to_string()))?;
-        if value.len() > NAMING_SWITCH_BYTES_MAX {
-            return Err(Error::Invalid("the webhook is too long".to_owned()));
-        }
-        let (name, value) = (name.into(), value.into());
-        let command = Command::Naming(NamingCommand::SwitchPut {
-            name,
-            value,
-            expected: None,
-        });
-        match self.log.propose(caller, command).await? {
-            Outcome::NamingDone => Ok(()),
-            other => Err(unexpected(other)),
-        }
-    }
-
     pub(super) fn render(&self, page: &mut Page) {
-        let stopped = (1..=HOOKS_MAX)
-            .filter(|number| self.is_on(*number))
-            .filter(|number| self.progress(*number).is_stopped);
+        let stopped = self.statuses(0).filter(|hook| hook.is_on && hook.is_stopped);
         page.count(&names::WEBHOOKS_STOPPED, &[], stopped.count() as u64);
     }
+}
+
+fn unknown(number: u32) -> Error {
+    Error::NotFound(format!("there is no webhook {number}"))
 }

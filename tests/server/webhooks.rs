@@ -257,7 +257,8 @@ async fn an_import_arrives_as_a_whole_although_the_leader_ends_meanwhile() {
     ];
     let door = Door::open_in(Arc::clone(&folder), &settings).await;
     let receiver = Receiver::open().await;
-    door.until_at_level("3").await;
+    door.until_at_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
+        .await;
     add(&door, &receiver.url, "").await;
     import(&door, COUNT).await;
     door.close().await;
@@ -286,5 +287,81 @@ async fn an_import_arrives_as_a_whole_although_the_leader_ends_meanwhile() {
     let configs = targets.iter().filter(|target| target.contains(":config/c"));
     assert_eq!(configs.count(), COUNT);
     assert!(received.len() < COUNT / 10, "{} messages", received.len());
+    door.close().await;
+}
+
+const SETTINGS: [(&str, &str); 2] = [
+    ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
+    ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
+];
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_chat_gets_sentences_in_its_language_and_no_part_of_a_text() {
+    let door = Door::open(&SETTINGS).await;
+    let warn =
+        "PUT /nacos/v3/console/rnacos/syntax?mode=warn HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n";
+    assert_eq!(door.raw(warn).await.status, 200);
+    let receiver = Receiver::open().await;
+    add(&door, &receiver.url, "&form=slack").await;
+    add(&door, &receiver.url, "&form=slack&language=zh").await;
+    publish(&door, "a.yaml", "sk-live%3A%201%0Ask-live%3A%202").await;
+    for sentence in [
+        "127.0.0.1 published the config a.yaml (public / g). Reason: why; no valid YAML, line 2, column 1\n",
+        "127.0.0.1 发布了配置 a.yaml（public / g）。原因：why; no valid YAML, line 2, column 1\n",
+    ] {
+        receiver
+            .message(|one| {
+                one.body["text"]
+                    .as_str()
+                    .is_some_and(|text| text.contains(sentence))
+            })
+            .await;
+    }
+    let audit = door.get("/nacos/v3/console/rnacos/audit").await.body;
+    assert!(!audit.contains("sk-live"), "{audit}");
+    door.close().await;
+}
+
+/// The backup is older than the hook, so the restored cluster has no trace of what was sent.
+#[tokio::test(flavor = "multi_thread")]
+async fn numbers_do_not_repeat_after_a_restore() {
+    let (files, receiver) = (tempfile::tempdir().expect("a folder"), Receiver::open().await);
+    let number_of_a_change = async |door: &Door, data_id: &str| {
+        add(
+            door,
+            &receiver.url,
+            "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%7D",
+        )
+        .await;
+        publish(door, data_id, "1").await;
+        let target = format!("public:g:config/{data_id}");
+        let message = receiver.message(|one| one.targets() == [&target]).await;
+        message.body["changes"][0]["number"].as_u64().expect("a number")
+    };
+    let door = Door::open(&SETTINGS).await;
+    let file = files.path().join("backup");
+    let mut backup = std::process::Command::new(env!("CARGO_BIN_EXE_rnacos"));
+    backup
+        .env_clear()
+        .env("RNACOS_URL", format!("http://{}", door.address()));
+    let made = backup
+        .arg("backup")
+        .arg(&file)
+        .arg("--without-users")
+        .output()
+        .expect("it runs");
+    assert!(made.status.success(), "{made:?}");
+    let before = number_of_a_change(&door, "before").await;
+    assert!(before < 10, "the number of the audit log: {before}");
+    door.close().await;
+
+    let folder = Arc::new(tempfile::tempdir().expect("a folder"));
+    let backup = engine::backup::Backup::open(&file).expect("a backup");
+    backup.restore(folder.path(), 1, "127.0.0.1:0").expect("restored");
+    let door = Door::open_in(folder, &SETTINGS).await;
+    door.until_at_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
+        .await;
+    let after = number_of_a_change(&door, "after").await;
+    assert!(after > before && after < 1 << 53, "{after}");
     door.close().await;
 }

@@ -21,6 +21,7 @@ interface Hook {
   name: string;
   host: string;
   form: string;
+  language?: string;
   kinds: string[];
   namespaceId: string;
   groupName: string;
@@ -129,7 +130,7 @@ export function Webhooks() {
           onClose={() => setEdited(null)}
           onDo={async form => {
             const given = (name: string): string | undefined => text(form, name) || undefined;
-            const wanted = { name: text(form, 'name'), url: given('url'), secret: given('secret'), form: text(form, 'form'), filter: filterOf(form), on: form.get('on') !== null };
+            const wanted = { name: text(form, 'name'), url: given('url'), secret: given('secret'), form: text(form, 'form'), language: text(form, 'language'), filter: filterOf(form), on: form.get('on') !== null };
             if (edited === 'new') setSecret((await post<{ secret: string }>(PATH, wanted)).secret);
             else await put(PATH, { number: edited.number, ...wanted });
             await refresh();
@@ -245,6 +246,12 @@ function Edited({ hook }: { hook: Hook | null }) {
               {name}
             </option>
           ))}
+        </select>
+      </Field>
+      <Field name={t('Language')}>
+        <select name="language" defaultValue={hook?.language}>
+          <option value="en">English</option>
+          <option value="zh">中文</option>
         </select>
       </Field>
       <Field name={t('Secret')} help={hook ? t('Leave empty to keep it.') : t('For JSON, one is created if you leave this empty.')}>

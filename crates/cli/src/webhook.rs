@@ -59,16 +59,22 @@ fn fields(change: &HookArguments) -> Vec<(&'static str, String)> {
     let HookArguments {
         name,
         form,
+        language,
         secret,
         kinds,
         of_namespace,
         of_group,
         of_name,
     } = change;
-    let mut fields: Vec<_> = [("name", name), ("form", form), ("secret", secret)]
-        .into_iter()
-        .filter_map(|(field, value)| Some((field, value.clone()?)))
-        .collect();
+    let mut fields: Vec<_> = [
+        ("name", name),
+        ("form", form),
+        ("language", language),
+        ("secret", secret),
+    ]
+    .into_iter()
+    .filter_map(|(field, value)| Some((field, value.clone()?)))
+    .collect();
     let patterns = [of_namespace, of_group, of_name];
     if !kinds.is_empty() || patterns.iter().any(|pattern| pattern.is_some()) {
         let [namespace, group, data_id] = patterns.map(|pattern| pattern.as_deref().unwrap_or_default());

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::http::answer::Answer;
 use crate::http::reply::{self, CodedJson, JSON_UTF8, Reply, coded};
 use crate::http::routes::{Call, Route, rows};
-use crate::service::config::quota::{Quota, QuotaChange, Scope};
+use crate::service::quota::{Quota, QuotaChange, Scope};
 use domain::model::NamespaceId;
 use engine::error::Result;
 
@@ -64,7 +64,7 @@ fn get_v1(call: Call<'_>) -> Result<Answer> {
         return Ok(Answer::Ready(coded_v1(400, Some(message), Value::Null)));
     };
     Ok(Answer::blocking(call.services, move |services| {
-        let (quota, usage) = services.configs.quota(&scope);
+        let (quota, usage) = services.configs.quotas.get(&scope)?;
         Ok(coded_v1(
             200,
             None,
@@ -78,7 +78,7 @@ fn get_v3(call: Call<'_>) -> Result<Answer> {
         return Ok(Answer::Ready(missing_v3(NO_SCOPE)));
     };
     call.reply_blocking(move |services| {
-        let (quota, usage) = services.configs.quota(&scope);
+        let (quota, usage) = services.configs.quotas.get(&scope)?;
         Ok(quota_json(&scope, quota, usage, ["groupName", "namespaceId"]))
     })
 }
@@ -119,7 +119,7 @@ fn set_v1(call: Call<'_>) -> Result<Answer> {
     }
     let (services, caller) = (Arc::clone(call.services), call.caller());
     Ok(Answer::later(async move {
-        services.configs.set_quota(&scope, wanted, &caller).await?;
+        services.configs.quotas.set(&caller, &scope, wanted).await?;
         let (kind, name) = match &scope {
             Scope::Group(name) => ("group", name.as_str()),
             Scope::Namespace(id) => ("tenant", id.as_public_str()),
@@ -138,6 +138,6 @@ fn set_v3(call: Call<'_>) -> Result<Answer> {
         return Ok(Answer::Ready(missing_v3(NO_VALUE)));
     }
     let (services, caller) = (Arc::clone(call.services), call.caller());
-    let set = async move { services.configs.set_quota(&scope, wanted, &caller).await };
+    let set = async move { services.configs.quotas.set(&caller, &scope, wanted).await };
     call.done_after(set, true)
 }

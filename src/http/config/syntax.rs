@@ -22,7 +22,7 @@ fn namespace(call: &Call<'_>) -> Result<NamespaceId> {
 }
 
 fn get(call: Call<'_>) -> Result<Answer> {
-    let rules = call.services.configs.syntax_rules(&namespace(&call)?);
+    let rules = call.services.configs.syntax.rules(&namespace(&call)?)?;
     call.reply(rules)
 }
 
@@ -43,7 +43,8 @@ fn set(call: Call<'_>) -> Result<Answer> {
         async move {
             services
                 .configs
-                .set_syntax_rules(&namespace, &rules, &caller)
+                .syntax
+                .set_rules(&caller, &namespace, &rules)
                 .await
         },
         true,

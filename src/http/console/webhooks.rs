@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::http::answer::Answer;
 use crate::http::form::{self, Params};
 use crate::http::routes::{Call, Route, rows};
-use crate::service::webhooks::{Filter, Format, HookChange};
+use crate::service::webhooks::{Filter, Format, HookChange, Language};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -28,8 +28,8 @@ fn number(params: &Params<'_>) -> Result<u32> {
     form::number(params.required("number")?, "int")
 }
 
-/// Parameters: `name`, `url`, `secret`, `form` (`plain`, `dingtalk`, `feishu`, `wecom` or `slack`), `on`, and `filter`, a JSON
-/// object with `kinds`, `namespaceId`, `groupName` and `dataId`.
+/// Parameters: `name`, `url`, `secret`, `form` (`plain`, `dingtalk`, `feishu`, `wecom` or `slack`), `language` (`en`
+/// or `zh`), `on`, and `filter`, a JSON object with `kinds`, `namespaceId`, `groupName` and `dataId`.
 fn wanted(params: &Params<'_>) -> Result<HookChange> {
     let text = |name| params.get(name).map(str::to_owned);
     let form = params.get("form").map(|name| {
@@ -38,6 +38,10 @@ fn wanted(params: &Params<'_>) -> Result<HookChange> {
                 "form '{name}' is none of plain, dingtalk, feishu, wecom and slack"
             ))
         })
+    });
+    let language = params.get("language").map(|name| {
+        Language::from_name(name)
+            .ok_or_else(|| Error::Invalid(format!("language '{name}' is neither en nor zh")))
     });
     let filter = params.get("filter").map(|filter| {
         serde_json::from_str::<Filter>(filter)
@@ -48,6 +52,7 @@ fn wanted(params: &Params<'_>) -> Result<HookChange> {
         url: text("url"),
         secret: text("secret"),
         form: form.transpose()?,
+        language: language.transpose()?,
         filter: filter.transpose()?,
         is_on: params.flag("on")?,
     })
@@ -85,9 +90,9 @@ fn remove(call: Call<'_>) -> Result<Answer> {
 fn resume(call: Call<'_>) -> Result<Answer> {
     let number = number(&call.params)?;
     let skips = call.params.flag("skip")?.unwrap_or(false);
-    let services = Arc::clone(call.services);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(
-        async move { services.operation.webhooks.resume(number, skips).await },
+        async move { services.operation.webhooks.resume(number, skips, &caller).await },
         true,
     )
 }

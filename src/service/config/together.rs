@@ -101,7 +101,7 @@ impl Configs {
         for step in &mut changes.steps {
             if let StepChange::Publish(publish) = &mut step.change {
                 let name = format!("{}/{}", publish.key.group(), publish.key.data_id());
-                let checked = self.check_syntax(publish, false).await;
+                let checked = self.syntax.check_syntax(publish, false).await;
                 checked.map_err(|error| match error {
                     Error::Invalid(why) => Error::Invalid(format!("{name}: {why}")),
                     error => error,

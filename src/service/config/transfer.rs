@@ -294,7 +294,7 @@ impl Configs {
             {
                 return Came::Refused(error.to_string());
             }
-            return match self.check_syntax(&mut publication.publish, false).await {
+            return match self.syntax.check_syntax(&mut publication.publish, false).await {
                 Ok(warning) => Came::Planned(what, warning),
                 Err(error) => Came::Refused(error.to_string()),
             };

@@ -199,16 +199,11 @@ impl LostServices {
         all
     }
 
-    /// At most this many lost services that have not come back, the oldest first.
-    pub(in crate::service) fn names(&self, count_max: usize) -> Vec<ServiceKey> {
+    /// The lost services that have not come back.
+    pub fn names(&self) -> Vec<ServiceKey> {
         let list = self.lock();
-        let mut names: Vec<_> = list
-            .still_lost(clock::wall_ms())
-            .map(|lost| lost.service.clone())
-            .collect();
-        names.reverse();
-        names.truncate(count_max);
-        names
+        let lost = list.still_lost(clock::wall_ms());
+        lost.map(|lost| lost.service.clone()).collect()
     }
 
     /// Removes a service from the list of this node.

@@ -20,12 +20,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use arc_swap::ArcSwap;
 use serde::{Deserialize, Serialize};
-use tokio::sync::Notify;
-use tokio::sync::futures::Notified;
 
 use super::ServiceRegistry;
 use crate::service::caller::Caller;
 use crate::service::outcome::unexpected;
+use domain::kinds::StoredKind;
 use domain::state::{Command, Event, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
 use engine::discovery::Discovery;
 use engine::error::{Error, Result};
@@ -253,11 +252,6 @@ impl Switches {
     }
 }
 
-/// Name under which the quotas of configs are stored among the switches.
-pub(in crate::service) const QUOTA_ENTRY: &str = "quota";
-/// Name under which the rules of the syntax check of configs are stored among the switches.
-pub(in crate::service) const SYNTAX_ENTRY: &str = "syntax";
-
 /// The present switches of this node and where their values come from.
 #[derive(Debug)]
 pub struct Board {
@@ -266,8 +260,6 @@ pub struct Board {
     /// Applies some of the switches.
     discovery: Arc<Discovery>,
     state: Arc<Reader>,
-    /// Signalled when a webhook or its position has changed.
-    webhooks: Notify,
 }
 
 /// Values by name. For switches with several values (`pushVersion`) the name includes the part after a colon.
@@ -286,9 +278,6 @@ impl SetValues {
         let mut switches = Switches::default();
         for (name, value) in self.everywhere.iter().chain(&self.here) {
             let entry = name.split(':').next().unwrap_or_default();
-            if [QUOTA_ENTRY, SYNTAX_ENTRY].contains(&entry) || is_of_webhooks(entry) {
-                continue;
-            }
             if let Err(error) = switches.set(entry, value) {
                 // Probably set by a newer version.
                 tracing::warn!(name = &**name, %error, "a switch of naming means nothing to this version");
@@ -309,7 +298,6 @@ impl Board {
             values: Mutex::default(),
             discovery,
             state,
-            webhooks: Notify::new(),
         };
         board.reload()?;
         Ok(Arc::new(board))
@@ -324,14 +312,10 @@ impl Board {
     pub fn on_change(&self, events: &[Event]) {
         for event in events {
             match event {
-                Event::NamingSwitched { name, value, .. } => {
+                Event::NamingSwitched { name, value, .. } if is_switch(name) => {
                     let mut values = self.lock();
                     values.here.remove(name);
                     values.everywhere.insert(name.clone(), value.clone());
-                    if is_of_webhooks(name) {
-                        self.webhooks.notify_waiters();
-                        continue;
-                    }
                     tracing::warn!(
                         name = &**name,
                         value = &**value,
@@ -349,23 +333,12 @@ impl Board {
         }
     }
 
-    /// The value in the log for a name.
-    pub(in crate::service) fn value(&self, name: &str) -> Option<Box<str>> {
-        self.lock().everywhere.get(name).cloned()
-    }
-
-    /// Ends with the next change of a webhook after this call, even if it is awaited later.
-    pub(in crate::service) fn webhook_changed(&self) -> Notified<'_> {
-        self.webhooks.notified()
-    }
-
     fn reload(&self) -> Result<()> {
         let read = self.state.naming_switches();
         let read = read.map_err(|error| Error::Internal(error.to_string()))?;
         let mut values = self.lock();
-        values.everywhere = read.into_iter().collect();
+        values.everywhere = read.into_iter().filter(|(name, _)| is_switch(name)).collect();
         self.show(&values);
-        self.webhooks.notify_waiters();
         Ok(())
     }
 
@@ -430,9 +403,9 @@ impl ServiceRegistry {
     }
 }
 
-/// True for webhooks and their positions. Their values contain secrets.
-fn is_of_webhooks(name: &str) -> bool {
-    name.starts_with(domain::kinds::document::WEBHOOK)
+/// False for the other kinds that share the table of switches.
+fn is_switch(name: &str) -> bool {
+    StoredKind::of_switch(name) == StoredKind::Switch
 }
 
 /// The name under which a value is stored.

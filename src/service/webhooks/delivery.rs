@@ -10,10 +10,13 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::Webhooks;
-use super::hook::{Filter, Hook, Progress};
+use super::filter::Filter;
+use super::hook::{Hook, Progress};
 use super::message::{self, CHANGES_MAX};
 use super::sender::Sender;
-use super::troubles::{self, TroubleNotice};
+use super::troubles::{Findings, Troubles};
+use crate::service::caller::Caller;
+use crate::service::documents;
 use crate::service::failure_log::FailureLog;
 use crate::service::node::ThisNode;
 use crate::service::outcome::unreadable;
@@ -45,6 +48,10 @@ const RATE_WITHIN: Duration = Duration::from_mins(1);
 const TOO_LARGE: u16 = 413;
 /// Number of rows that are read at a time.
 const ROWS_MAX: usize = 2_000;
+/// A restored cluster numbers its rows from where the backup ended, so receivers may know these numbers. Its messages add the
+/// time of the restore in ms, times this factor. No cluster makes so many changes in a millisecond, and the sum stays below
+/// 2^53, which any reader of JSON can hold.
+const NUMBERS_PER_MS: u64 = 1_000;
 
 /// Delivers the messages of the hook with this number whenever this node leads. Ends with its own task.
 pub async fn deliver(webhooks: Arc<Webhooks>, registry: Arc<Discovery>, number: u32) {
@@ -53,43 +60,39 @@ pub async fn deliver(webhooks: Arc<Webhooks>, registry: Arc<Discovery>, number: 
     loop {
         webhooks.until(|webhooks| webhooks.is_on(number)).await;
         sleep(CHECK_EVERY).await;
-        let hook = webhooks.hook(number).filter(|hook| hook.is_on);
-        let leads = webhooks.log.consensus().status().leads();
-        let Some(hook) = hook.filter(|_| leads) else {
-            delivery = None;
-            continue;
+        let stepped = async {
+            delivery = Delivery::current(&webhooks, number, delivery.take())?;
+            match &mut delivery {
+                Some(delivery) => delivery.step(&webhooks, &registry).await,
+                None => Ok(()),
+            }
         };
-        let resumed = webhooks.progress(number).resumed;
-        let is_same = |delivery: &Delivery| delivery.hook == hook && delivery.progress.resumed == resumed;
-        let mut present = match delivery.take().filter(is_same) {
-            Some(present) => present,
-            None => Delivery::new(&webhooks, number, hook),
-        };
-        let stepped = present.step(&webhooks, &registry).await;
-        failures.check(stepped.map_err(|error| format!("webhook {number}: {error}")));
-        delivery = Some(present);
+        failures.check(
+            stepped
+                .await
+                .map_err(|error: Error| format!("webhook {number}: {error}")),
+        );
     }
 }
 
-/// The rows that a filter wants.
-fn wanted_rows(
+/// The rows that a filter selects.
+fn selected_rows(
     state: &Reader,
     filter: &Filter,
     rows: Vec<(u64, Record)>,
 ) -> std::result::Result<Vec<(u64, Record)>, ReadError> {
-    let mut failure = None;
-    let mut wanted = rows;
-    wanted.retain(|(_, record)| {
-        filter.wants(record, |id| {
-            let known = state.proposal(id).unwrap_or_else(|error| {
-                failure = Some(error);
-                None
-            });
-            // A proposal that has ended long ago has no configs.
-            known.map(|proposal| proposal.configs).unwrap_or_default()
-        })
-    });
-    failure.map_or(Ok(wanted), Err)
+    // A proposal that has ended long ago has no configs.
+    let proposed = |id| {
+        Ok(state
+            .proposal(id)?
+            .map(|proposal| proposal.configs)
+            .unwrap_or_default())
+    };
+    let mut selected = Vec::new();
+    for (number, record) in rows {
+        selected.extend(filter.select(record, proposed)?.map(|record| (number, record)));
+    }
+    Ok(selected)
 }
 
 struct Delivery {
@@ -103,7 +106,7 @@ struct Delivery {
     gathered: Gathered,
     /// Number of the first row that was not read.
     read: u64,
-    /// Maximum number of changes in a message. Halved when the receiver says that a message is too large.
+    /// Maximum number of changes, and of troubles, in a message. Halved when the receiver says that a message is too large.
     changes_max: usize,
     /// Number of failed attempts since the last message that was accepted.
     attempts: usize,
@@ -117,14 +120,33 @@ struct Delivery {
 struct Gathered {
     /// Rows of the audit log with their numbers.
     changes: Vec<(u64, Record)>,
-    troubles: Vec<TroubleNotice>,
+    /// Added to the numbers of rows in messages.
+    offset: u64,
+    troubles: Troubles,
+    /// The newest findings that `troubles` has heard of.
+    noted: Option<Arc<Findings>>,
     /// When the first of the changes was read.
     since: Instant,
 }
 
 impl Delivery {
-    fn new(webhooks: &Webhooks, number: u32, hook: Hook) -> Delivery {
-        let (now, progress) = (clock::now(), webhooks.progress(number));
+    /// The delivery that runs now: the one from before, unless the hook was changed or resumed. `None` if the hook is off, or
+    /// another node leads.
+    fn current(webhooks: &Webhooks, number: u32, before: Option<Delivery>) -> Result<Option<Delivery>> {
+        if !webhooks.log.consensus().status().leads() {
+            return Ok(None);
+        }
+        let Some(hook) = webhooks.hook(number)?.filter(|hook| hook.is_on) else {
+            return Ok(None);
+        };
+        let progress = webhooks.progress(number)?;
+        let before =
+            before.filter(|before| before.hook == hook && before.progress.resumed == progress.resumed);
+        Ok(before.or_else(|| Some(Delivery::new(webhooks, number, hook, progress))))
+    }
+
+    fn new(webhooks: &Webhooks, number: u32, hook: Hook, progress: Progress) -> Delivery {
+        let now = clock::now();
         Delivery {
             number,
             sender: Sender::new(&hook, &webhooks.egress),
@@ -132,12 +154,14 @@ impl Delivery {
             read: progress.next,
             stored: progress.clone(),
             stored_at: now,
-            progress,
             gathered: Gathered {
                 changes: Vec::new(),
-                troubles: Vec::new(),
+                offset: 0,
+                troubles: Troubles::new(progress.troubles.clone()),
+                noted: None,
                 since: now,
             },
+            progress,
             changes_max: CHANGES_MAX,
             attempts: 0,
             due: now,
@@ -146,39 +170,51 @@ impl Delivery {
     }
 
     async fn step(&mut self, webhooks: &Webhooks, registry: &Discovery) -> Result<()> {
+        if self.progress.is_stopped {
+            return self.store(webhooks).await;
+        }
+        self.note_troubles(webhooks, registry);
         let now = clock::now();
-        if self.progress.is_stopped || now < self.due {
+        if now < self.due {
             return self.store(webhooks).await;
         }
         let is_quiet = self.gather(webhooks).await?;
         let is_late = now >= self.gathered.since + GATHER_MAX || self.gathered.changes.len() >= CHANGES_MAX;
-        self.note_troubles(webhooks, registry).await?;
-        let has_news = !self.gathered.changes.is_empty()
-            || self.progress.missed > 0
-            || !self.gathered.troubles.is_empty();
-        if !has_news {
+        let has_troubles = !self.gathered.troubles.waiting.is_empty();
+        if self.gathered.changes.is_empty() && self.progress.missed == 0 && !has_troubles {
             self.progress.next = self.read;
-        } else if (is_quiet || is_late) && self.may_send(now) {
+        } else if (is_quiet || is_late || has_troubles) && self.may_send(now) {
             self.send(&webhooks.node).await;
+            if self.keep_troubles() {
+                // At once, so that a new leader seldom repeats one.
+                return self.store_now(webhooks).await;
+            }
         }
         self.store(webhooks).await
     }
 
-    /// Notes what is wrong since the last look, or not any more. It is stored at once: a new leader repeats nothing.
-    async fn note_troubles(&mut self, webhooks: &Webhooks, registry: &Discovery) -> Result<()> {
-        let Some(present) = webhooks.troubles.load_full() else {
-            return Ok(());
+    /// Notes what is wrong since the leader's last look, or not any more.
+    fn note_troubles(&mut self, webhooks: &Webhooks, registry: &Discovery) {
+        let Gathered { troubles, noted, .. } = &mut self.gathered;
+        let is_new = |found: &Arc<Findings>| noted.as_ref().is_none_or(|noted| !Arc::ptr_eq(noted, found));
+        let Some(found) = webhooks.findings.load_full().filter(is_new) else {
+            return;
         };
         let has_instances =
             |service: &ServiceKey| registry.with_registry(|registry, _| registry.has_instances(service));
-        let reported = &self.progress.troubles;
-        let (news, after) = troubles::news(&self.hook.filter, reported, &present, has_instances);
-        if after == *reported {
-            return Ok(());
-        }
-        self.progress.troubles = after;
-        self.gathered.troubles.extend(news);
-        self.store_now(webhooks).await
+        self.progress.missed += troubles.note(&self.hook.filter, &found, has_instances);
+        *noted = Some(found);
+        self.keep_troubles();
+    }
+
+    /// Puts the troubles that the receiver knows into the position. True if they differ from those there.
+    fn keep_troubles(&mut self) -> bool {
+        let known = self.gathered.troubles.to_store();
+        let Some(known) = known.filter(|known| *known != self.progress.troubles) else {
+            return false;
+        };
+        self.progress.troubles = known;
+        true
     }
 
     /// Reads the next rows. True if none of them is for this hook.
@@ -186,15 +222,16 @@ impl Delivery {
         let before = self.gathered.changes.len();
         while self.gathered.changes.len() < CHANGES_MAX {
             let (state, from, filter) = (Arc::clone(&webhooks.state), self.read, self.hook.filter.clone());
-            let read = move || -> std::result::Result<(AuditRows, u64), ReadError> {
+            let read = move || -> std::result::Result<(AuditRows, u64, u64), ReadError> {
                 let mut rows = state.audit_since(from, ROWS_MAX)?;
                 let count = rows.rows.len() as u64;
-                rows.rows = wanted_rows(&state, &filter, rows.rows)?;
-                Ok((rows, count))
+                rows.rows = selected_rows(&state, &filter, rows.rows)?;
+                Ok((rows, count, state.restored_ms()?))
             };
             let rows = tokio::task::spawn_blocking(read).await;
             let rows = rows.map_err(|error| Error::Internal(error.to_string()))?;
-            let (rows, count) = rows.map_err(unreadable)?;
+            let (rows, count, restored_ms) = rows.map_err(unreadable)?;
+            self.gathered.offset = restored_ms * NUMBERS_PER_MS;
             // Trimmed before they were read.
             self.progress.missed += rows.oldest.saturating_sub(self.read);
             self.read = self.read.max(rows.oldest);
@@ -220,10 +257,12 @@ impl Delivery {
     async fn send(&mut self, node: &ThisNode) {
         let now_ms = clock::wall_ms();
         let count = self.gathered.changes.len().min(self.changes_max);
+        let notices = self.gathered.troubles.waiting.len().min(self.changes_max);
         let message = message::changes(
             node,
             &self.gathered.changes[..count],
-            &self.gathered.troubles,
+            self.gathered.offset,
+            &self.gathered.troubles.waiting[..notices],
             self.progress.missed,
             now_ms,
         );
@@ -242,12 +281,12 @@ impl Delivery {
                 troubles: std::mem::take(&mut self.progress.troubles),
                 ..Progress::default()
             };
-            self.gathered.troubles.clear();
+            self.gathered.troubles.waiting.drain(..notices);
             self.attempts = 0;
             return;
         }
-        if answered.status == Some(TOO_LARGE) && count > 1 {
-            self.changes_max = count / 2;
+        if answered.status == Some(TOO_LARGE) && count.max(notices) > 1 {
+            self.changes_max = count.max(notices) / 2;
             return;
         }
         let pause = AGAIN_AFTER.get(self.attempts).or(AGAIN_AFTER.last());
@@ -282,10 +321,19 @@ impl Delivery {
         self.store_now(webhooks).await
     }
 
+    /// Stores nothing if somebody has resumed the hook meanwhile: the next delivery begins where that says.
     async fn store_now(&mut self, webhooks: &Webhooks) -> Result<()> {
         self.stored_at = clock::now();
-        webhooks.store_progress(self.number, &self.progress).await?;
-        self.stored = self.progress.clone();
+        let seen = webhooks.documents.seen::<Progress>(&self.number);
+        let resumed = documents::value::<Progress>(&seen)?.unwrap_or_default().resumed;
+        if resumed == self.progress.resumed
+            && webhooks
+                .documents
+                .replace(&Caller::default(), &seen, Some(&self.progress))
+                .await?
+        {
+            self.stored = self.progress.clone();
+        }
         Ok(())
     }
 }

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use sha2::Sha256;
 
 use super::message::Message;
+use super::sentences::Language;
 use engine::error::{Error, Result};
 
 /// Prefix of secrets in the plain format.
@@ -62,8 +63,8 @@ impl Format {
     }
 
     /// The request for a message, signed with the secret as the receiver wants it. The plain format is signed in headers.
-    pub(super) fn payload(self, message: &Message, secret: &str, now_ms: i64) -> Payload {
-        let text = message.text();
+    pub(super) fn payload(self, message: &Message, language: Language, secret: &str, now_ms: i64) -> Payload {
+        let text = message.text(language);
         let (mut query, seconds) = (String::new(), now_ms.div_euclid(1_000));
         let body = match self {
             Format::Plain => json!(message),

@@ -6,12 +6,11 @@ use std::net::IpAddr;
 use http::Uri;
 use serde::{Deserialize, Serialize};
 
+use super::filter::Filter;
+use super::format::Format;
+use super::sentences::Language;
 use super::troubles::Trouble;
-use super::{ENTRY, Format, HookChange};
-use crate::service::proposals::proposal_in;
-use domain::config::Pattern;
-use domain::proposal::Proposed;
-use domain::state::Record;
+use domain::kinds::document::{Document, Seen, WEBHOOK};
 use engine::error::{Error, Result};
 use engine::probe::Guard;
 
@@ -19,125 +18,6 @@ use engine::probe::Guard;
 const TEXT_MAX: usize = 256;
 /// Maximum length of addresses and secrets, in bytes.
 const SECRET_MAX: usize = 2_048;
-
-/// Contents of this group describe tools with their credentials. No hook is told of them.
-const TOOLS: &str = "mcp-tools";
-
-pub(super) fn hook_switch(number: u32) -> String {
-    format!("{ENTRY}:{number}")
-}
-
-pub(super) fn progress_switch(number: u32) -> String {
-    format!("{ENTRY}-progress:{number}")
-}
-
-/// A kind of change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Kind {
-    /// Configs are published and deleted.
-    Config,
-    /// Proposals are opened, approved and published.
-    Proposal,
-    /// Administrators change users, permissions, namespaces, services and switches.
-    Administration,
-    /// Services lose their last instance, and get one again.
-    Service,
-    /// Nodes do not answer, and are back.
-    Node,
-    /// Logins from an address are refused because of many wrong passwords.
-    Login,
-    /// Backups fail, and succeed again.
-    Backup,
-}
-
-impl Kind {
-    fn of(action: &str) -> Kind {
-        match action.split('.').next() {
-            Some("config") => Kind::Config,
-            Some("proposal") => Kind::Proposal,
-            _ => Kind::Administration,
-        }
-    }
-}
-
-/// What a hook is told. Empty texts and lists mean everything; in texts `*` stands for any characters.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct Filter {
-    /// Kinds of changes.
-    pub kinds: Vec<Kind>,
-    /// Namespace of configs.
-    pub namespace_id: String,
-    /// Group of configs.
-    pub group_name: String,
-    /// Data id of configs.
-    pub data_id: String,
-}
-
-impl Filter {
-    /// Whether a hook is told of a change. `proposed` returns the configs of a proposal.
-    pub(super) fn wants(&self, record: &Record, proposed: impl FnOnce(u64) -> Vec<Proposed>) -> bool {
-        let kind = Kind::of(&record.action);
-        if !self.kinds.is_empty() && !self.kinds.contains(&kind) {
-            return false;
-        }
-        let first = ConfigTarget::of(&record.target);
-        match kind {
-            Kind::Administration | Kind::Service | Kind::Node | Kind::Login | Kind::Backup => true,
-            Kind::Config => first.is_some_and(|config| self.covers(config)),
-            // One for rules has no configs.
-            Kind::Proposal => match (first, proposal_in(&record.target)) {
-                (Some(first), Some(id)) => {
-                    self.covers(first)
-                        || proposed(id)
-                            .iter()
-                            .any(|one| self.covers(ConfigTarget::from(one)))
-                }
-                _ => true,
-            },
-        }
-    }
-
-    pub(super) fn covers(&self, config: ConfigTarget<'_>) -> bool {
-        let matches = |pattern: &str, text: &str| Pattern::blur(pattern).matches(text);
-        config.group != TOOLS
-            && matches(&self.namespace_id, config.namespace)
-            && matches(&self.group_name, config.group)
-            && matches(&self.data_id, config.data_id)
-    }
-}
-
-/// The config in the target of an audit row: `namespace:group:config/data id`, for a variant followed by ` variant NAME`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct ConfigTarget<'a> {
-    pub(super) namespace: &'a str,
-    pub(super) group: &'a str,
-    pub(super) data_id: &'a str,
-}
-
-impl<'a> ConfigTarget<'a> {
-    pub(super) fn of(target: &'a str) -> Option<ConfigTarget<'a>> {
-        let (namespace, rest) = target.split_once(':')?;
-        let (group, name) = rest.split_once(":config/")?;
-        Some(ConfigTarget {
-            namespace,
-            group,
-            // Data ids contain no blanks.
-            data_id: name.split(' ').next().unwrap_or_default(),
-        })
-    }
-}
-
-impl<'a> From<&'a Proposed> for ConfigTarget<'a> {
-    fn from(proposed: &'a Proposed) -> ConfigTarget<'a> {
-        ConfigTarget {
-            namespace: &proposed.namespace_id,
-            group: &proposed.group_name,
-            data_id: &proposed.data_id,
-        }
-    }
-}
 
 /// A hook.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -153,10 +33,40 @@ pub struct Hook {
     pub secret: String,
     /// Format of the messages.
     pub form: Format,
+    /// Language of messages for chats. Only another one than English is stored, which needs feature level 4.
+    #[serde(skip_serializing_if = "Language::is_default")]
+    pub language: Language,
     /// What it is told.
     pub filter: Filter,
     /// Whether it is told anything.
     pub is_on: bool,
+}
+
+impl Document for Hook {
+    type Key = u32;
+
+    fn name(number: &u32) -> String {
+        format!("{WEBHOOK}:{number}")
+    }
+}
+
+/// A new or changed hook. What is `None` stays as it is.
+#[derive(Clone, Debug, Default)]
+pub struct HookChange {
+    /// Name of the webhook.
+    pub name: Option<String>,
+    /// Address of the receiver.
+    pub url: Option<String>,
+    /// Secret for signatures. A new hook in the plain format gets one if there is none.
+    pub secret: Option<String>,
+    /// Format of the messages.
+    pub form: Option<Format>,
+    /// Language of messages for chats.
+    pub language: Option<Language>,
+    /// What it is told.
+    pub filter: Option<Filter>,
+    /// Whether it is told anything.
+    pub is_on: Option<bool>,
 }
 
 impl std::fmt::Debug for Hook {
@@ -204,6 +114,7 @@ impl Hook {
             url,
             secret,
             form,
+            language,
             filter,
             is_on,
         } = change;
@@ -219,6 +130,7 @@ impl Hook {
         set(&mut self.url, "url", url, SECRET_MAX)?;
         set(&mut self.secret, "secret", secret, SECRET_MAX)?;
         self.form = form.unwrap_or(self.form);
+        self.language = language.unwrap_or(self.language);
         self.is_on = is_on.unwrap_or(self.is_on);
         if let Some(filter) = filter {
             self.filter = filter;
@@ -269,6 +181,27 @@ pub(super) struct Progress {
     /// What is wrong, as far as the hook was told.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) troubles: BTreeSet<Trouble>,
+}
+
+impl Document for Progress {
+    type Key = u32;
+
+    fn name(number: &u32) -> String {
+        format!("{WEBHOOK}-progress:{number}")
+    }
+}
+
+impl Progress {
+    /// A position at this row that replaces the one that was seen, and makes the delivery begin anew.
+    pub(super) fn starting_at(next: u64, seen: &Seen) -> Progress {
+        // No delivery runs with a position that cannot be read, so its count does not matter.
+        let before = seen.value::<Progress>().ok().flatten();
+        Progress {
+            next,
+            resumed: before.map_or(0, |before| before.resumed) + 1,
+            ..Progress::default()
+        }
+    }
 }
 
 #[cfg(test)]

@@ -2,16 +2,18 @@
 
 use serde::Serialize;
 
-use super::hook::ConfigTarget;
+use super::filter::proposal_in;
+use super::sentences::Language;
 use super::troubles::TroubleNotice;
 use crate::service::node::ThisNode;
-use crate::service::proposals::proposal_in;
+use domain::kinds::{Action, StoredKind, Subject};
 use domain::state::Record;
+use domain::syntax::without_quotes;
 
 /// Maximum number of changes in a message. An import of this many configs is one message.
 pub(super) const CHANGES_MAX: usize = 10_000;
 
-/// Number of changes in the text for people.
+/// Number of changes, and of troubles, in the text for people.
 const LINES_MAX: usize = 10;
 /// Maximum length of that text in bytes. WeCom accepts 2,048.
 const TEXT_BYTES_MAX: usize = 2_000;
@@ -41,7 +43,7 @@ pub(super) struct Message {
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct ReportedChange {
-    /// Number in the audit log. A receiver that gets a change twice recognizes it by this number.
+    /// Number in the audit log, plus the offset of a restored cluster. A receiver that gets a change twice recognizes it by this number.
     number: u64,
     at_ms: i64,
     user: String,
@@ -63,14 +65,15 @@ struct ReportedChange {
 pub(super) fn test(node: &ThisNode, now_ms: i64) -> Message {
     Message {
         r#type: "test",
-        ..changes(node, &[], &[], 0, now_ms)
+        ..changes(node, &[], 0, &[], 0, now_ms)
     }
 }
 
-/// A message about changes and troubles. `missed` changes were left out before these.
+/// A message about changes and troubles. `offset` is added to the numbers of the changes; `missed` were left out before them.
 pub(super) fn changes(
     node: &ThisNode,
     records: &[(u64, Record)],
+    offset: u64,
     troubles: &[TroubleNotice],
     missed: u64,
     now_ms: i64,
@@ -90,75 +93,78 @@ pub(super) fn changes(
         changes: records
             .iter()
             .map(|(number, record)| ReportedChange {
-                number: *number,
+                number: offset + number,
                 at_ms: record.at_ms,
                 user: record.user.clone(),
                 address: record.address.clone(),
                 action: record.action.clone(),
                 target: record.target.clone(),
-                reason: record.reason.clone(),
+                // Nodes of version 0.3 add whole syntax errors to reasons.
+                reason: without_quotes(&record.reason).to_owned(),
                 old_md5: record.old_md5.map(|md5| md5.to_string()),
                 new_md5: record.new_md5.map(|md5| md5.to_string()),
-                link: link(node, &record.target),
+                link: link(node, record),
             })
             .collect(),
     }
 }
 
 /// The page in the console that shows the difference.
-fn link(node: &ThisNode, target: &str) -> Option<String> {
-    if let Some(id) = proposal_in(target) {
-        return Some(format!("{}/nacos/#/proposals/{id}", node.url()));
-    }
-    let ConfigTarget {
-        namespace,
-        group,
-        data_id,
-    } = ConfigTarget::of(target)?;
-    let namespace = if namespace.is_empty() { "public" } else { namespace };
-    Some(format!(
-        "{}/nacos/#/config/{namespace}/{group}/{data_id}/history",
-        node.url()
-    ))
+fn link(node: &ThisNode, record: &Record) -> Option<String> {
+    let subject = Subject::of(Action::from_name(&record.action)?, &record.target);
+    let page = match subject.kind {
+        StoredKind::Proposal => format!("proposals/{}", proposal_in(&record.target)?.0),
+        StoredKind::Config => {
+            let (group, data_id) = subject.item?;
+            format!("config/{}/{group}/{data_id}/history", subject.namespace?)
+        }
+        _ => return None,
+    };
+    Some(format!("{}/nacos/#/{page}", node.url()))
 }
 
 impl Message {
-    /// A few lines for people.
-    pub(super) fn text(&self) -> String {
-        let mut text = match (self.r#type, self.changes.len()) {
-            ("test", _) => format!("{}: this is a test.", self.cluster),
-            (_, 0) => format!("{}:", self.cluster),
-            (_, 1) => format!("{}: 1 change", self.cluster),
-            (_, count) => format!("{}: {count} changes", self.cluster),
+    /// A few sentences for people. Troubles come first, so that no limit cuts them off.
+    pub(super) fn text(&self, language: Language) -> String {
+        let head = match (self.r#type, self.changes.len()) {
+            ("test", _) => ["{0}: this is a test.", "{0}：这是一条测试消息。"],
+            (_, 0 | 1) => ["{0}:", "{0}："],
+            _ => ["{0}: there are {1} changes.", "{0}：共有 {1} 项变更。"],
         };
-        if self.missed > 0 {
-            text.push_str(&format!(" ({} earlier ones were left out)", self.missed));
-        }
-        for trouble in self.troubles.iter().take(LINES_MAX) {
-            text.push('\n');
-            text.push_str(&trouble.text());
-        }
-        for change in self.changes.iter().take(LINES_MAX) {
+        let mut lines = vec![language.say(head, &[&self.cluster, &self.changes.len().to_string()])];
+        let counted = |wording, count: u64| (count > 0).then(|| language.say(wording, &[&count.to_string()]));
+        let beyond = |count: usize| count.saturating_sub(LINES_MAX) as u64;
+        lines.extend(counted(
+            ["{0} earlier ones were left out.", "此前的 {0} 项已被略过。"],
+            self.missed,
+        ));
+        lines.extend(
+            self.troubles
+                .iter()
+                .take(LINES_MAX)
+                .map(|notice| language.trouble(notice)),
+        );
+        lines.extend(counted(
+            ["There are {0} more such notices.", "另有 {0} 条此类通知。"],
+            beyond(self.troubles.len()),
+        ));
+        lines.extend(self.changes.iter().take(LINES_MAX).map(|change| {
             let who = if change.user.is_empty() {
                 &change.address
             } else {
                 &change.user
             };
-            text.push_str(&format!("\n{who}: {} {}", change.action, change.target));
-            if !change.reason.is_empty() {
-                text.push_str(&format!(" ({})", change.reason));
-            }
+            language.change(who, &change.action, &change.target, &change.reason)
+        }));
+        lines.extend(counted(
+            ["The audit log has {0} more.", "另有 {0} 项，见审计日志。"],
+            beyond(self.changes.len()),
+        ));
+        if let [only] = &self.changes[..] {
+            lines.extend(only.link.clone());
         }
-        if let Some(link) = self.changes.iter().find_map(|change| change.link.as_ref())
-            && self.changes.len() == 1
-        {
-            text.push_str(&format!("\n{link}"));
-        }
-        if self.changes.len() > LINES_MAX {
-            text.push_str("\n...");
-        }
-        let end = text.floor_char_boundary(TEXT_BYTES_MAX);
-        text.truncate(end);
+        let mut text = lines.join("\n");
+        text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
         text
     }
 

@@ -7,13 +7,13 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::Webhooks;
-use super::hook::Kind;
-use super::troubles::Trouble;
+use super::filter::Kind;
+use super::troubles::{Findings, Trouble};
 use crate::service::access::Access;
 use crate::service::backup::Backups;
-use crate::service::naming::subscribers::Subscribers;
 use crate::service::node::ThisNode;
 use crate::service::questions::{OtherNodes, Question};
+use domain::model::ServiceKey;
 use engine::clock;
 use engine::discovery::Discovery;
 
@@ -21,11 +21,8 @@ use engine::discovery::Discovery;
 const CHECK_EVERY: Duration = Duration::from_secs(10);
 /// Time for which an address whose logins are refused counts as trouble, ms.
 const REFUSED_MS: i64 = 300_000;
-/// Maximum number of services of each look.
-const SERVICES_MAX: usize = 100;
 
 /// The background task that collects troubles, with the parts that it asks.
-#[derive(Debug)]
 pub struct Monitor {
     /// Gets the result.
     pub webhooks: Arc<Webhooks>,
@@ -33,8 +30,8 @@ pub struct Monitor {
     pub access: Arc<Access>,
     /// Knows whether backups fail.
     pub backups: Arc<Backups>,
-    /// Knows the services that have lost all instances.
-    pub subscribers: Arc<Subscribers>,
+    /// Returns the services that have lost all instances.
+    pub lost_services: Box<dyn Fn() -> Vec<ServiceKey> + Send + Sync>,
     /// Knows the members that this node is connected to.
     pub discovery: Arc<Discovery>,
     /// For the troubles that only other nodes know.
@@ -49,13 +46,13 @@ impl Monitor {
             let webhooks = &self.webhooks;
             if !webhooks.has_hooks() {
                 silent.clear();
-                webhooks.troubles.store(None);
+                webhooks.findings.store(None);
                 webhooks.until(Webhooks::has_hooks).await;
             }
             sleep(CHECK_EVERY).await;
             if !webhooks.log.consensus().status().leads() || !webhooks.has_hooks() {
                 silent.clear();
-                webhooks.troubles.store(None);
+                webhooks.findings.store(None);
                 continue;
             }
             let mut found = troubles_here(&self.access, &self.backups, &webhooks.node);
@@ -70,12 +67,15 @@ impl Monitor {
             let now_silent = self.silent_nodes();
             found.extend(now_silent.intersection(&silent).cloned());
             silent = now_silent;
-            webhooks.troubles.store(Some(Arc::new(found)));
+            webhooks.findings.store(Some(Arc::new(Findings {
+                present: found,
+                silent: silent.clone(),
+            })));
         }
     }
 
     fn lost_services(&self) -> impl Iterator<Item = Trouble> {
-        let lost = self.subscribers.lost.names(SERVICES_MAX).into_iter();
+        let lost = (self.lost_services)().into_iter();
         lost.map(|service| Trouble {
             kind: Kind::Service,
             target: domain::access::Resource::service(&service).to_string(),

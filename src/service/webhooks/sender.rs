@@ -11,6 +11,7 @@ use serde::Serialize;
 use super::format::{Format, Payload, SECRET_PREFIX, hmac, key};
 use super::hook::Hook;
 use super::message::Message;
+use super::sentences::Language;
 use client::http::{AddressRule, HttpClient, HttpError, Limits, Route, Url};
 use engine::clock;
 use engine::probe::Guard;
@@ -53,6 +54,7 @@ pub struct Egress {
 /// Sends the messages of one hook. Its connection stays open for the next message.
 pub(super) struct Sender {
     form: Format,
+    language: Language,
     secret: String,
     /// Path and query of the address.
     target: String,
@@ -67,6 +69,7 @@ impl Sender {
         let target = uri.path_and_query().map_or("/", |target| target.as_str());
         Sender {
             form: hook.form,
+            language: hook.language,
             secret: hook.secret.clone(),
             target: target.to_owned(),
             id: hook.id.clone(),
@@ -86,7 +89,7 @@ impl Sender {
 
     async fn exchange(&mut self, message: &Message) -> Result<ReceiverAnswer, String> {
         let now_ms = clock::wall_ms();
-        let Payload { query, body } = self.form.payload(message, &self.secret, now_ms);
+        let Payload { query, body } = self.form.payload(message, self.language, &self.secret, now_ms);
         let separator = if self.target.contains('?') { "&" } else { "?" };
         let target = match &*query {
             "" => self.target.clone(),

@@ -1,18 +1,23 @@
 //! What the leader sees beside changes: services without instances, silent nodes, refused logins, failed backups.
 //!
-//! Changes have numbered rows and arrive at least once. What is here has none: a message tells what differs from the last
-//! one, so each trouble is told at most once when it begins, and once when it is over. The set that was told is stored
-//! with the position of the hook, so that a new leader repeats nothing.
+//! Troubles have no numbered rows. A message tells what differs from the last one: each trouble when it begins, and when it
+//! is over. What the receiver has accepted is stored with the position of the hook, as much as fits. So a new leader may
+//! repeat a trouble, but it leaves none out.
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::hook::{ConfigTarget, Filter, Kind};
+use super::filter::{Filter, Kind};
+use domain::kinds::{StoredKind, Subject};
 use domain::model::{NamespaceId, ServiceKey};
 
-/// Maximum length of all troubles that a hook remembers, in bytes. Further ones are not reported.
-const REMEMBERED_BYTES_MAX: usize = 8_192;
+/// Maximum length of the troubles that are stored with a position, in bytes.
+const STORED_BYTES_MAX: usize = 8_192;
+/// Number of known troubles beyond which services are forgotten that the list of lost ones has forgotten, too.
+const KNOWN_MAX: usize = 2_000;
+/// Maximum number of notices that wait for a receiver. Beyond it, the newest about services and logins are left out.
+const WAITING_MAX: usize = 5_000;
 
 /// Something that is wrong.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -26,6 +31,33 @@ pub(in crate::service) struct Trouble {
     pub(super) reason: String,
 }
 
+impl Trouble {
+    /// Another reason is the same trouble.
+    fn identity(&self) -> (Kind, &str) {
+        (self.kind, &self.target)
+    }
+
+    /// Lower ranks come first wherever there is no room for all: clients can cause any number of the others.
+    fn rank(&self) -> u8 {
+        match self.kind {
+            Kind::Node => 0,
+            Kind::Backup => 1,
+            Kind::Service => 2,
+            Kind::Login | Kind::Config | Kind::Proposal | Kind::Administration => 3,
+        }
+    }
+
+    fn service(&self) -> Option<ServiceKey> {
+        let subject = Subject::of_resource(StoredKind::Service, &self.target)?;
+        let (group, name) = subject.item?;
+        Some(ServiceKey::new(
+            &NamespaceId::new(subject.namespace?),
+            group,
+            name,
+        ))
+    }
+}
+
 /// A trouble in a message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -36,101 +68,101 @@ pub(super) struct TroubleNotice {
     pub(super) is_over: bool,
 }
 
-impl TroubleNotice {
-    /// A line for people.
-    pub(super) fn text(&self) -> String {
-        let Trouble { kind, target, reason } = &self.trouble;
-        match (kind, self.is_over) {
-            (Kind::Service, false) => format!("{target} has no instances any more"),
-            (Kind::Service, true) => format!("{target} has instances again"),
-            (Kind::Node, false) => format!("node {target} does not answer"),
-            (Kind::Node, true) => format!("node {target} is back"),
-            (Kind::Login, _) => format!("logins from {target} are refused: too many wrong passwords"),
-            (Kind::Backup, false) => format!("the backup of node {target} has failed: {reason}"),
-            (Kind::Backup, true) => format!("the backup of node {target} succeeds again"),
-            _ => target.clone(),
+/// What the leader has found in one look.
+#[derive(Debug, Default)]
+pub(super) struct Findings {
+    pub(super) present: BTreeSet<Trouble>,
+    /// Nodes that were silent in this look. They are not back, even if it is too early to tell of them.
+    pub(super) silent: BTreeSet<Trouble>,
+}
+
+/// The troubles of one hook.
+#[derive(Debug, Default)]
+pub(super) struct Troubles {
+    /// What is wrong, as the receiver knows it once it has accepted all that waits.
+    known: BTreeSet<Trouble>,
+    /// Notices for the next messages, by rank, and then oldest first.
+    pub(super) waiting: Vec<TroubleNotice>,
+}
+
+impl Troubles {
+    pub(super) fn new(stored: BTreeSet<Trouble>) -> Troubles {
+        Troubles {
+            known: stored,
+            waiting: Vec::new(),
         }
     }
-}
 
-impl Filter {
-    /// Whether a hook is told of a trouble. Patterns hold for the namespace, group and name of a service.
-    fn covers_trouble(&self, trouble: &Trouble) -> bool {
-        let is_wanted = self.kinds.is_empty() || self.kinds.contains(&trouble.kind);
-        is_wanted
-            && (trouble.kind != Kind::Service
-                || service_in(&trouble.target).is_some_and(|one| self.covers(one)))
-    }
-}
-
-/// A service by the names that filters use.
-fn service_in(target: &str) -> Option<ConfigTarget<'_>> {
-    let (namespace, rest) = target.split_once(':')?;
-    let (group, data_id) = rest.split_once(":naming/")?;
-    Some(ConfigTarget {
-        namespace,
-        group,
-        data_id,
-    })
-}
-
-fn key_of(target: &str) -> Option<ServiceKey> {
-    let ConfigTarget {
-        namespace,
-        group,
-        data_id,
-    } = service_in(target)?;
-    Some(ServiceKey::new(&NamespaceId::new(namespace), group, data_id))
-}
-
-/// What differs from the troubles that were reported, and what is reported then. `has_instances` tells whether a service is back: the
-/// list of lost services forgets, too.
-pub(super) fn news(
-    filter: &Filter,
-    reported: &BTreeSet<Trouble>,
-    present: &BTreeSet<Trouble>,
-    has_instances: impl Fn(&ServiceKey) -> bool,
-) -> (Vec<TroubleNotice>, BTreeSet<Trouble>) {
-    let is_over = |trouble: &&Trouble| match trouble.kind {
-        Kind::Service => key_of(&trouble.target).is_none_or(|key| has_instances(&key)),
-        // Another reason is the same trouble.
-        _ => !present
+    /// Adds a notice for each trouble that has begun or ended. `has_instances` tells whether a service is back: the list of
+    /// lost services also forgets. Returns the number of notices that were left out.
+    pub(super) fn note(
+        &mut self,
+        filter: &Filter,
+        found: &Findings,
+        has_instances: impl Fn(&ServiceKey) -> bool,
+    ) -> u64 {
+        let going_on: BTreeSet<_> = found
+            .present
             .iter()
-            .any(|one| (one.kind, &one.target) == (trouble.kind, &trouble.target)),
-    };
-    let over: BTreeSet<_> = reported.iter().filter(is_over).cloned().collect();
-    let mut after: BTreeSet<_> = reported.difference(&over).cloned().collect();
-    let length = |trouble: &Trouble| trouble.target.len() + trouble.reason.len() + 64;
-    let mut bytes: usize = after.iter().map(length).sum();
-    let mut news: Vec<_> = over
-        .into_iter()
+            .chain(&found.silent)
+            .map(Trouble::identity)
+            .collect();
+        let is_over = |trouble: &Trouble| match trouble.kind {
+            Kind::Service => trouble.service().is_none_or(|key| has_instances(&key)),
+            _ => !going_on.contains(&trouble.identity()),
+        };
+        let (over, known): (BTreeSet<_>, BTreeSet<_>) =
+            std::mem::take(&mut self.known).into_iter().partition(is_over);
+        let identities: BTreeSet<_> = known.iter().map(Trouble::identity).collect();
+        let is_new = |trouble: &&Trouble| {
+            let is_wanted =
+                trouble.kind != Kind::Service || filter.covers_resource(StoredKind::Service, &trouble.target);
+            filter.has_kind(trouble.kind)
+                && is_wanted
+                && !identities.contains(&trouble.identity())
+                && !is_over(trouble)
+        };
+        let begun: Vec<_> = found.present.iter().filter(is_new).cloned().collect();
+        self.known = known;
+        self.known.extend(begun.iter().cloned());
+        if self.known.len() > KNOWN_MAX {
+            self.known
+                .retain(|trouble| going_on.contains(&trouble.identity()));
+        }
         // Nobody needs to know when guessing has ended.
-        .filter(|trouble| trouble.kind != Kind::Login)
-        .map(|trouble| TroubleNotice {
-            trouble,
-            is_over: true,
-        })
-        .collect();
-    for trouble in present.iter().filter(|trouble| filter.covers_trouble(trouble)) {
-        let is_reported = after
-            .iter()
-            .any(|one| (one.kind, &one.target) == (trouble.kind, &trouble.target));
-        bytes += length(trouble);
-        if is_reported || bytes > REMEMBERED_BYTES_MAX {
-            continue;
-        }
-        after.insert(trouble.clone());
-        news.push(TroubleNotice {
-            trouble: trouble.clone(),
-            is_over: false,
-        });
+        let over = over.into_iter().filter(|trouble| trouble.kind != Kind::Login);
+        let notices = over
+            .map(|trouble| (trouble, true))
+            .chain(begun.into_iter().map(|trouble| (trouble, false)));
+        self.waiting
+            .extend(notices.map(|(trouble, is_over)| TroubleNotice { trouble, is_over }));
+        self.waiting.sort_by_key(|notice| notice.trouble.rank());
+        let left_out = self.waiting.len().saturating_sub(WAITING_MAX);
+        self.waiting.truncate(WAITING_MAX);
+        left_out as u64
     }
-    (news, after)
+
+    /// What to store with the position; `None` while the receiver has not accepted everything.
+    pub(super) fn to_store(&self) -> Option<BTreeSet<Trouble>> {
+        if !self.waiting.is_empty() {
+            return None;
+        }
+        let mut ranked: Vec<_> = self.known.iter().collect();
+        ranked.sort_by_key(|trouble| trouble.rank());
+        let mut bytes = 0;
+        let fitting = ranked.into_iter().take_while(|trouble| {
+            bytes += serde_json::json!(trouble).to_string().len() + 1;
+            bytes <= STORED_BYTES_MAX
+        });
+        Some(fitting.cloned().collect())
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const NODE: &str = "2 (10.0.0.2:9848)";
 
     fn trouble(kind: Kind, target: &str) -> Trouble {
         Trouble {
@@ -140,42 +172,77 @@ mod tests {
         }
     }
 
-    #[test]
-    fn each_trouble_is_told_once_when_it_begins_and_once_when_it_is_over() {
-        let node = trouble(Kind::Node, "2 (10.0.0.2:9848)");
-        let service = trouble(Kind::Service, "prod:g:naming/pay");
-        let other = trouble(Kind::Service, "dev:g:naming/pay");
-        let guessing = trouble(Kind::Login, "10.0.0.9");
+    fn present(troubles: impl IntoIterator<Item = Trouble>) -> Findings {
+        Findings {
+            present: troubles.into_iter().collect(),
+            silent: BTreeSet::new(),
+        }
+    }
+
+    /// Targets of the notices for a hook of the namespace `prod`, with whether they are over. The receiver accepts them.
+    fn told(troubles: &mut Troubles, found: &Findings, have_instances: bool) -> Vec<(String, bool)> {
         let filter = Filter {
             namespace_id: "prod".to_owned(),
             ..Filter::default()
         };
-        let present = BTreeSet::from([node.clone(), service.clone(), other, guessing.clone()]);
-        let (news, reported) = super::news(&filter, &BTreeSet::new(), &present, |_| false);
-        let texts: Vec<_> = news.iter().map(TroubleNotice::text).collect();
+        assert_eq!(troubles.note(&filter, found, |_| have_instances), 0);
+        let notices = troubles.waiting.drain(..);
+        notices
+            .map(|notice| (notice.trouble.target, notice.is_over))
+            .collect()
+    }
+
+    #[test]
+    fn each_trouble_is_told_once_when_it_begins_and_once_when_it_is_over() {
+        let pay = "prod:g:naming/pay";
+        let found = present([
+            trouble(Kind::Node, NODE),
+            trouble(Kind::Service, pay),
+            trouble(Kind::Service, "dev:g:naming/pay"),
+            trouble(Kind::Login, "10.0.0.9"),
+        ]);
+        let mut troubles = Troubles::default();
+        let begun = [NODE, pay, "10.0.0.9"].map(|target| (target.to_owned(), false));
+        assert_eq!(told(&mut troubles, &found, false), begun);
+        assert_eq!(told(&mut troubles, &found, false), []);
+
+        // A new leader knows of no lost service, and has missed the node only once. Neither is back.
+        let mut troubles = Troubles::new(troubles.to_store().expect("nothing waits"));
+        let first_look = Findings {
+            present: BTreeSet::new(),
+            silent: BTreeSet::from([trouble(Kind::Node, NODE)]),
+        };
+        assert_eq!(told(&mut troubles, &first_look, false), []);
         assert_eq!(
-            texts,
-            [
-                "prod:g:naming/pay has no instances any more",
-                "node 2 (10.0.0.2:9848) does not answer",
-                "logins from 10.0.0.9 are refused: too many wrong passwords",
-            ]
+            told(&mut troubles, &present([]), false),
+            [(NODE.to_owned(), true)]
         );
-        assert_eq!(
-            super::news(&filter, &reported, &present, |_| false),
-            (Vec::new(), reported.clone())
-        );
-        // A leader that was restarted knows of no lost service, but the service is still empty.
-        let (news, reported) = super::news(&filter, &reported, &BTreeSet::new(), |_| false);
-        assert_eq!(
-            news.iter().map(TroubleNotice::text).collect::<Vec<_>>(),
-            ["node 2 (10.0.0.2:9848) is back"]
-        );
-        let (news, reported) = super::news(&filter, &reported, &BTreeSet::new(), |_| true);
-        assert_eq!(
-            news.iter().map(TroubleNotice::text).collect::<Vec<_>>(),
-            ["prod:g:naming/pay has instances again"]
-        );
-        assert!(reported.is_empty());
+        assert_eq!(told(&mut troubles, &present([]), true), [(pay.to_owned(), true)]);
+        assert_eq!(troubles.to_store(), Some(BTreeSet::new()));
+    }
+
+    #[test]
+    fn no_number_of_other_troubles_hides_a_lost_node() {
+        let services = |from: usize| {
+            (from..from + 1_000).map(|number| trouble(Kind::Service, &format!("prod:g:naming/s{number}")))
+        };
+        let mut troubles = Troubles::default();
+        for round in 0..4 {
+            assert_eq!(
+                told(&mut troubles, &present(services(round * 1_000)), false).len(),
+                1_000
+            );
+            assert!(troubles.known.len() <= KNOWN_MAX);
+        }
+        let logins = (0..WAITING_MAX).map(|number| trouble(Kind::Login, &number.to_string()));
+        let found = present(logins.chain([trouble(Kind::Node, NODE)]));
+        assert_eq!(troubles.note(&Filter::default(), &found, |_| false), 1);
+        assert_eq!(troubles.waiting[0].trouble.target, NODE);
+        assert_eq!(troubles.to_store(), None, "a new leader must tell them, too");
+
+        troubles.waiting.clear();
+        let stored = troubles.to_store().expect("nothing waits");
+        assert!(stored.contains(&trouble(Kind::Node, NODE)));
+        assert!(serde_json::json!(stored).to_string().len() <= STORED_BYTES_MAX + 1);
     }
 }

@@ -174,6 +174,7 @@ pub(crate) fn rows() -> Vec<Row> {
     let syntax = "/v3/console/rnacos/syntax";
     let illegal = || case("namespaceId=t@t&mode=off", 400, "illegal characters");
     row("GET", syntax, vec![illegal()]);
+    row("GET", "/v3/console/rnacos/namespaces/holdings", vec![illegal()]);
     let modes = vec![
         illegal(),
         missing("mode"),
@@ -226,6 +227,7 @@ pub(crate) fn rows() -> Vec<Row> {
         case("url=ftp%3A%2F%2Fa", 400, "begins with http:// or https://"),
         case("url=http%3A%2F%2Fa&secret=x", 400, "24 to 64 bytes in base64"),
         case("url=http%3A%2F%2Fa&form=x", 400, "none of plain, dingtalk"),
+        case("url=http%3A%2F%2Fa&language=x", 400, "neither en nor zh"),
         case("url=http%3A%2F%2Fa&filter=x", 400, "filter is not a JSON object"),
         unreadable("url=http%3A%2F%2Fa&on=perhaps", "boolean"),
     ];

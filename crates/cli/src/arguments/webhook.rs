@@ -71,6 +71,9 @@ pub(crate) struct HookArguments {
     /// Format of the messages.
     #[arg(long, value_parser = ["plain", "dingtalk", "feishu", "wecom", "slack"])]
     pub(crate) form: Option<String>,
+    /// Language of messages for chats [default: en].
+    #[arg(long, value_parser = ["en", "zh"])]
+    pub(crate) language: Option<String>,
     /// Secret for signatures.
     #[arg(long, env = "RNACOS_WEBHOOK_SECRET", hide_env_values = true)]
     pub(crate) secret: Option<String>,
@@ -81,7 +84,7 @@ pub(crate) struct HookArguments {
         value_parser = ["config", "proposal", "administration", "service", "node", "login", "backup"]
     )]
     pub(crate) kinds: Vec<String>,
-    /// Only configs and services of this namespace; `*` matches any text.
+    /// Nothing of other namespaces than this one; `*` matches any text.
     #[arg(long, value_name = "ID")]
     pub(crate) of_namespace: Option<String>,
     /// Only configs and services of this group; `*` matches any text.

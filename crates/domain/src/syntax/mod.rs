@@ -99,6 +99,15 @@ impl fmt::Display for SyntaxError {
     }
 }
 
+/// A message that ends with a [`SyntaxError`], up to the column of the error. What follows may quote the text.
+pub fn without_quotes(message: &str) -> &str {
+    let ends = message.match_indices("no valid ").filter_map(|(at, _)| {
+        let (place, _) = message[at..].split_once(": ")?;
+        (place.contains(", line ") && place.contains(", column ")).then_some(at + place.len())
+    });
+    ends.min().map_or(message, |end| &message[..end])
+}
+
 /// Finds the first syntax error of a text.
 ///
 /// # Errors

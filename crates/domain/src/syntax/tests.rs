@@ -191,3 +191,18 @@ fn the_first_pattern_that_matches_decides_on_the_mode() {
     let text = serde_json::to_string(&rules).expect("JSON");
     assert_eq!(serde_json::from_str::<Rules>(&text).expect("rules"), rules);
 }
+
+#[test]
+fn a_message_can_be_cut_before_it_quotes_the_text() {
+    let error = super::check(super::Format::Yaml, "sk-live: 1\nsk-live: 2\n").expect_err("a double key");
+    let message = format!("no valid reason: none; {error}");
+    assert!(message.contains("sk-live"), "{message}");
+    assert_eq!(
+        super::without_quotes(&message),
+        "no valid reason: none; no valid YAML, line 2, column 1"
+    );
+    assert_eq!(
+        super::without_quotes("fix: more connections"),
+        "fix: more connections"
+    );
+}

@@ -1,121 +1,122 @@
 //! The syntax check: which namespaces want it, and what it does to a publish.
-//!
-//! All ways to write a config end in [`Configs::publish`], which asks here first. The rules are stored among the switches of
-//! the replicated state, with names that begin with `syntax`.
 
 use std::sync::Arc;
 
-use serde_json::from_str;
+use tokio::sync::Semaphore;
 
-use super::Configs;
-use crate::service::caller::Caller;
-use crate::service::naming::switches::SYNTAX_ENTRY;
-use crate::service::outcome::{unexpected, unreadable};
+use super::caller::Caller;
+use super::documents::Documents;
+use super::log::ReplicatedLog;
+use super::namespace::Namespaces;
+use super::outcome::unreadable;
+use super::shared::Shared;
 use domain::config::{Publish, Variant};
 use domain::model::{NamespaceId, validate};
-use domain::state::{Command, LEVEL_3, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome};
+use domain::state::{LEVEL_3, Reader};
 use domain::syntax::{self, Format, Mode, PATTERNS_MAX, Rules};
 use engine::error::{Error, Result};
 
-/// Number of texts that are checked at the same time. Each takes several times its size in memory; others wait.
-pub(super) const AT_ONCE: usize = 2;
+/// Texts that may be checked at the same time in this process. Each takes several times its size in memory; others wait.
+static AT_ONCE: Semaphore = Semaphore::const_new(2);
 
 /// Clients encrypt the contents of configs whose data ids begin so.
 const ENCRYPTED: &str = "cipher-";
 
-fn switch(namespace: &NamespaceId) -> String {
-    format!("{SYNTAX_ENTRY}:{}", namespace.as_public_str())
+/// The syntax rules of the namespaces, and the check of a text against them.
+#[derive(Clone, Debug)]
+pub struct Checks {
+    log: ReplicatedLog,
+    state: Arc<Reader>,
+    documents: Documents,
+    namespaces: Namespaces,
 }
 
-impl Configs {
-    /// The rules of a namespace.
-    pub fn syntax_rules(&self, namespace: &NamespaceId) -> Rules {
-        let set = self.board.value(&switch(namespace));
-        set.and_then(|text| from_str(&text).ok()).unwrap_or_default()
+impl Checks {
+    /// Creates this part of the services.
+    pub fn new(shared: &Shared) -> Checks {
+        Checks {
+            log: shared.log.clone(),
+            state: Arc::clone(&shared.state),
+            documents: Documents::new(&shared.log, &shared.state),
+            namespaces: Namespaces::new(shared),
+        }
     }
 
-    /// Changes the rules of a namespace.
+    /// The rules of a namespace.
+    ///
+    /// # Errors
+    /// The stored rules cannot be read.
+    pub fn rules(&self, namespace: &NamespaceId) -> Result<Rules> {
+        Ok(self.documents.get::<Rules>(namespace)?.unwrap_or_default())
+    }
+
+    /// Replaces the rules of a namespace, also those that cannot be read.
     ///
     /// # Errors
     /// There are too many patterns, or some nodes cannot check yet; otherwise as for any write.
-    pub async fn set_syntax_rules(
-        &self,
-        namespace: &NamespaceId,
-        rules: &Rules,
-        caller: &Caller,
-    ) -> Result<()> {
+    pub async fn set_rules(&self, caller: &Caller, namespace: &NamespaceId, rules: &Rules) -> Result<()> {
         self.log.needs_level(LEVEL_3, "the syntax check needs")?;
         validate::namespace_id(namespace.as_str()).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
         self.namespaces.get(namespace.as_public_str())?;
         if rules.patterns.len() > PATTERNS_MAX {
             return Err(Error::Invalid(format!("at most {PATTERNS_MAX} patterns at once")));
         }
-        let value = serde_json::to_string(rules).map_err(|error| Error::Internal(error.to_string()))?;
-        if value.len() > NAMING_SWITCH_BYTES_MAX {
-            return Err(Error::Invalid(format!(
-                "the patterns are longer than {NAMING_SWITCH_BYTES_MAX} bytes together"
-            )));
-        }
-        let command = Command::Naming(NamingCommand::SwitchPut {
-            name: switch(namespace).into(),
-            value: value.into(),
-            expected: None,
-        });
-        match self.log.propose(caller, command).await? {
-            Outcome::NamingDone => Ok(()),
-            other => Err(unexpected(other)),
-        }
+        self.documents
+            .update::<Rules>(caller, namespace, |_| Ok(Some(rules.clone())))
+            .await
     }
 
-    /// Checks a text as its namespace wants it. `is_copy`: applications elsewhere read this text already. The result is a warning for the publisher; it is also added to the message
-    /// of the change, so that history and audit log have it.
+    /// Checks a text as its namespace wants it. `is_copy`: applications elsewhere read this text already.
+    ///
+    /// The result is a warning for the publisher, which may quote the text. Only the place of the error is added to the
+    /// message of the change, because the audit log and webhooks get that message.
     ///
     /// # Errors
-    /// The text has a syntax error and is refused. Nothing was done.
+    /// The text has a syntax error and is refused, or the rules cannot be read. Nothing was done.
     pub(super) async fn check_syntax(&self, publish: &mut Publish, is_copy: bool) -> Result<Option<String>> {
-        let Some((format, mode)) = self.wanted_check(publish) else {
+        let Some((format, mode)) = self.wanted_check(publish)? else {
             return Ok(None);
         };
-        let permit = Arc::clone(&self.checks).acquire_owned().await;
+        let permit = AT_ONCE.acquire().await;
         let content = publish.content.clone();
         let checked = tokio::task::spawn_blocking(move || {
             let _permit = permit;
-            // Contents are UTF-8; `prepare` has made them from text.
+            // Contents are UTF-8; they were made from text.
             syntax::check(format, &String::from_utf8_lossy(&content))
         });
         let checked = checked
             .await
             .map_err(|error| Error::Internal(error.to_string()))?;
         let Err(found) = checked else { return Ok(None) };
-        if mode == Mode::Refuse && !is_copy && !self.had_text(publish).await? {
-            return Err(Error::Invalid(found.to_string()));
-        }
         let warning = found.to_string();
+        if mode == Mode::Refuse && !is_copy && !self.had_text(publish).await? {
+            return Err(Error::Invalid(warning));
+        }
         let message = &mut publish.authorship.message;
         if !message.is_empty() {
             message.push_str("; ");
         }
-        message.push_str(&warning);
+        message.push_str(syntax::without_quotes(&warning));
         Ok(Some(warning))
     }
 
     /// The format by which a text must be checked, and what happens if it has an error. `None`: it is not checked.
-    fn wanted_check(&self, publish: &Publish) -> Option<(Format, Mode)> {
+    fn wanted_check(&self, publish: &Publish) -> Result<Option<(Format, Mode)>> {
         let key = &publish.key;
-        let mode = self
-            .syntax_rules(&NamespaceId::new(key.namespace()))
-            .mode_of(key.data_id());
-        let format = Format::of(publish.kind, key.data_id())?;
         let is_encrypted = key.data_id().starts_with(ENCRYPTED) || !publish.encrypted_data_key.is_empty();
-        if mode == Mode::Off || is_encrypted {
-            return None;
+        let Some(format) = Format::of(publish.kind, key.data_id()).filter(|_| !is_encrypted) else {
+            return Ok(None);
+        };
+        let mode = self.rules(&key.namespace_id())?.mode_of(key.data_id());
+        if mode == Mode::Off {
+            return Ok(None);
         }
         let is_variant = publish.variant != Variant::Formal;
         let formal = is_variant.then(|| self.state.get(key)).flatten();
         // Whoever encrypts a config also encrypts its variants.
         let is_variant_encrypted =
             formal.is_some_and(|formal| !formal.attributes.encrypted_data_key.is_empty());
-        (!is_variant_encrypted).then_some((format, mode))
+        Ok((!is_variant_encrypted).then_some((format, mode)))
     }
 
     /// Whether the config has or had this text. Then somebody goes back to it, or changes only its description.

@@ -1,18 +1,19 @@
 //! Quotas of groups and namespaces. They are stored and shown but not enforced, as in Nacos with its default settings
 //! (`isCapacityLimitCheck=false`).
-//!
-//! They are stored among the switches of the replicated state, with names that begin with `quota`.
+
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::Configs;
-use crate::service::caller::Caller;
-use crate::service::naming::switches::QUOTA_ENTRY;
-use crate::service::outcome::unexpected;
+use super::caller::Caller;
+use super::documents::{self, Documents};
+use super::shared::Shared;
 use domain::access::Visible;
 use domain::config::{Pattern, Query};
+use domain::kinds::StoredKind;
+use domain::kinds::document::{Document, QUOTA, QUOTAS_MAX, Seen};
 use domain::model::{NamespaceId, validate};
-use domain::state::{Command, NamingCommand, Outcome};
+use domain::state::{LEVEL_4, Reader};
 use engine::error::{Error, Result};
 
 /// What a quota applies to.
@@ -22,15 +23,6 @@ pub enum Scope {
     Group(String),
     /// A namespace.
     Namespace(NamespaceId),
-}
-
-impl Scope {
-    fn name(&self) -> String {
-        match self {
-            Scope::Group(group) => format!("{QUOTA_ENTRY}:group:{group}"),
-            Scope::Namespace(id) => format!("{QUOTA_ENTRY}:namespace:{}", id.as_public_str()),
-        }
-    }
 }
 
 /// Limits of a group or namespace.
@@ -71,9 +63,38 @@ pub struct QuotaChange {
     pub max_aggr_size: Option<u32>,
 }
 
-impl Configs {
+impl Document for Quota {
+    type Key = Scope;
+
+    fn name(scope: &Scope) -> String {
+        match scope {
+            Scope::Group(group) => format!("{QUOTA}:group:{group}"),
+            Scope::Namespace(id) => format!("{QUOTA}:namespace:{}", id.as_public_str()),
+        }
+    }
+}
+
+/// The quotas of the cluster.
+#[derive(Clone, Debug)]
+pub struct Quotas {
+    state: Arc<Reader>,
+    documents: Documents,
+}
+
+impl Quotas {
+    /// Creates this part of the services.
+    pub fn new(shared: &Shared) -> Quotas {
+        Quotas {
+            state: Arc::clone(&shared.state),
+            documents: Documents::new(&shared.log, &shared.state),
+        }
+    }
+
     /// The quota of a group or namespace, and its present number of configs. May visit every config.
-    pub fn quota(&self, scope: &Scope) -> (Quota, usize) {
+    ///
+    /// # Errors
+    /// The stored quota cannot be read.
+    pub fn get(&self, scope: &Scope) -> Result<(Quota, usize)> {
         let usage = match scope {
             Scope::Namespace(id) => self.state.namespace(id).map_or(0, |summary| summary.config_count),
             Scope::Group(group) => {
@@ -90,41 +111,47 @@ impl Configs {
                 self.state.namespaces().into_iter().map(count).sum()
             }
         };
-        (self.set_quota_of(scope), usage)
+        Ok((self.documents.get::<Quota>(scope)?.unwrap_or_default(), usage))
     }
 
-    fn set_quota_of(&self, scope: &Scope) -> Quota {
-        let set = self.board.value(&scope.name());
-        set.and_then(|text| serde_json::from_str(&text).ok())
-            .unwrap_or_default()
-    }
-
-    /// Changes a quota.
+    /// Changes a quota. One that cannot be read is replaced if all values are given.
     ///
     /// # Errors
-    /// The name is invalid; otherwise as for any write.
-    pub async fn set_quota(&self, scope: &Scope, wanted: QuotaChange, caller: &Caller) -> Result<()> {
+    /// The name is invalid, or there are too many quotas; otherwise as for any write.
+    pub async fn set(&self, caller: &Caller, scope: &Scope, wanted: QuotaChange) -> Result<()> {
         let checked = match scope {
             Scope::Group(group) => validate::group(group),
             Scope::Namespace(id) => validate::namespace_id(id.as_str()),
         };
         checked.map_err(|invalid| Error::Illegal(invalid.to_string()))?;
-        let old = self.set_quota_of(scope);
-        let quota = Quota {
-            quota: wanted.quota.unwrap_or(old.quota),
-            max_size: wanted.max_size.unwrap_or(old.max_size),
-            max_aggr_count: wanted.max_aggr_count.unwrap_or(old.max_aggr_count),
-            max_aggr_size: wanted.max_aggr_size.unwrap_or(old.max_aggr_size),
+        self.documents
+            .update::<Quota>(caller, scope, |seen| self.changed(seen, wanted))
+            .await
+    }
+
+    /// The quota to store; `None` if the default values make it needless.
+    fn changed(&self, seen: &Seen, wanted: QuotaChange) -> Result<Option<Quota>> {
+        let or_old = |given: Option<u32>, old: fn(Quota) -> u32| match given {
+            Some(given) => Ok(given),
+            None => documents::value::<Quota>(seen).map(|stored| old(stored.unwrap_or_default())),
         };
-        let value = serde_json::to_string(&quota).map_err(|error| Error::Internal(error.to_string()))?;
-        let command = Command::Naming(NamingCommand::SwitchPut {
-            name: scope.name().into(),
-            value: value.into(),
-            expected: None,
-        });
-        match self.log.propose(caller, command).await? {
-            Outcome::NamingDone => Ok(()),
-            other => Err(unexpected(other)),
+        let quota = Quota {
+            quota: or_old(wanted.quota, |old| old.quota)?,
+            max_size: or_old(wanted.max_size, |old| old.max_size)?,
+            max_aggr_count: or_old(wanted.max_aggr_count, |old| old.max_aggr_count)?,
+            max_aggr_size: or_old(wanted.max_aggr_size, |old| old.max_aggr_size)?,
+        };
+        if self.state.feature_level() < LEVEL_4 {
+            return Ok(Some(quota));
         }
+        if quota == Quota::default() {
+            return Ok(None);
+        }
+        if !seen.exists() && self.state.documents().names(StoredKind::Quota).count() >= QUOTAS_MAX {
+            return Err(Error::Invalid(format!(
+                "there are {QUOTAS_MAX} quotas already: set one back to the default values"
+            )));
+        }
+        Ok(Some(quota))
     }
 }

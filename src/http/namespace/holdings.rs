@@ -1,0 +1,19 @@
+//! What a namespace has of each kind of stored thing. Commands that copy a namespace name from it what they leave behind.
+
+use crate::http::answer::Answer;
+use crate::http::names;
+use crate::http::routes::{Call, Route, rows};
+use domain::model::NamespaceId;
+use engine::error::Result;
+
+#[rustfmt::skip]
+pub(super) static ROWS: &[Route] = rows! {
+    Get "/v3/console/rnacos/namespaces/holdings" NamespaceRead Log V3 get;
+};
+
+fn get(call: Call<'_>) -> Result<Answer> {
+    let name = names::config(&call.params);
+    name.check_characters()?;
+    let namespace = NamespaceId::from(name.namespace);
+    call.reply_blocking(move |services| services.namespaces.holdings(&namespace))
+}

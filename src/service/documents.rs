@@ -1,0 +1,98 @@
+//! Reads and writes [documents](domain::kinds::document): webhooks, syntax rules and quotas.
+//!
+//! From feature level 4 on, a write succeeds only if the document is still the one that was read. Below it, the last write
+//! wins.
+
+use std::sync::Arc;
+
+use super::caller::Caller;
+use super::log::ReplicatedLog;
+use super::outcome::unexpected;
+use domain::kinds::document::{Document, Seen};
+use domain::state::{Command, LEVEL_4, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
+use engine::error::{Error, Result};
+
+/// Maximum number of attempts of one change. An attempt fails only if that of another writer has succeeded.
+pub(super) const ATTEMPTS_MAX: usize = 100;
+
+/// The documents of the cluster.
+#[derive(Clone, Debug)]
+pub(super) struct Documents {
+    log: ReplicatedLog,
+    state: Arc<Reader>,
+}
+
+impl Documents {
+    pub(super) fn new(log: &ReplicatedLog, state: &Arc<Reader>) -> Documents {
+        Documents {
+            log: log.clone(),
+            state: Arc::clone(state),
+        }
+    }
+
+    /// A document as this node has it.
+    pub(super) fn seen<T: Document>(&self, key: &T::Key) -> Seen {
+        self.state.documents().get::<T>(key)
+    }
+
+    /// The value of a document; `None` if there is none.
+    pub(super) fn get<T: Document>(&self, key: &T::Key) -> Result<Option<T>> {
+        value(&self.seen::<T>(key))
+    }
+
+    /// Replaces a document by what `change` makes of it, or removes it for `None`. If somebody else writes it meanwhile,
+    /// `change` is called again.
+    pub(super) async fn update<T: Document>(
+        &self,
+        caller: &Caller,
+        key: &T::Key,
+        change: impl Fn(&Seen) -> Result<Option<T>>,
+    ) -> Result<()> {
+        for _ in 0..ATTEMPTS_MAX {
+            let seen = self.seen::<T>(key);
+            let wanted = change(&seen)?;
+            if self.replace(caller, &seen, wanted.as_ref()).await? {
+                return Ok(());
+            }
+        }
+        Err(contended())
+    }
+
+    /// Replaces or removes a document. False if it is no longer the one that was seen; nothing was changed then, and this
+    /// node has the newer one.
+    pub(super) async fn replace<T: Document>(
+        &self,
+        caller: &Caller,
+        seen: &Seen,
+        wanted: Option<&T>,
+    ) -> Result<bool> {
+        let value = wanted.map_or(Ok(String::new()), serde_json::to_string);
+        let value = value.map_err(|error| Error::Internal(error.to_string()))?;
+        let name = seen.name();
+        if value.len() > NAMING_SWITCH_BYTES_MAX {
+            return Err(Error::Invalid(format!(
+                "{name} would be longer than {NAMING_SWITCH_BYTES_MAX} bytes"
+            )));
+        }
+        let command = Command::Naming(NamingCommand::SwitchPut {
+            name: name.into(),
+            value: value.into(),
+            expected: (self.state.feature_level() >= LEVEL_4).then(|| seen.md5()),
+        });
+        match self.log.propose(caller, command).await? {
+            Outcome::NamingDone => Ok(true),
+            Outcome::CasMismatch => Ok(false),
+            other => Err(unexpected(other)),
+        }
+    }
+}
+
+/// The value of a document; `None` if there is none.
+pub(super) fn value<T: Document>(seen: &Seen) -> Result<Option<T>> {
+    seen.value().map_err(|error| Error::Internal(error.to_string()))
+}
+
+/// The error after [`ATTEMPTS_MAX`] attempts.
+pub(super) fn contended() -> Error {
+    Error::Overloaded("others keep changing this at the same time: try again".to_owned())
+}

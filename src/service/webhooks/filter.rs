@@ -1,0 +1,177 @@
+//! Which changes a hook is told of.
+
+use serde::{Deserialize, Serialize};
+
+use domain::access::Resource;
+use domain::ai::mcp;
+use domain::config::Pattern;
+use domain::kinds::{Action, StoredKind, Subject, Topic};
+use domain::proposal::Proposed;
+use domain::state::{ReadError, Record};
+
+/// A kind of change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Kind {
+    /// Configs are published and deleted.
+    Config,
+    /// Proposals are opened, approved and published.
+    Proposal,
+    /// Administrators change users, permissions, namespaces, services and switches.
+    Administration,
+    /// Services lose their last instance, and get one again.
+    Service,
+    /// Nodes do not answer, and are back.
+    Node,
+    /// Logins from an address are refused because of many wrong passwords.
+    Login,
+    /// Backups fail, and succeed again.
+    Backup,
+}
+
+/// What a hook is told. Empty texts and lists mean everything; in texts `*` stands for any characters.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Filter {
+    /// Kinds of changes.
+    pub kinds: Vec<Kind>,
+    /// Namespace of whatever belongs to one.
+    pub namespace_id: String,
+    /// Group of configs and services.
+    pub group_name: String,
+    /// Data id of configs, and name of services.
+    pub data_id: String,
+}
+
+impl Filter {
+    /// A row of the audit log as the hook is told of it; `None` if it is not. `proposed` returns the configs of a proposal.
+    pub(super) fn select(
+        &self,
+        mut record: Record,
+        proposed: impl FnOnce(u64) -> Result<Vec<Proposed>, ReadError>,
+    ) -> Result<Option<Record>, ReadError> {
+        let Some(action) = Action::from_name(&record.action) else {
+            // Nothing shows which namespace the row is about.
+            let is_told = self.has_kind(Kind::Administration) && self.namespace_id.is_empty();
+            return Ok(is_told.then_some(record));
+        };
+        let subject = Subject::of(action, &record.target);
+        let kind = match subject.kind.topic() {
+            Some(Topic::Config) => Kind::Config,
+            Some(Topic::Proposal) => Kind::Proposal,
+            Some(Topic::Administration) | None => Kind::Administration,
+        };
+        if !self.has_kind(kind) {
+            return Ok(None);
+        }
+        if self.covers(subject) {
+            return Ok(Some(record));
+        }
+        // The row of a proposal names only its first config. The hook gets the first one that it may hear of.
+        let Some((id, rest)) = proposal_in(&record.target).filter(|_| kind == Kind::Proposal) else {
+            return Ok(None);
+        };
+        let configs = proposed(id)?;
+        let mut names = configs
+            .iter()
+            .map(|config| Resource::config(&config.key()).text());
+        let Some(name) = names.find(|name| self.covers_resource(StoredKind::Proposal, name)) else {
+            return Ok(None);
+        };
+        record.target = format!("{name} proposal {id}{rest}");
+        Ok(Some(record))
+    }
+
+    pub(super) fn has_kind(&self, kind: Kind) -> bool {
+        self.kinds.is_empty() || self.kinds.contains(&kind)
+    }
+
+    /// Whether the patterns match a text of the form `namespace:group:type/name`.
+    pub(super) fn covers_resource(&self, kind: StoredKind, text: &str) -> bool {
+        Subject::of_resource(kind, text).is_some_and(|subject| self.covers(subject))
+    }
+
+    /// Whether the patterns match as much as a subject has of namespace, group and name.
+    fn covers(&self, subject: Subject<'_>) -> bool {
+        let matches = |pattern: &str, text: &str| Pattern::blur(pattern).matches(text);
+        let has_namespace = subject.namespace.is_none_or(|namespace| {
+            // That of a permission is a pattern itself.
+            matches(&self.namespace_id, namespace) || matches(namespace, &self.namespace_id)
+        });
+        let has_item = subject.item.is_none_or(|(group, name)| {
+            // These configs describe tools with their credentials. No hook is told of them.
+            group != mcp::TOOLS && matches(&self.group_name, group) && matches(&self.data_id, name)
+        });
+        has_namespace && has_item
+    }
+}
+
+/// Number of the proposal that the target of an audit row names after the first config, and the text behind the number.
+pub(super) fn proposal_in(target: &str) -> Option<(u64, &str)> {
+    let (_, behind) = target.rsplit_once(" proposal ")?;
+    let (number, rest) = behind.split_at(behind.find(' ').unwrap_or(behind.len()));
+    Some((number.parse().ok()?, rest))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The target that a hook for the namespace `dev` gets. Every proposal has a config in `prod` and one in `dev`.
+    fn told(action: Action, target: &str) -> Option<String> {
+        let filter = Filter {
+            namespace_id: "dev".to_owned(),
+            ..Filter::default()
+        };
+        let record = Record {
+            action: action.name().to_owned(),
+            target: target.to_owned(),
+            ..Record::default()
+        };
+        let config = |namespace: &str| Proposed {
+            namespace_id: namespace.to_owned(),
+            group_name: "g".to_owned(),
+            data_id: "a".to_owned(),
+            ..Proposed::default()
+        };
+        let proposed = |id| {
+            Ok(if id == 7 {
+                vec![config("prod"), config("dev")]
+            } else {
+                Vec::new()
+            })
+        };
+        filter
+            .select(record, proposed)
+            .expect("reads")
+            .map(|record| record.target)
+    }
+
+    #[test]
+    fn a_hook_for_a_namespace_hears_of_no_other() {
+        for (action, target) in [
+            (Action::ConfigRemove, "NS:g:config/a variant beta"),
+            (Action::ServiceCreate, "NS:g:naming/vault"),
+            (Action::ClusterUpdate, "NS:g:naming/vault cluster c"),
+            (
+                Action::InstanceUpdate,
+                "NS:g:naming/vault 10.9.8.7:1:DEFAULT (taken out)",
+            ),
+            (Action::PromptChange, "NS:*:ai/greeting"),
+            (Action::NamespaceUpdate, "NS"),
+            (Action::ApprovalsSet, "NS"),
+            (Action::ProposalOpen, "NS proposal 8"),
+            (Action::SwitchSet, "syntax:NS={}"),
+            (Action::SwitchSet, "quota:namespace:NS={}"),
+            (Action::PermissionGrant, "team NS:*:* rw"),
+        ] {
+            let own = target.replace("NS", "dev");
+            assert_eq!(told(action, &own), Some(own.clone()));
+            assert_eq!(told(action, &target.replace("NS", "prod")), None, "{target}");
+        }
+        assert!(told(Action::PermissionGrant, "team *:*:* r").is_some());
+        assert!(told(Action::UserCreate, "ann").is_some());
+        let shared = told(Action::ProposalOpen, "prod:g:config/a proposal 7 and 1 more");
+        assert_eq!(shared.as_deref(), Some("dev:g:config/a proposal 7 and 1 more"));
+    }
+}

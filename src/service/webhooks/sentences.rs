@@ -1,0 +1,313 @@
+//! Changes and troubles as sentences, for chats.
+
+use serde::{Deserialize, Serialize};
+
+use super::filter::{Kind, proposal_in};
+use super::troubles::{Trouble, TroubleNotice};
+use domain::kinds::{Action, StoredKind, Subject};
+
+/// Language of the messages for a chat.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Language {
+    /// English.
+    #[default]
+    #[serde(rename = "en")]
+    English,
+    /// Simplified Chinese.
+    #[serde(rename = "zh")]
+    Chinese,
+}
+
+/// A text in English and in Chinese. `{0}`, `{1}` and `{2}` stand for values.
+pub(super) type Wording = [&'static str; 2];
+
+/// Words that the audit log adds behind a name, and their Chinese.
+const NOTES: [Wording; 11] = [
+    ["variant ", "灰度版本 "],
+    ["cluster ", "集群 "],
+    ["taken out until ", "已下线，直到 "],
+    ["taken out", "已下线"],
+    ["put back", "已恢复上线"],
+    ["weight ", "权重 "],
+    ["metadata", "元数据"],
+    ["the first administrator", "首个管理员"],
+    ["logins stay valid", "已有登录仍然有效"],
+    [" and ", " 及另外 "],
+    [" more", " 个"],
+];
+
+impl Language {
+    /// The language with this name: `en` or `zh`.
+    pub fn from_name(name: &str) -> Option<Language> {
+        serde_json::from_value(name.into()).ok()
+    }
+
+    pub(super) fn is_default(&self) -> bool {
+        *self == Language::English
+    }
+
+    /// A wording in this language, with its values. Braces in the values stay as they are.
+    pub(super) fn say(self, [english, chinese]: Wording, values: &[&str]) -> String {
+        let wording = if self == Language::Chinese {
+            chinese
+        } else {
+            english
+        };
+        let mut pieces = wording.split('{');
+        let mut text = pieces.next().unwrap_or_default().to_owned();
+        for (position, rest) in pieces.filter_map(|piece| piece.split_once('}')) {
+            let value = position
+                .parse()
+                .ok()
+                .and_then(|position: usize| values.get(position));
+            text.extend([value.copied().unwrap_or_default(), rest]);
+        }
+        text
+    }
+
+    /// The sentence for a row of the audit log.
+    pub(super) fn change(self, who: &str, action: &str, target: &str, reason: &str) -> String {
+        let deed = match Action::from_name(action) {
+            Some(action) => {
+                let subject = Subject::of(action, target);
+                let [first, second] = self.values(subject, action, target);
+                self.say(wording(action, subject.kind, target), &[&first, &second])
+            }
+            None => self.say(["did {0} to {1}", "对 {1} 执行了 {0}"], &[action, target]),
+        };
+        let who = self.say(
+            if who.is_empty() {
+                ["The server", "服务器"]
+            } else {
+                ["{0}", "{0}"]
+            },
+            &[who],
+        );
+        match reason {
+            "" => self.say(["{0} {1}.", "{0} {1}。"], &[&who, &deed]),
+            _ => self.say(
+                ["{0} {1}. Reason: {2}", "{0} {1}。原因：{2}"],
+                &[&who, &deed, reason],
+            ),
+        }
+    }
+
+    /// The sentence for a trouble.
+    pub(super) fn trouble(self, notice: &TroubleNotice) -> String {
+        let Trouble { kind, target, reason } = &notice.trouble;
+        let wording = match (kind, notice.is_over) {
+            (Kind::Service, false) => [
+                "The service {0} has no instances any more.",
+                "服务 {0} 已没有任何实例。",
+            ],
+            (Kind::Service, true) => ["The service {0} has instances again.", "服务 {0} 又有实例了。"],
+            (Kind::Node, false) => ["Node {0} does not answer.", "节点 {0} 没有响应。"],
+            (Kind::Node, true) => ["Node {0} is back.", "节点 {0} 已恢复。"],
+            (Kind::Login, _) => [
+                "Logins from {0} are refused: too many wrong passwords.",
+                "来自 {0} 的登录被拒绝：密码错误次数过多。",
+            ],
+            (Kind::Backup, false) => ["The backup of node {0} has failed: {1}", "节点 {0} 备份失败：{1}"],
+            (Kind::Backup, true) => [
+                "The backup of node {0} succeeds again.",
+                "节点 {0} 的备份已恢复正常。",
+            ],
+            (Kind::Config | Kind::Proposal | Kind::Administration, _) => ["{0}", "{0}"],
+        };
+        let service = (*kind == Kind::Service).then(|| self.resource(target)).flatten();
+        self.say(wording, &[service.as_deref().unwrap_or(target), reason])
+    }
+
+    /// The values for the wording of a row.
+    fn values(self, subject: Subject<'_>, action: Action, target: &str) -> [String; 2] {
+        let pair =
+            |pair: Option<(&str, &str)>| <[&str; 2]>::from(pair.unwrap_or((target, ""))).map(str::to_owned);
+        let only = |value: String| [value, String::new()];
+        let namespace = subject.namespace.unwrap_or_default();
+        match subject.kind {
+            StoredKind::Proposal => {
+                let (id, more) = proposal_in(target).unwrap_or_default();
+                let (first, _) = target.rsplit_once(" proposal ").unwrap_or_default();
+                let rules = || self.say(["the approval rules of {0}", "{0} 的审批规则"], &[namespace]);
+                [
+                    id.to_string(),
+                    self.resource(first).unwrap_or_else(rules) + &self.notes(more),
+                ]
+            }
+            StoredKind::Namespace | StoredKind::ApprovalRule | StoredKind::SyntaxRule => {
+                only(namespace.to_owned())
+            }
+            StoredKind::Quota => pair(
+                target
+                    .split_once('=')
+                    .and_then(|(name, _)| name.splitn(3, ':').nth(2))
+                    .zip(Some("")),
+            ),
+            StoredKind::Switch => pair(target.split_once('=')),
+            StoredKind::Role if action == Action::RoleDelete => only(target.to_owned()),
+            StoredKind::Role | StoredKind::Permission | StoredKind::Token => pair(target.split_once(' ')),
+            StoredKind::User => {
+                let (user, notes) = target.split_at(target.find(" (").unwrap_or(target.len()));
+                only(user.to_owned() + &self.notes(notes))
+            }
+            _ if subject.namespace.is_some() => {
+                only(self.resource(target).unwrap_or_else(|| target.to_owned()))
+            }
+            _ => only(target.to_owned()),
+        }
+    }
+
+    /// A text that begins with `namespace:group:type/name`, as people say it.
+    fn resource(self, text: &str) -> Option<String> {
+        let subject = Subject::of_resource(StoredKind::Config, text)?;
+        let (_, behind) = text.split_once('/')?;
+        let (name, notes) = behind.split_at(behind.find(' ').unwrap_or(behind.len()));
+        let named = match subject.item {
+            Some((group, _)) => self.say(
+                ["{0} ({1} / {2})", "{0}（{1} / {2}）"],
+                &[name, subject.namespace?, group],
+            ),
+            None => self.say(["{0} ({1})", "{0}（{1}）"], &[name, subject.namespace?]),
+        };
+        Some(match notes.trim_start() {
+            "" => named,
+            notes => self.say(["{0}, {1}", "{0}，{1}"], &[&named, &self.notes(notes)]),
+        })
+    }
+
+    fn notes(self, notes: &str) -> String {
+        let translate = |text: String, wording: &Wording| text.replace(wording[0], &self.say(*wording, &[]));
+        NOTES.iter().fold(notes.to_owned(), translate)
+    }
+}
+
+/// What somebody has done. [`Language::values`] makes the values.
+#[rustfmt::skip]
+fn wording(action: Action, kind: StoredKind, target: &str) -> Wording {
+    use Action as A;
+    match action {
+        A::ConfigPublish => ["published the config {0}", "发布了配置 {0}"],
+        A::ConfigRemove => ["deleted the config {0}", "删除了配置 {0}"],
+        A::NamespaceCreate => ["created the namespace {0}", "创建了命名空间 {0}"],
+        A::NamespaceUpdate => ["changed the namespace {0}", "修改了命名空间 {0}"],
+        A::NamespaceDelete => ["deleted the namespace {0}", "删除了命名空间 {0}"],
+        A::ServiceCreate => ["created the service {0}", "创建了服务 {0}"],
+        A::ServiceUpdate => ["changed the service {0}", "修改了服务 {0}"],
+        A::ServiceDelete => ["deleted the service {0}", "删除了服务 {0}"],
+        A::ClusterUpdate => ["changed a cluster of the service {0}", "修改了服务的集群：{0}"],
+        A::InstanceUpdate => ["changed an instance of the service {0}", "修改了服务的实例：{0}"],
+        A::PromptChange => ["changed the prompt {0}", "修改了提示词 {0}"],
+        A::PromptDelete => ["deleted the prompt {0}", "删除了提示词 {0}"],
+        A::SkillChange => ["changed the skill {0}", "修改了技能 {0}"],
+        A::SkillDelete => ["deleted the skill {0}", "删除了技能 {0}"],
+        A::ProposalOpen => ["opened proposal {0} for {1}", "发起了提案 {0}，涉及 {1}"],
+        A::ProposalChange => ["changed proposal {0} for {1}", "修改了提案 {0}，涉及 {1}"],
+        A::ProposalSchedule => ["changed the time of proposal {0} for {1}", "修改了提案 {0} 的发布时间，涉及 {1}"],
+        A::ProposalApprove => ["approved proposal {0} for {1}", "批准了提案 {0}，涉及 {1}"],
+        A::ProposalReject => ["rejected proposal {0} for {1}", "拒绝了提案 {0}，涉及 {1}"],
+        A::ProposalWithdraw => ["withdrew proposal {0} for {1}", "撤回了提案 {0}，涉及 {1}"],
+        A::ProposalPublish => ["published proposal {0} for {1}", "发布了提案 {0}，涉及 {1}"],
+        A::ProposalFail => ["could not publish proposal {0} for {1} at its time", "未能按时发布提案 {0}，涉及 {1}"],
+        A::ApprovalsSet => ["changed the approval rules of {0}", "修改了 {0} 的审批规则"],
+        A::SwitchSet if kind == StoredKind::SyntaxRule => ["changed the syntax check of {0}", "修改了 {0} 的语法检查"],
+        A::SwitchSet if kind == StoredKind::Quota => ["changed the quota of {0}", "修改了 {0} 的配额"],
+        A::SwitchSet => ["set the switch {0} to {1}", "将开关 {0} 设为 {1}"],
+        A::WebhookSet => ["saved the webhook {0}", "保存了 Webhook {0}"],
+        A::WebhookRemove => ["deleted the webhook {0}", "删除了 Webhook {0}"],
+        A::UserCreate => ["created the user {0}", "创建了用户 {0}"],
+        A::UserPassword => ["changed the password of {0}", "修改了 {0} 的密码"],
+        A::UserDelete => ["deleted the user {0}", "删除了用户 {0}"],
+        A::UserLogin => ["logged in with an account of the company as {0}", "使用公司账号登录为 {0}"],
+        A::UserLink => ["linked an account of the company to {0}", "为 {0} 关联了公司账号"],
+        A::UserLock => ["locked the user {0}", "锁定了用户 {0}"],
+        A::UserUnlock => ["unlocked the user {0}", "解锁了用户 {0}"],
+        A::RoleBind => ["gave {1} the role {0}", "为 {1} 分配了角色 {0}"],
+        A::RoleUnbind => ["took the role {0} from {1}", "收回了 {1} 的角色 {0}"],
+        A::RoleDelete => ["deleted the role {0}", "删除了角色 {0}"],
+        A::PermissionGrant => ["gave the role {0} the permission {1}", "为角色 {0} 添加了权限 {1}"],
+        A::PermissionRevoke => ["took the permission {1} from the role {0}", "收回了角色 {0} 的权限 {1}"],
+        A::TokenCreate => ["created the API token {0} with the role {1}", "创建了 API 令牌 {0}，角色为 {1}"],
+        A::TokenRevoke => ["revoked the API token {0}", "吊销了 API 令牌 {0}"],
+        A::LoginsRequire if target == "true" => ["made logins required for applications", "要求应用必须登录"],
+        A::LoginsRequire => ["made logins optional for applications", "不再要求应用登录"],
+        A::FollowBegin => ["began to follow {0}", "开始跟随 {0}"],
+        A::FollowPause => ["paused following {0}", "暂停了跟随 {0}"],
+        A::FollowResume => ["resumed following {0}", "恢复了跟随 {0}"],
+        A::FollowConfirm => ["confirmed the removals that come from {0}", "确认了来自 {0} 的删除"],
+        A::FollowFinish => ["finished following {0}", "结束了跟随 {0}"],
+        A::AuditLost => ["lost a row of the audit log", "丢失了一条审计记录"],
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changes_are_sentences_in_both_languages() {
+        for (action, target, english, chinese) in [
+            (
+                "config.publish",
+                "prod:g:config/{1}.yaml",
+                "ann published the config {1}.yaml (prod / g).",
+                "ann 发布了配置 {1}.yaml（prod / g）。",
+            ),
+            (
+                "config.remove",
+                "prod:g:config/a variant beta",
+                "ann deleted the config a (prod / g), variant beta.",
+                "ann 删除了配置 a（prod / g），灰度版本 beta。",
+            ),
+            (
+                "proposal.approve",
+                "prod:g:config/a proposal 7 and 2 more",
+                "ann approved proposal 7 for a (prod / g) and 2 more.",
+                "ann 批准了提案 7，涉及 a（prod / g） 及另外 2 个。",
+            ),
+            (
+                "proposal.open",
+                "prod proposal 8",
+                "ann opened proposal 8 for the approval rules of prod.",
+                "ann 发起了提案 8，涉及 prod 的审批规则。",
+            ),
+            (
+                "skill.delete",
+                "dev:*:ai/pdf",
+                "ann deleted the skill pdf (dev).",
+                "ann 删除了技能 pdf（dev）。",
+            ),
+            (
+                "role.bind",
+                "team bob",
+                "ann gave bob the role team.",
+                "ann 为 bob 分配了角色 team。",
+            ),
+            (
+                "switch.set",
+                "syntax:dev={}",
+                "ann changed the syntax check of dev.",
+                "ann 修改了 dev 的语法检查。",
+            ),
+            (
+                "switch.set",
+                "quota:group:g={}",
+                "ann changed the quota of g.",
+                "ann 修改了 g 的配额。",
+            ),
+        ] {
+            assert_eq!(Language::English.change("ann", action, target, ""), english);
+            assert_eq!(Language::Chinese.change("ann", action, target, ""), chinese);
+        }
+    }
+
+    #[test]
+    fn both_languages_use_the_same_values() {
+        for &action in Action::ALL {
+            let [english, chinese] = wording(action, StoredKind::Switch, "");
+            for value in ["{0}", "{1}"] {
+                assert_eq!(english.contains(value), chinese.contains(value), "{action:?}");
+            }
+            assert!(english.is_ascii() && !chinese.is_ascii(), "{action:?}");
+        }
+    }
+}
