@@ -91,12 +91,13 @@ pub(super) async fn admit<R: Guarded>(call: &Call, request: &R) -> Result<(), Fa
         (who, permitted) = check().await;
     }
     if let Err(denied) = permitted {
-        let refusable = refusable(call, who.or_claimed(credentials.login));
+        let (user, reason) = access.explain(&who, &credentials, denied);
+        let refusable = refusable(call, &user);
         if !is_observed {
-            access.observed.note_refused(&refusable, denied);
+            access.observed.note_refused(&refusable, reason);
             return Err(refused(denied));
         }
-        access.observed.note_served(&refusable, denied);
+        access.observed.note_served(&refusable, reason);
     }
     call.is_by(who);
     Ok(())

@@ -186,13 +186,14 @@ pub(super) async fn admit(
     let Err(denied) = checked else {
         return Ok(who);
     };
-    let refusable = refusable(route, request, who.or_claimed(credentials.login));
+    let (user, reason) = access.explain(&who, &credentials, denied);
+    let refusable = refusable(route, request, &user);
     if is_observed {
-        access.observed.note_served(&refusable, denied);
+        access.observed.note_served(&refusable, reason);
         return Ok(who);
     }
     if area == Area::Applications {
-        access.observed.note_refused(&refusable, denied);
+        access.observed.note_refused(&refusable, reason);
     }
     Err(Box::new(refusal(route, request.uri.path(), denied)))
 }

@@ -9,7 +9,8 @@ use std::sync::{Mutex, PoisonError};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Access, Denied, Identity};
+use super::{Access, Credentials, Denied, Identity};
+use domain::access::TokenError;
 use engine::clock;
 use engine::cluster::Failures;
 use engine::settings::Guarded;
@@ -175,6 +176,9 @@ impl Observed {
         if let Some(seen) = rows.get_mut(&key) {
             seen.count += more;
             seen.last_ms = now_ms;
+            if answered == Answered::Refused {
+                seen.reason = denied.to_string();
+            }
             return;
         }
         if rows.len() >= ROWS_MAX {
@@ -232,14 +236,32 @@ impl Access {
     pub fn observes(&self) -> bool {
         self.applications() == Guarded::FromFirstAdministrator && self.state.access().has_begun()
     }
-}
 
-impl Identity {
-    /// The name to record: that of the verified user, or else the one that the client claims.
-    pub(crate) fn or_claimed<'a>(&'a self, claimed: Option<(&'a str, &'a str)>) -> &'a str {
-        match (self, claimed) {
-            (Identity::Nobody, Some((user, _))) => user,
-            _ => self.name(),
+    /// The user and the reason to record for a refused request. The user is the verified one, the one whom a token was issued
+    /// to, or else the one that the client claims. A locked user is told that the token has expired, so that SDKs log in
+    /// again; operators get the true reason.
+    pub(crate) fn explain(
+        &self,
+        who: &Identity,
+        credentials: &Credentials<'_>,
+        denied: Denied,
+    ) -> (String, Denied) {
+        let has_ended = matches!(denied, Denied::NoUser | Denied::Token(TokenError::Expired));
+        // Read as at the time 0, so that only the signature counts.
+        let claims = credentials
+            .token
+            .filter(|_| has_ended)
+            .and_then(|token| self.keys()?.read(token, 0).ok());
+        match (who, claims, credentials.login) {
+            (Identity::Nobody, Some(claims), _) => {
+                let directory = self.directory();
+                let is_locked = directory
+                    .user(&claims.user)
+                    .is_some_and(|user| user.locked && user.created == claims.created);
+                (claims.user, if is_locked { Denied::Locked } else { denied })
+            }
+            (Identity::Nobody, None, Some((user, _))) => (user.to_owned(), denied),
+            _ => (who.name().to_owned(), denied),
         }
     }
 }

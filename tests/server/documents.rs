@@ -1,0 +1,158 @@
+//! Webhooks, syntax rules and quotas: changes at the same time, and stored values that cannot be read.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use domain::state::{Command, NamingCommand, Outcome};
+use engine::settings::Settings;
+use rnacos::server::Server;
+use serde_json::Value;
+use support::door::{Answer, Door};
+use tokio::task::JoinSet;
+
+const OPEN: (&str, &str) = ("RNACOS_ENABLE_CONSOLE_AUTH", "false");
+const HOOKS: &str = "/nacos/v3/console/rnacos/webhooks";
+/// It is off, so nothing is sent.
+const HOOK: &str = "url=http://receiver.invalid/&on=false";
+const QUOTA: &str = "/nacos/v3/admin/cs/capacity?namespaceId=public";
+
+async fn send(door: &Door, method: &str, target: &str) -> Answer {
+    door.raw(format!(
+        "{method} {target} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
+    ))
+    .await
+}
+
+fn data(answer: Answer) -> Value {
+    assert_eq!(answer.status, 200, "{}", answer.body);
+    serde_json::from_str::<Value>(&answer.body).expect("JSON")["data"].take()
+}
+
+/// Sends all requests at the same time.
+async fn at_once(door: &Arc<Door>, method: &'static str, targets: Vec<String>) -> Vec<Value> {
+    let mut requests = JoinSet::new();
+    for target in targets {
+        let door = Arc::clone(door);
+        requests.spawn(async move { data(send(&door, method, &target).await) });
+    }
+    requests.join_all().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn changes_at_the_same_time_are_all_kept() {
+    let door = Arc::new(Door::open(&[OPEN]).await);
+    let added = at_once(&door, "POST", vec![format!("{HOOKS}?{HOOK}"); 20]).await;
+    let numbers: BTreeSet<_> = added.iter().map(|hook| hook["number"].as_u64()).collect();
+    assert_eq!(numbers.len(), 20, "{added:?}");
+
+    let changes = ["name=chat", "form=slack", "language=zh"];
+    at_once(
+        &door,
+        "PUT",
+        changes.map(|change| format!("{HOOKS}?number=1&{change}")).into(),
+    )
+    .await;
+    let hooks = data(door.get(HOOKS).await);
+    assert_eq!(
+        ["name", "form", "language"].map(|field| &hooks[0][field]),
+        ["chat", "slack", "zh"]
+    );
+
+    let fields = ["quota", "maxSize", "maxAggrCount", "maxAggrSize"];
+    at_once(
+        &door,
+        "POST",
+        fields.map(|field| format!("{QUOTA}&{field}=7")).into(),
+    )
+    .await;
+    let quota = data(door.get(QUOTA).await);
+    assert_eq!(fields.map(|field| quota[field].as_u64()), [Some(7); 4]);
+    Arc::into_inner(door)
+        .expect("all requests have ended")
+        .close()
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn at_level_3_hooks_work_in_english() {
+    let door = Door::open(&[OPEN, ("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
+    let chinese = send(&door, "POST", &format!("{HOOKS}?{HOOK}&language=zh")).await;
+    assert!(chinese.body.contains("need feature level 4"), "{chinese:?}");
+    data(send(&door, "POST", &format!("{HOOKS}?{HOOK}&language=en")).await);
+    assert_eq!(data(door.get(HOOKS).await)[0]["language"], "en");
+    data(send(&door, "DELETE", &format!("{HOOKS}?number=1")).await);
+    assert_eq!(data(door.get(HOOKS).await), Value::Array(Vec::new()));
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_value_that_cannot_be_read_is_an_error_until_it_is_replaced() {
+    let folder = Arc::new(tempfile::tempdir().expect("a folder"));
+    let dir = folder.path().display().to_string();
+    let settings = [
+        OPEN,
+        ("RNACOS_DATA_DIR", &dir),
+        ("RNACOS_SDK_HOST", "127.0.0.1"),
+        ("RNACOS_HTTP_PORT", "0"),
+    ];
+    let server = Server::start(Settings::with(&settings).expect("settings"))
+        .await
+        .expect("a server");
+    let log = server.consensus().clone();
+    let door = Door::of(server, folder);
+    door.until_at_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
+        .await;
+    for name in ["syntax:public", "quota:namespace:public", "webhook:1"] {
+        let damage = Command::Naming(NamingCommand::SwitchPut {
+            name: name.into(),
+            value: "\"hunter2\"".into(),
+            expected: None,
+        });
+        let deadline = engine::clock::now() + Duration::from_secs(60);
+        assert_eq!(
+            log.propose(damage, deadline).await.expect("written"),
+            Outcome::NamingDone
+        );
+    }
+    let (syntax, publish) = (
+        "/nacos/v3/console/rnacos/syntax",
+        "/nacos/v3/admin/cs/config?groupName=g&dataId=a.json&content=1",
+    );
+    for (method, target) in [
+        ("GET", syntax),
+        ("POST", publish),
+        ("GET", QUOTA),
+        ("POST", &format!("{QUOTA}&quota=7")),
+        ("GET", HOOKS),
+    ] {
+        let answer = send(&door, method, target).await;
+        assert!(
+            answer.body.contains("cannot be read") && !answer.body.contains("hunter2"),
+            "{target}: {answer:?}"
+        );
+    }
+    assert!(
+        door.get("/metrics")
+            .await
+            .body
+            .contains("rnacos_webhooks_stopped 1")
+    );
+    let added = data(send(&door, "POST", &format!("{HOOKS}?{HOOK}")).await);
+    assert_eq!(added["number"], 2, "the damaged hook keeps its number");
+
+    data(send(&door, "PUT", &format!("{syntax}?mode=warn")).await);
+    data(send(&door, "POST", publish).await);
+    data(
+        send(
+            &door,
+            "POST",
+            &format!("{QUOTA}&quota=1&maxSize=1&maxAggrCount=1&maxAggrSize=1"),
+        )
+        .await,
+    );
+    assert_eq!(data(door.get(QUOTA).await)["quota"], 1);
+    data(send(&door, "DELETE", &format!("{HOOKS}?number=1")).await);
+    assert_eq!(data(door.get(HOOKS).await)[0]["number"], 2);
+    door.close().await;
+}
