@@ -23,7 +23,6 @@ use super::dispatch::{Call, Failure};
 use crate::service::access::bugs;
 use crate::service::access::observed::Refusable;
 use crate::service::access::{Access, Area, Credentials, Denied, Identity, Needs};
-use crate::service::ai;
 use crate::service::config::Name;
 use crate::service::naming::ServiceName;
 use domain::access::{Action, Kind, Resource};
@@ -101,27 +100,6 @@ pub(super) async fn admit<R: Guarded>(call: &Call, request: &R) -> Result<(), Fa
     }
     call.is_by(who);
     Ok(())
-}
-
-impl ai::Permissions for Call {
-    /// For resources that only the handler knows, after [`admit`] has identified the user.
-    fn permit(&self, resource: &Resource<'_>, action: Action) -> engine::error::Result<()> {
-        let Some(access) = self.gateway.access() else {
-            return Ok(());
-        };
-        let who = self.who.get().unwrap_or(&Identity::Nobody);
-        let Err(denied) = access.permit(who, &Needs::Resource(*resource, action)) else {
-            return Ok(());
-        };
-        if access.guards(Area::Applications) {
-            return Err(denied.into());
-        }
-        // `admit` has recorded clients without a login.
-        if access.observes() && *who != Identity::Nobody {
-            access.observed.note_served(&refusable(self, who.name()), denied);
-        }
-        Ok(())
-    }
 }
 
 /// Identifies the user, and remembers the login for the connection.
@@ -247,7 +225,7 @@ fn name_in(json: &Json<'_>) -> String {
 fn registered(namespace: &str, name: &str, action: Action, check: &mut Check<'_>) -> Result<(), Denied> {
     let namespace = NamespaceId::new(namespace.trim());
     let name = Some(name).filter(|name| !name.trim().is_empty());
-    check(Needs::Resource(ai::resource(&namespace, name), action))
+    check(Needs::Resource(Resource::ai(&namespace, name), action))
 }
 
 /// Checks a pattern of a fuzzy watch, `namespace>>group>>name`. The client is only told of the matches that it may read,

@@ -1,6 +1,6 @@
 //! The AI registry over HTTP: MCP servers, agents, prompts and skills.
 //!
-//! Each handler checks the permission for what it uses: only there is the name known. Below `/v0.1` and `/registry` are
+//! The service layer checks the permissions. Below `/v0.1` and `/registry` are
 //! protocols of others ([`registry`]).
 
 mod a2a;

@@ -158,7 +158,7 @@ pub(super) async fn admit(
     let basic = basic(request);
     let credentials = credentials(services, request, params, basic.as_ref());
     let from = address(request);
-    if route.access == Access::Shown && services.ai.is_public {
+    if route.access == Access::Shown && services.ai.store.is_public {
         // Whoever shows a valid login sees more than strangers.
         return Ok(access
             .identify(&credentials, from)

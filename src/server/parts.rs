@@ -12,7 +12,7 @@ use super::ports::Ports;
 use super::{Tuning, access, backups, free_room, local_commands, repair};
 use crate::service::access::Access;
 use crate::service::access::company::CompanyLogins;
-use crate::service::ai::AiRegistry;
+use crate::service::ai::{self, AiRegistry};
 use crate::service::backup::Backups;
 use crate::service::clients::Clients;
 use crate::service::cluster::Cluster;
@@ -64,21 +64,16 @@ pub(super) fn services(from: &Foundation<'_>, company: CompanyLogins) -> Arc<Ser
     let clients = Arc::new(Clients::new(&shared));
     let registry = registry(from, &shared);
     let configs = Arc::new(configs(from, &shared));
+    let ai = ai_registry(from, &shared, &access, &configs, &registry);
     let importer = Arc::new(Importer {
         access: Arc::clone(&access),
         configs: Arc::clone(&configs),
         namespaces: Namespaces::new(&shared),
         registry: Arc::clone(&registry),
+        resources: Arc::clone(&ai.resources),
     });
     Arc::new(Services {
-        ai: AiRegistry::new(
-            &shared,
-            &configs,
-            &registry,
-            Arc::clone(&observers.mcp_servers),
-            Arc::clone(&observers.resources),
-            settings.access.ai_is_public,
-        ),
+        ai,
         cluster: Arc::new(Cluster::new(
             &shared,
             Arc::clone(&clients),
@@ -196,6 +191,33 @@ fn subscribers(from: &Foundation<'_>, shared: &Shared, registry: &Arc<ServiceReg
     ))
 }
 
+fn ai_registry(
+    from: &Foundation<'_>,
+    shared: &Shared,
+    access: &Arc<Access>,
+    configs: &Arc<Configs>,
+    registry: &Arc<ServiceRegistry>,
+) -> AiRegistry {
+    let store = ai::Store {
+        configs: Arc::clone(configs),
+        registry: Arc::clone(registry),
+        releases: Arc::new(ai::release::Releases {
+            access: Arc::clone(access),
+            configs: Arc::clone(configs),
+            log: shared.log.clone(),
+        }),
+        log: shared.log.clone(),
+        is_public: from.settings.access.ai_is_public,
+    };
+    let observers = from.observers;
+    AiRegistry::new(
+        shared,
+        store,
+        Arc::clone(&observers.mcp_servers),
+        Arc::clone(&observers.resources),
+    )
+}
+
 /// Starts the tasks of the services. They end when clients must leave. `committed` is the index that this node knew to be
 /// committed at its start. The result becomes true when this node must repair itself.
 pub(super) async fn start(
@@ -222,7 +244,9 @@ pub(super) async fn start(
         configs: Arc::clone(&services.configs),
         namespaces: services.namespaces.clone(),
         registry: Arc::clone(&services.naming.registry),
+        resources: Arc::clone(&services.ai.resources),
     })));
+    stopping.spawn_while_running(Arc::clone(&services.ai.mcp).keep_services());
     stopping.spawn_while_running(proposals::publish_due(Arc::clone(&services.proposals)));
     start_webhooks(services, from);
     stopping.spawn_while_running(access::prepare(

@@ -19,6 +19,7 @@ mod overrides;
 mod persistent;
 mod relisting;
 mod report;
+mod resources;
 mod services;
 mod site;
 mod source;

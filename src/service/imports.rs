@@ -4,6 +4,7 @@
 mod accounts;
 mod configs;
 mod job;
+mod resources;
 mod services;
 mod source;
 
@@ -17,6 +18,7 @@ pub use migration::report::{Imported, Outcome};
 pub use self::job::{JobStatus, Jobs};
 pub use self::source::Source;
 use super::access::{Access, Identity};
+use super::ai::resources::Resources;
 use super::caller::Caller;
 use super::config::Configs;
 use super::namespace::Namespaces;
@@ -96,6 +98,8 @@ pub struct Importer {
     pub namespaces: Namespaces,
     /// For services and persistent instances.
     pub registry: Arc<ServiceRegistry>,
+    /// For prompts and skills.
+    pub resources: Arc<Resources>,
 }
 
 impl Importer {
@@ -145,6 +149,7 @@ impl Importer {
             Item::Permission(it) => self.access.import_permission(&it, options).await,
             Item::Service(it) => self.registry.import_service(it, options).await,
             Item::Instance(it) => self.registry.import_instance(it, options).await,
+            Item::Resource(it) => Box::pin(self.import_resource(*it, options)).await,
         };
         match done {
             Err(error) if is_about_this_moment(&error) => Err(error),

@@ -1,5 +1,6 @@
 //! Commands for configs and backups, run against real servers.
 
+mod ai;
 mod copies;
 #[cfg(feature = "mysql")]
 mod database;

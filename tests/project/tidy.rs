@@ -46,8 +46,8 @@ const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
     ("identity", &["client", "settings", "access", "clock", "error"]),
-    ("migration", &["kinds", "client", "archive", "model"]),
-    ("client", &["model", "clock", "error"]),
+    ("migration", &["ai", "kinds", "client", "archive", "model"]),
+    ("client", &["ai", "model", "clock", "error"]),
     ("backup", &["clock", "state", "config", "access"]),
     ("local_command", &[]),
     (
@@ -255,9 +255,9 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("service::proposals", &["access"]),
     (
         "service::imports",
-        &["access", "config", "follow", "namespace", "naming"],
+        &["access", "ai", "config", "follow", "namespace", "naming"],
     ),
-    ("service::follow", &["config", "namespace", "naming"]),
+    ("service::follow", &["ai", "config", "namespace", "naming"]),
     ("service::ai", &["access", "config", "naming"]),
     (
         "service::config",

@@ -6,6 +6,7 @@
 mod access;
 mod ai;
 mod ai_permissions;
+mod ai_releases;
 mod approvals;
 mod at_provider;
 mod bad_input;

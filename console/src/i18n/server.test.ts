@@ -26,7 +26,7 @@ const OF_OTHERS = new RegExp(
   [
     'tests|bugs[.]rs',
     // Programs and gateways publish servers and agents.
-    'src/http/ai/(a2a|client|lifecycle|mcp|registry)|src/service/ai/(agents|http_clients|mcp|mcp_services|mcp_states|mod)[.]rs',
+    'src/http/ai/(a2a|client|lifecycle|mcp|registry)|src/service/ai/(agents|http_clients|mcp|mcp_changes|mcp_services|mod|store)[.]rs',
     'src/http/(cluster|form[.]rs|multipart|config/(capacity|client_metrics|history|listener|reading|v1|v2)|door/listener|naming/(admission|batch|beat|catalog|health|metadata|params|prometheus))',
     'src/service/(fuzzy|naming[.]rs|config/watch|naming/(client|switches)[.]rs)',
     'crates/migration/src/(archive|mysql|r_nacos/(folder|grants|packed|replay|sqlite|writer)|writing)',

@@ -1,17 +1,21 @@
 //! `rnacos mcp …`, `rnacos agent …`, `rnacos prompt …` and `rnacos skill …`
 
 mod folder;
+pub(crate) mod promotion;
+mod publishing;
 
 use std::path::Path;
 
 use http::Method;
 use serde_json::Value;
 
-use crate::arguments::ai::{DocumentCommand, Place, PromptCommand, SkillCommand};
+use self::publishing::NewVersion;
+use crate::arguments::ai::{Deleted, DocumentCommand, Place, PromptCommand, SkillCommand, Way};
 use crate::config::text_file::read_text;
 use crate::output::field;
 use crate::{CommandResult, Context, Failure, Output};
 use domain::ai::{Object, mcp, skill, text};
+use domain::model::NamespaceId;
 use engine::settings::Settings;
 
 /// Kind of entry in the AI registry that a command reads or changes.
@@ -24,12 +28,13 @@ pub(super) enum Kind {
 }
 
 impl Kind {
+    /// The path of its routes below `/v3/admin/ai`.
     fn path(self) -> &'static str {
         match self {
-            Kind::Mcp => "/v3/admin/ai/mcp",
-            Kind::Agent => "/v3/admin/ai/a2a",
-            Kind::Prompt => "/v3/admin/ai/prompt",
-            Kind::Skill => "/v3/admin/ai/skills",
+            Kind::Mcp => "/mcp",
+            Kind::Agent => "/a2a",
+            Kind::Prompt => "/prompt",
+            Kind::Skill => "/skills",
         }
     }
 
@@ -72,7 +77,7 @@ async fn list(kind: Kind, pattern: &str, place: &Place, settings: &Settings) -> 
     ];
     let found = context
         .client
-        .own_list(&format!("{}/list", kind.path()), &params)
+        .own_list(&format!("/v3/admin/ai{}/list", kind.path()), &params)
         .await?;
     let rows = found.iter().map(|row| {
         let name = if kind == Kind::Prompt { "promptKey" } else { "name" };
@@ -95,22 +100,40 @@ async fn list(kind: Kind, pattern: &str, place: &Place, settings: &Settings) -> 
 async fn remove(
     kind: Kind,
     name: &str,
-    release: Option<&str>,
+    deleted: &Deleted,
     place: &Place,
     settings: &Settings,
 ) -> CommandResult {
     let mut context = Context::open(&place.server, settings)?;
-    let what = match release {
-        Some(version) => format!("version {version} of the {} {name}", kind.noun()),
-        None => format!("the {} {name}", kind.noun()),
+    let (whole, kept) = (
+        format!("the {} {name}", kind.noun()),
+        deleted.keep.map(|kept| kept.to_string()),
+    );
+    let (mut what, part) = match (&deleted.release, &kept) {
+        (Some(version), _) => (
+            format!("version {version} of {whole}"),
+            Some(("version", version.as_str())),
+        ),
+        (None, Some(kept)) => (format!("old versions of {whole}"), Some(("keep", kept.as_str()))),
+        (None, None) => (whole, None),
     };
     context.confirm_write(&format!("delete {what}"))?;
     let mut params = vec![
         ("namespaceId", place.namespace.as_str()),
         (kind.parameter(), name),
     ];
-    params.extend(release.map(|version| ("version", version)));
-    context.client.own(Method::DELETE, kind.path(), &params).await?;
+    params.extend(part);
+    // The route for a whole prompt or skill ignores a version.
+    let end = if part.is_some() && matches!(kind, Kind::Prompt | Kind::Skill) {
+        "/versions"
+    } else {
+        ""
+    };
+    let path = format!("/v3/admin/ai{}{end}", kind.path());
+    let count = context.client.own(Method::DELETE, &path, &params).await?;
+    if kept.is_some() {
+        what = format!("{count} {what}");
+    }
     Ok(Output::done(context.json, format!("deleted {what}")))
 }
 
@@ -124,12 +147,17 @@ pub(super) async fn document(kind: Kind, command: &DocumentCommand, settings: &S
                 (kind.parameter(), name),
             ];
             params.extend(release.as_deref().map(|version| ("version", version)));
-            let found = context.client.own(Method::GET, kind.path(), &params).await?;
+            let path = format!("/v3/admin/ai{}", kind.path());
+            let found = context.client.own(Method::GET, &path, &params).await?;
             Ok(Output::json(&found))
         }
         DocumentCommand::Put { file, place } => put(kind, file, place, settings).await,
         DocumentCommand::Rm { name, release, place } => {
-            remove(kind, name, release.as_deref(), place, settings).await
+            let deleted = Deleted {
+                release: release.clone(),
+                keep: None,
+            };
+            remove(kind, name, &deleted, place, settings).await
         }
     }
 }
@@ -143,7 +171,7 @@ async fn put(kind: Kind, file: &Path, place: &Place, settings: &Settings) -> Com
         fields.push(("agentCard".to_owned(), Value::Object(given.clone()).to_string()));
         given
     } else {
-        let parts = parts_of(given);
+        let parts = parts_of(given, &NamespaceId::new(&place.namespace));
         let server = parts.iter().find(|(name, _)| name == "serverSpecification");
         let server = server
             .and_then(|(_, part)| part.as_object())
@@ -154,34 +182,28 @@ async fn put(kind: Kind, file: &Path, place: &Place, settings: &Settings) -> Com
     };
     let name = text(&document, "name").unwrap_or_default().to_owned();
     let version = mcp::version_of(&document).unwrap_or_default().to_owned();
-    context.confirm_write(&format!(
-        "release version {version} of the {} {name}",
-        kind.noun()
-    ))?;
-    let params: Vec<_> = fields
+    let what = format!("version {version} of the {} {name}", kind.noun());
+    context.confirm_write(&format!("release {what}"))?;
+    let mut params: Vec<_> = fields
         .iter()
         .map(|(name, text)| (name.as_str(), text.as_str()))
         .collect();
     let (verb, path) = match kind {
+        Kind::Agent if exists(&mut context, &name, place).await? => {
+            params.push(("setAsLatest", "true"));
+            (Method::PUT, "/v3/admin/ai/a2a")
+        }
+        Kind::Agent => (Method::POST, "/v3/admin/ai/a2a"),
         // The route of clients adds a version to a known server too.
-        Kind::Agent if exists(&mut context, &name, place).await? => (Method::PUT, kind.path()),
-        Kind::Agent => (Method::POST, kind.path()),
         _ => (Method::POST, "/v3/client/ai/mcp"),
     };
-    let mut params = params;
-    if verb == Method::PUT {
-        params.push(("setAsLatest", "true"));
-    }
     context.client.own(verb, path, &params).await?;
-    Ok(Output::done(
-        context.json,
-        format!("released version {version} of the {} {name}", kind.noun()),
-    ))
+    Ok(Output::done(context.json, format!("released {what}")))
 }
 
 async fn exists(context: &mut Context, agent: &str, place: &Place) -> Result<bool, Failure> {
     let params = [("namespaceId", place.namespace.as_str()), ("agentName", agent)];
-    let found = context.client.own(Method::GET, Kind::Agent.path(), &params).await;
+    let found = context.client.own(Method::GET, "/v3/admin/ai/a2a", &params).await;
     match found {
         Ok(_) => Ok(true),
         Err(client::ClientError::NotFound(_)) => Ok(false),
@@ -190,7 +212,7 @@ async fn exists(context: &mut Context, agent: &str, place: &Place) -> Result<boo
 }
 
 /// The specifications of an MCP server: as given, or from what `get` prints.
-fn parts_of(mut given: Object) -> Vec<(String, Value)> {
+fn parts_of(mut given: Object, namespace: &NamespaceId) -> Vec<(String, Value)> {
     if given.contains_key("serverSpecification") {
         return given.into_iter().collect();
     }
@@ -202,6 +224,9 @@ fn parts_of(mut given: Object) -> Vec<(String, Value)> {
     let mut parts: Vec<_> = parts.into_iter().flatten().collect();
     if let Some(detail) = given.get_mut("versionDetail").and_then(Value::as_object_mut) {
         detail.insert("is_latest".to_owned(), true.into());
+    }
+    if given.contains_key("namespaceId") {
+        mcp::move_to(&mut given, None, namespace);
     }
     for computed in [
         "id",
@@ -220,7 +245,7 @@ pub(super) async fn prompt(command: &PromptCommand, settings: &Settings) -> Comm
     let kind = Kind::Prompt;
     match command {
         PromptCommand::Ls { pattern, place } => list(kind, pattern, place, settings).await,
-        PromptCommand::Rm { name, place } => remove(kind, name, None, place, settings).await,
+        PromptCommand::Rm { name, deleted, place } => remove(kind, name, deleted, place, settings).await,
         PromptCommand::Get {
             name,
             release,
@@ -245,53 +270,45 @@ pub(super) async fn prompt(command: &PromptCommand, settings: &Settings) -> Comm
             name,
             file,
             release,
-            message,
+            way,
             place,
         } => {
             let template = read_text(file)?.text;
-            let mut context = Context::open(&place.server, settings)?;
-            context.confirm_write(&format!("publish a version of the prompt {name}"))?;
-            let named = [("namespaceId", place.namespace.as_str()), ("promptKey", name)];
-            let mut params = named.to_vec();
-            params.extend([("template", template.as_str()), ("commitMsg", message)]);
+            let mut params = vec![("template", template.as_str())];
             params.extend(release.as_deref().map(|version| ("targetVersion", version)));
-            let path = |end: &str| format!("{}/{end}", kind.path());
-            let made = context.client.own(Method::POST, &path("draft"), &params).await?;
-            let version = made.as_str().unwrap_or_default();
-            submit(&mut context, kind, place, name, version).await?;
-            Ok(Output::done(
-                context.json,
-                format!("published version {version} of the prompt {name}"),
-            ))
+            publish(name, params, None, way, place, settings).await
         }
     }
 }
 
-/// Submits and publishes a draft. Servers with a review publish it later.
-async fn submit(
-    context: &mut Context,
-    kind: Kind,
-    place: &Place,
+/// Publishes a version of a prompt, or with a file of a skill.
+async fn publish(
     name: &str,
-    version: &str,
-) -> Result<(), Failure> {
-    let params = [
-        ("namespaceId", place.namespace.as_str()),
-        (kind.parameter(), name),
-        ("version", version),
-    ];
-    for step in ["submit", "publish"] {
-        let path = format!("{}/{step}", kind.path());
-        context.client.own(Method::POST, &path, &params).await?;
-    }
-    Ok(())
+    params: Vec<(&str, &str)>,
+    file: Option<&[u8]>,
+    way: &Way,
+    place: &Place,
+    settings: &Settings,
+) -> CommandResult {
+    let mut context = Context::open(&place.server, settings)?;
+    let noun = file.map_or(Kind::Prompt, |_| Kind::Skill).noun();
+    context.confirm_write(&format!("publish a version of the {noun} {name}"))?;
+    let new = NewVersion {
+        namespace: &place.namespace,
+        name,
+        message: &way.message,
+        params,
+        file,
+    };
+    let sentence = new.publish(&mut context).await?;
+    Ok(Output::done(context.json, sentence))
 }
 
 pub(super) async fn skill(command: &SkillCommand, settings: &Settings) -> CommandResult {
     let kind = Kind::Skill;
     match command {
         SkillCommand::Ls { pattern, place } => list(kind, pattern, place, settings).await,
-        SkillCommand::Rm { name, place } => remove(kind, name, None, place, settings).await,
+        SkillCommand::Rm { name, deleted, place } => remove(kind, name, deleted, place, settings).await,
         SkillCommand::Get {
             name,
             dir,
@@ -303,14 +320,7 @@ pub(super) async fn skill(command: &SkillCommand, settings: &Settings) -> Comman
             let mut params = vec![("namespaceId", place.namespace.as_str()), ("name", name)];
             params.extend(release.as_deref().map(|version| ("version", version)));
             params.extend(label.as_deref().map(|label| ("label", label)));
-            let mut packed = Vec::new();
-            let mut answer = context.client.stream("/v3/client/ai/skills", &params).await?;
-            while let Some(part) = answer.next().await? {
-                packed.extend_from_slice(&part);
-                if packed.len() > skill::PACKED_MAX {
-                    return Err(Failure::NotDone("the skill is too large".to_owned()));
-                }
-            }
+            let packed = context.client.skill_file("/v3/client/ai/skills", &params).await?;
             let files = skill::unpack(&packed).map_err(|error| Failure::NotDone(error.to_string()))?;
             let count = folder::write(dir, &files)?;
             let place = dir.join(name);
@@ -321,40 +331,19 @@ pub(super) async fn skill(command: &SkillCommand, settings: &Settings) -> Comman
         }
         SkillCommand::Push {
             dir,
-            message,
+            way,
             public,
             place,
-        } => push(dir, message, *public, place, settings).await,
+        } => push(dir, way, *public, place, settings).await,
     }
 }
 
-async fn push(dir: &Path, message: &str, public: bool, place: &Place, settings: &Settings) -> CommandResult {
+async fn push(dir: &Path, way: &Way, public: bool, place: &Place, settings: &Settings) -> CommandResult {
     let refused = |error: skill::BadSkill| Failure::NotDone(format!("{}: {error}", dir.display()));
     let files = folder::read(dir)?;
     let found = skill::Skill::of_files(files.clone()).map_err(refused)?;
     let packed = skill::pack_files(&files, "").map_err(refused)?;
-    let mut context = Context::open(&place.server, settings)?;
-    let name = &found.name;
-    context.confirm_write(&format!("publish a version of the skill {name}"))?;
-    let params = [
-        ("namespaceId", place.namespace.as_str()),
-        ("commitMsg", message),
-        ("overwrite", "true"),
-    ];
-    let path = |end: &str| format!("{}/{end}", Kind::Skill.path());
-    context.client.own_file(&path("upload"), &params, &packed).await?;
-    let named = [
-        ("namespaceId", place.namespace.as_str()),
-        ("skillName", name.as_str()),
-    ];
-    let submitted = context.client.own(Method::POST, &path("submit"), &named).await?;
-    let version = submitted.as_str().unwrap_or_default().to_owned();
-    if public {
-        let scope = [&named[..], &[("scope", "PUBLIC")]].concat();
-        context.client.own(Method::PUT, &path("scope"), &scope).await?;
-    }
-    Ok(Output::done(
-        context.json,
-        format!("published version {version} of the skill {name}"),
-    ))
+    let mut params = vec![("overwrite", "true")];
+    params.extend(public.then_some(("scope", "PUBLIC")));
+    publish(&found.name, params, Some(&packed), way, place, settings).await
 }

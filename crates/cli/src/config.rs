@@ -13,18 +13,21 @@ mod undo;
 use std::path::Path;
 
 use self::edit::edit;
-use self::plan::{Desired, How, is_known, publish};
+use self::plan::{Desired, How, is_known, publish_noted};
 use self::proposals::Proposed;
 use self::text_file::{read_config, read_text};
+use crate::ai::promotion::Promotion;
 use crate::arguments::config::{ConfigCommand, ConfigName, PromoteCommand, PutCommand};
 use crate::arguments::server::Server;
 use crate::output::table_of;
 use crate::watch;
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Attributes, ClientError, Condition, Config, NewConfig};
+use domain::ai::mcp;
 use domain::archive::kind_of;
-use domain::model::date_time;
+use domain::model::{NamespaceId, date_time};
 use engine::settings::Settings;
+use engine::terminal::complain;
 
 /// Maximum number of attempts to publish while others publish the same config.
 const ATTEMPTS: usize = 20;
@@ -162,7 +165,8 @@ async fn put_file(command: &PutCommand, settings: &Settings) -> CommandResult {
 async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResult {
     let (from, pattern) = (&command.from, &command.pattern);
     let listed = context.client.configs(from, "", pattern).await?;
-    if listed.is_empty() {
+    let ai = Promotion::plan(&mut context, from, &command.to, pattern).await?;
+    if listed.is_empty() && !ai.has_found() {
         if !is_known(&mut context, from).await? {
             return Err(Failure::NotDone(format!("there is no namespace {from}")));
         }
@@ -174,10 +178,12 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
     for one in listed {
         // A config deleted after the list was made is skipped.
         if let Some(config) = context.client.config((from, &one.group, &one.data_id)).await? {
+            let (source, target) = (NamespaceId::new(from), NamespaceId::new(&command.to));
+            let moved = mcp::moved(&one.group, &config.content, Some(&source), &target);
             wanted.push(Desired {
                 group: one.group.to_string(),
                 data_id: one.data_id.into(),
-                content: config.content,
+                content: moved.unwrap_or(config.content),
                 attributes: config.attributes,
                 file_md5: None,
             });
@@ -190,7 +196,24 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
         dry_run: command.dry_run,
         yes: command.yes,
     };
-    publish(context, &command.to, wanted, how).await
+    if !ai.is_empty() && !how.dry_run {
+        context.confirm_changes(&ai.describe(), how.yes)?;
+    }
+    let mut second = Context {
+        client: context.client.clone(),
+        ..context
+    };
+    let output = publish_noted(context, &command.to, wanted, how, &ai.describe()).await?;
+    if !ai.is_empty() && !how.dry_run {
+        if !is_known(&mut second, &command.to).await? {
+            second.client.add_namespace(&command.to, &command.to, "").await?;
+        }
+        ai.carry_out(&mut second, &message)
+            .await?
+            .into_iter()
+            .for_each(complain);
+    }
+    Ok(output)
 }
 
 async fn diff(mut context: Context, name: &ConfigName, file: Option<&Path>, with: &str) -> CommandResult {

@@ -1,6 +1,7 @@
 //! `rnacos export …`: writes what a server of rnacos holds to a file or into another registry.
 
 mod contents;
+mod resources;
 mod target;
 mod transfer;
 
@@ -18,9 +19,11 @@ use crate::import::{compare, stopped, with_end_of};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Client, Transport};
+use domain::kinds::{Copier, Copying, Place, StoredKind};
 use engine::settings::Settings;
 use migration::intake::Wanted;
 use migration::item::{Found, Item, Left};
+use migration::left_behind;
 use migration::report::Report;
 use migration::running::{self, Kind};
 
@@ -45,7 +48,10 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
                 out.write_all(&part).map_err(Failure::file(&file))?;
             }
             out.sync_all().map_err(Failure::file(&file))?;
-            let sentence = format!("the configs of {namespace} are in {}", file.display());
+            let mut sentence = format!("the configs of {namespace} are in {}", file.display());
+            for left in not_in_zip(&mut context.client, &namespace).await? {
+                sentence.push_str(&format!("\n- {left}"));
+            }
             Ok(Output::done(server.json, sentence))
         }
         ExportCommand::Nacos { remote, how } => into_running(&remote, &how, Kind::Nacos, settings).await,
@@ -55,6 +61,17 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
         }
         ExportCommand::RNacos { remote, how } => into_running(&remote, &how, Kind::RNacos, settings).await,
     }
+}
+
+/// What a namespace has beside its configs.
+async fn not_in_zip(client: &mut Client, namespace: &str) -> Result<Vec<Left>, Failure> {
+    let is_lost = |kind: &StoredKind| {
+        let is_config = *kind == StoredKind::Config || matches!(kind.place(), Place::Groups(_));
+        kind.is_in_namespace() && !is_config && kind.copying(Copier::Export) == Copying::Copied
+    };
+    let lost = StoredKind::ALL.iter().copied().filter(is_lost);
+    let lost: Vec<_> = lost.map(|kind| (kind, "a zip file has only configs")).collect();
+    Ok(left_behind::of_namespace(client, namespace, Copier::Export, &lost).await?)
 }
 
 async fn into_running(remote: &Remote, how: &How, kind: Kind, settings: &Settings) -> CommandResult {

@@ -220,6 +220,9 @@ fn problems(status: &Value) -> Vec<(&'static str, String)> {
     for failure in list("failures") {
         lines.push(("not copied", one_line(failure.as_str().unwrap_or_default())));
     }
+    for left in list("leftOut") {
+        lines.push(("never copied", one_line(left.as_str().unwrap_or_default())));
+    }
     for lost in list("lost") {
         let parts = ["namespaceId", "groupName", "dataId"].map(|name| text(&lost, name));
         lines.push(("changed on both sides", parts.join("/")));

@@ -16,11 +16,11 @@ use self::sources::Origin;
 use crate::arguments::import::{How, ImportCommand, Policy};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure};
-use client::Client;
+use client::{Client, ClientError};
 use engine::settings::Settings;
 use migration::intake::{Batch, Intake, Wanted};
-use migration::item::{Found, Name, default_as_public};
-use migration::report::{Imported, Report};
+use migration::item::{Found, Item, Name, default_as_public};
+use migration::report::{Imported, Outcome, Report};
 use migration::source::SourceError;
 
 /// Route of the server that takes items.
@@ -164,6 +164,12 @@ impl Import {
         let answer = loop {
             match self.client.own_json(ROUTE, &params, json.clone()).await {
                 Ok(answer) => break answer,
+                // Servers before 0.4 do not know such items. They come in batches of their own.
+                Err(ClientError::Refused(why))
+                    if attempt == ATTEMPTS && matches!(items.first(), Some(Item::Resource(_))) =>
+                {
+                    return Ok((shown, vec![Imported::new(Outcome::Refused, why); items.len()]));
+                }
                 // What was written before is equal now.
                 Err(error) if attempt == ATTEMPTS || !error.is_transient() => return Err(error.into()),
                 Err(_) => tokio::time::sleep(std::time::Duration::from_secs(1)).await,

@@ -18,6 +18,7 @@ mod lists;
 mod namespaces;
 #[cfg(not(feature = "grpc"))]
 mod no_grpc;
+mod resources;
 mod services;
 mod together;
 mod transport;

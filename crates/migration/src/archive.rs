@@ -3,7 +3,9 @@
 use std::fs::File;
 use std::path::Path;
 
+use domain::ai::mcp::moved;
 use domain::archive::{About, Archive, Unreadable, kind_of};
+use domain::model::NamespaceId;
 
 use crate::item::{Config, Found, Item, Left, Name};
 use crate::source::{Each, Result, SourceError};
@@ -36,12 +38,13 @@ pub fn read_archive(path: &Path, namespace: &str, each: Each<'_>) -> Result<()> 
         Err(Unreadable::Manifest(why)) if why.ends_with(NOTHING_LISTED) => return Ok(()),
         Err(error) => return Err(SourceError::Unreadable(error.to_string())),
     };
+    let target = NamespaceId::new(namespace);
     for position in 0..archive.configs().len() {
         let name = |about: &About| Name::new(namespace, &about.group, &about.data_id);
         let found = match archive.config(position, CONTENT_BYTES_MAX) {
             Ok((about, content)) => Found::Item(Item::Config(Box::new(Config {
                 name: name(&about),
-                content,
+                content: moved(&about.group, &content, None, &target).unwrap_or(content),
                 attributes: attributes(&about),
                 history: Vec::new(),
             }))),

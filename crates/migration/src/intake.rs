@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use domain::model::Md5;
 
-use crate::item::{Config, Found, Item, Left, Name, Namespace, default_as_empty};
+use crate::item::{Config, Found, Item, Left, Namespace, default_as_empty};
 use crate::report::{Imported, Report};
 
 /// Maximum number of items in a batch.
@@ -49,7 +49,7 @@ impl Wanted {
         match item {
             Item::User(_) | Item::Role(_) | Item::Permission(_) => self.has_users(),
             Item::Namespace(it) => self.has_namespace(&it.id),
-            item => name_of(item).is_none_or(|name| self.has_namespace(&name.namespace)),
+            item => namespace_of(item).is_none_or(|id| self.has_namespace(id)),
         }
     }
 }
@@ -110,8 +110,8 @@ impl Intake {
             Item::Config(it) => self.prepare_config(it),
             _ => {}
         }
-        if let Some(name) = name_of(&item).filter(|name| !self.used.contains(&name.namespace)) {
-            self.used.insert(name.namespace.clone());
+        if let Some(id) = namespace_of(&item).filter(|id| !self.used.contains(*id)) {
+            self.used.insert(id.to_owned());
         }
         self.add(item)
     }
@@ -173,6 +173,9 @@ impl Intake {
     fn add(&mut self, item: Item) -> Option<Batch> {
         let bytes = ITEM_BYTES + text_bytes(&item);
         let is_full = self.batch_bytes + bytes > BATCH_BYTES || self.batch.items.len() >= ITEMS_MAX;
+        // Servers before 0.4 refuse a whole batch that has a prompt or a skill.
+        let is_resource = |item: &Item| matches!(item, Item::Resource(_));
+        let is_full = is_full || self.batch.items.last().is_some_and(is_resource) != is_resource(&item);
         let full = (is_full && !self.batch.items.is_empty()).then(|| {
             self.batch_bytes = 0;
             std::mem::take(&mut self.batch)
@@ -191,13 +194,14 @@ impl Batch {
     }
 }
 
-fn name_of(item: &Item) -> Option<&Name> {
+fn namespace_of(item: &Item) -> Option<&str> {
     match item {
-        Item::Config(it) => Some(&it.name),
-        Item::Variant(it) => Some(&it.config.name),
-        Item::Service(it) => Some(&it.name),
-        Item::Instance(it) => Some(&it.name),
-        _ => None,
+        Item::Config(it) => Some(&it.name.namespace),
+        Item::Variant(it) => Some(&it.config.name.namespace),
+        Item::Service(it) => Some(&it.name.namespace),
+        Item::Instance(it) => Some(&it.name.namespace),
+        Item::Resource(it) => Some(&it.namespace),
+        Item::Namespace(_) | Item::User(_) | Item::Role(_) | Item::Permission(_) => None,
     }
 }
 
@@ -205,6 +209,7 @@ fn text_bytes(item: &Item) -> usize {
     let config = match item {
         Item::Config(it) => it,
         Item::Variant(it) => &it.config,
+        Item::Resource(it) => return it.content.len() + it.settings.description.len() + it.message.len(),
         _ => return 0,
     };
     let history = config
@@ -217,7 +222,7 @@ fn text_bytes(item: &Item) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::item::User;
+    use crate::item::{Name, User};
     use crate::report::Outcome;
 
     fn config(namespace: &str, name: &str, bytes: usize) -> Found {

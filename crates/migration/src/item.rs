@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use client::Attributes;
+use domain::ai::copy::VersionCopy;
 
 /// Something that a registry holds.
 ///
@@ -28,6 +29,8 @@ pub enum Item {
     Service(Service),
     /// A persistent instance.
     Instance(Instance),
+    /// A version of a prompt or skill.
+    Resource(Box<VersionCopy>),
 }
 
 /// A namespace.
@@ -284,6 +287,7 @@ impl Item {
             Item::Permission(it) => format!("permission {} {} {}", it.role, it.resource, it.action),
             Item::Service(it) => format!("service {}", it.name),
             Item::Instance(it) => format!("instance {}:{} of {}", it.ip, it.port, it.name),
+            Item::Resource(it) => it.to_string(),
         }
     }
 }
@@ -329,6 +333,12 @@ impl Left {
             why: why.into(),
             is_failure: false,
         })
+    }
+}
+
+impl std::fmt::Display for Left {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}: {}", self.what, self.why)
     }
 }
 

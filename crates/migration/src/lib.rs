@@ -3,6 +3,7 @@
 pub mod archive;
 pub mod intake;
 pub mod item;
+pub mod left_behind;
 #[cfg(feature = "mysql")]
 pub mod mysql;
 pub mod r_nacos;

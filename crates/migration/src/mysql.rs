@@ -12,6 +12,7 @@ use tokio::sync::mpsc::Sender;
 use self::rows::{attributes, content, is_enabled, text, variant_of_table};
 use crate::item::{
     Config, Found, Item, Left, Name, Namespace, Permission, Role, User, Variant, default_as_empty,
+    default_as_public,
 };
 use crate::source::{Result, SourceError};
 
@@ -51,6 +52,7 @@ pub async fn read(url: &str, login: Option<Login>, out: &Sender<Found>) -> Resul
         }
     }
     reader.accounts().await?;
+    reader.resources().await?;
     reader
         .hand(Left::because(
             "services",
@@ -128,6 +130,20 @@ impl Reader<'_> {
             self.hand(found).await?;
         }
         Ok(true)
+    }
+
+    /// Names prompts, skills and what else Nacos 3.2 lists there. A plugin of Nacos stores their contents.
+    async fn resources(&mut self) -> Result<()> {
+        for row in self.table("ai_resource").await?.unwrap_or_default() {
+            let [kind, namespace, name] = ["type", "namespace_id", "name"].map(|column| text(&row, column));
+            let what = format!("{kind} {}/{name}", default_as_public(&namespace));
+            let why = match domain::ai::resource::Kind::parse(&kind) {
+                Some(_) => "its table has no contents: import it from the URL of Nacos",
+                None => "rnacos does not read this kind from the table ai_resource",
+            };
+            self.hand(Left::because(what, why)).await?;
+        }
+        Ok(())
     }
 
     async fn accounts(&mut self) -> Result<()> {

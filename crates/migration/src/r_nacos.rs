@@ -23,3 +23,6 @@ pub use self::messages::frames;
 pub use self::records::Records;
 pub use self::transfer::{MAGIC, read_transfer};
 pub use self::writer::{TransferWriter, Written};
+
+/// Why a prompt or a skill is not exported.
+pub const NO_RESOURCES: &str = "r-nacos has no prompts and skills";

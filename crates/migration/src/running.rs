@@ -5,8 +5,11 @@ use tokio::sync::mpsc::Sender;
 
 use crate::intake::Wanted;
 use crate::item::{self, Config, Found, Item, Left, Name, Permission, Role, Rule, Service, User, Variant};
+use crate::left_behind;
 use crate::source::{Result, SourceError};
 use client::{AccessList, Client, ClientError, Instance};
+use domain::ai::resource;
+use domain::kinds::Copier;
 
 /// Which server it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,7 +25,13 @@ pub enum Kind {
 /// # Errors
 /// A refusal, or no answer.
 pub async fn read(client: &mut Client, kind: Kind, wanted: &Wanted, out: &Sender<Found>) -> Result<()> {
-    let mut reader = Reader { client, kind, out };
+    let is_rnacos = kind == Kind::Nacos && client.is_rnacos().await?;
+    let mut reader = Reader {
+        client,
+        kind,
+        is_rnacos,
+        out,
+    };
     let mut namespaces = reader.client.namespaces().await?;
     namespaces.retain(|namespace| wanted.has_namespace(&namespace.id));
     let counts = namespaces.iter().map(|one| one.configs.parse().unwrap_or(0));
@@ -42,6 +51,8 @@ pub async fn read(client: &mut Client, kind: Kind, wanted: &Wanted, out: &Sender
         }
         reader.configs(&namespace.id).await?;
         reader.services(&namespace.id).await?;
+        reader.resources(&namespace.id).await?;
+        reader.left_behind(&namespace.id).await?;
     }
     if wanted.has_users() {
         reader.accounts().await?;
@@ -49,25 +60,31 @@ pub async fn read(client: &mut Client, kind: Kind, wanted: &Wanted, out: &Sender
     reader.unreadable().await
 }
 
-/// Reads only the services of rnacos: their settings and their persistent instances.
+/// Reads what a backup of rnacos does not hand over: settings of services, persistent instances, prompts and skills.
 ///
 /// # Errors
 /// As [`read`].
-pub async fn read_services(client: &mut Client, out: &Sender<Found>) -> Result<()> {
+pub async fn read_beside_backup(client: &mut Client, out: &Sender<Found>) -> Result<()> {
     let mut reader = Reader {
         client,
         kind: Kind::Nacos,
+        is_rnacos: true,
         out,
     };
     for namespace in reader.client.namespaces().await? {
         reader.services(&namespace.id).await?;
+        reader.resources(&namespace.id).await?;
+        reader.left_behind(&namespace.id).await?;
     }
-    Ok(())
+    reader
+        .hand(Found::Left(left_behind::of_cluster(Copier::Export)))
+        .await
 }
 
 struct Reader<'a> {
     client: &'a mut Client,
     kind: Kind,
+    is_rnacos: bool,
     out: &'a Sender<Found>,
 }
 
@@ -146,6 +163,46 @@ impl Reader<'_> {
         Ok(())
     }
 
+    /// Prompts and skills with all their versions. Nacos has them since 3.2, and r-nacos has none.
+    async fn resources(&mut self, namespace: &str) -> Result<()> {
+        if self.kind == Kind::RNacos {
+            return Ok(());
+        }
+        for kind in resource::Kind::ALL {
+            let (noun, id) = (kind.as_str(), item::default_as_public(namespace));
+            let names = match self.client.resource_names(kind, namespace).await {
+                Ok(names) => names.unwrap_or_default(),
+                Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
+                Err(error) => {
+                    self.hand(Left::because(format!("{noun}s of {id}"), error.to_string()))
+                        .await?;
+                    continue;
+                }
+            };
+            for name in names {
+                match self.resource(kind, namespace, &name).await {
+                    Err(SourceError::Client(error)) if !matches!(error, ClientError::Unreachable(_)) => {
+                        self.hand(Left::failed(format!("{noun} {id}/{name}"), error.to_string()))
+                            .await?;
+                    }
+                    read => read?,
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn resource(&mut self, kind: resource::Kind, namespace: &str, name: &str) -> Result<()> {
+        let mut versions = self.client.resource_versions(kind, namespace, name).await?;
+        // Each version is a draft at first in a Nacos, which has one draft at a time.
+        versions.sort_by_key(|copy| copy.state == resource::State::Draft);
+        for mut copy in versions {
+            copy.content = self.client.resource_content(&copy).await?;
+            self.hand(Item::Resource(Box::new(copy))).await?;
+        }
+        Ok(())
+    }
+
     /// Users with their roles and permissions. The server may not tell them, or not to everybody.
     async fn accounts(&mut self) -> Result<()> {
         for (list, what) in [
@@ -178,11 +235,24 @@ impl Reader<'_> {
         Ok(())
     }
 
-    async fn unreadable(&mut self) -> Result<()> {
-        let left = match self.kind {
-            Kind::Nacos if self.client.is_rnacos().await? => {
-                &[("earlier versions of configs", "no API takes them over")][..]
+    /// Names what only rnacos has in a namespace. Import and export leave the same kinds behind.
+    async fn left_behind(&mut self, namespace: &str) -> Result<()> {
+        if self.is_rnacos {
+            let id = item::default_as_public(namespace);
+            for left in left_behind::of_namespace(self.client, id, Copier::Import, &[]).await? {
+                self.hand(Found::Left(left)).await?;
             }
+        }
+        Ok(())
+    }
+
+    async fn unreadable(&mut self) -> Result<()> {
+        if self.kind == Kind::Nacos {
+            self.hand(Found::Left(left_behind::of_cluster(Copier::Import)))
+                .await?;
+        }
+        let left = match self.kind {
+            Kind::Nacos if self.is_rnacos => &[("earlier versions of configs", "no API takes them over")][..],
             Kind::Nacos => &[
                 (
                     "earlier versions of configs",

@@ -17,11 +17,12 @@ use serde_json::value::RawValue;
 
 use super::naming::Connected;
 use crate::grpc::dispatch::{Call, Failure, Row, rows};
-use crate::service::ai::skills::prompt_key;
-use crate::service::ai::{self, AgentRelease, McpName, McpRelease, ReleaseAs};
+use crate::service::ai::skills::key;
+use crate::service::ai::{self, AgentRelease, Audience, McpRelease, ReleaseAs};
 use crate::service::naming::NewInstance;
 use domain::access::Action;
 use domain::ai::agent::Endpoint as AgentEndpoint;
+use domain::ai::resource::Kind;
 use domain::ai::{Object, mcp, text};
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::Instance;
@@ -75,15 +76,9 @@ async fn query_mcp<'a>(
 ) -> Result<QueryMcpServerResponse<'a>, Failure> {
     call.services().ai.wait_until_ready().await?;
     let namespace = ai::namespace(Some(&request.namespace))?;
-    let name = McpName {
-        name: Some(named("mcpName", &request.name)?),
-        id: None,
-    };
-    let found = call
-        .services()
-        .ai
-        .mcp
-        .server(&namespace, name, given(&request.version), call)?;
+    let (name, version) = (named("mcpName", &request.name)?, given(&request.version));
+    let servers = &call.services().ai.mcp;
+    let found = servers.server(&namespace, name, version, Audience::Clients, &call.caller())?;
     Ok(QueryMcpServerResponse {
         server: json(found)?,
         ..QueryMcpServerResponse::ok()
@@ -113,14 +108,10 @@ async fn release_mcp<'a>(
     } else {
         ReleaseAs::Version
     };
-    let id = call
-        .services()
-        .ai
-        .mcp
-        .release(&release, how, &call.caller(), call)
-        .await?;
+    let (servers, caller) = (&call.services().ai.mcp, call.caller());
+    let (stored, _) = Box::pin(servers.release(&release, how, &caller)).await?;
     Ok(ReleaseMcpServerResponse {
-        id: Some(id.into()),
+        id: text(&stored, "id").map(|id| id.to_owned().into()),
         ..ReleaseMcpServerResponse::ok()
     })
 }
@@ -173,7 +164,7 @@ async fn mcp_endpoint<'a>(
             .services()
             .ai
             .mcp
-            .service_to_join(&namespace, name, version, call)?;
+            .service_to_join(&namespace, name, version, &call.caller())?;
         change(call, &service, wish, instance)?;
     }
     Ok(McpServerEndpointResponse {
@@ -227,7 +218,7 @@ async fn query_agent<'a>(
         named("agentName", &request.name)?,
         given(&request.version),
         given(&request.registration_type),
-        call,
+        &call.caller(),
     )?;
     Ok(QueryAgentCardResponse {
         card: json(Value::Object(card).to_string())?,
@@ -246,7 +237,11 @@ async fn release_agent<'a>(
         as_latest: request.as_latest,
         is_by_client: true,
     };
-    call.services().ai.agents.release(release, &call.caller()).await?;
+    call.services()
+        .ai
+        .agents
+        .release(&release, &call.caller())
+        .await?;
     Ok(ReleaseAgentCardResponse::ok())
 }
 
@@ -268,12 +263,12 @@ async fn agent_endpoint<'a>(
     let wish = Wish::read(&request.kind)?;
     let namespace = ai::namespace(Some(&request.namespace))?;
     let (version, instance) = agent_instance(call, &object("endpoint", &request.endpoint)?)?;
-    let service = ai::agent_service(
+    let service = call.services().ai.agents.service(
         &namespace,
         named("agentName", &request.name)?,
         &version,
-        call,
         Action::Write,
+        &call.caller(),
     )?;
     change(call, &service, wish, instance)?;
     Ok(AgentEndpointResponse {
@@ -309,12 +304,12 @@ async fn agent_endpoints<'a>(
             "all addresses of a batch must have the same version",
         ));
     }
-    let service = ai::agent_service(
+    let service = call.services().ai.agents.service(
         &namespace,
         named("agentName", &request.name)?,
         &version,
-        call,
         Action::Write,
+        &call.caller(),
     )?;
     let set = set.into_iter().map(|(_, instance)| instance).collect();
     Connected::of(call)?.client.register(&service, set)?;
@@ -330,11 +325,17 @@ async fn query_prompt<'a>(
 ) -> Result<QueryPromptResponse<'a>, Failure> {
     let services = call.services();
     services.ai.wait_until_ready().await?;
-    let key = prompt_key(&ai::namespace(Some(&request.namespace))?, &request.name)?;
-    let selected = services
-        .ai
-        .resources
-        .selected(&key, given(&request.version), given(&request.label))?;
+    let key = key(
+        Kind::Prompt,
+        &ai::namespace(Some(&request.namespace))?,
+        &request.name,
+    )?;
+    let selected = services.ai.resources.selected(
+        &key,
+        given(&request.version),
+        given(&request.label),
+        &call.caller(),
+    )?;
     if given(&request.md5) == Some(selected.md5.hex().as_str()) {
         return Err(Failure::Answer {
             code: code::NOT_MODIFIED,

@@ -1,15 +1,11 @@
 //! `/v3/admin/ai/a2a`: agents.
 
-use std::sync::Arc;
-
 use super::request::twins;
-use super::request::{OK, given, namespace, pattern, permit, required, visible};
+use super::request::{OK, change, given, namespace, pattern, required, visible};
 use crate::http::answer::Answer;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::routes::{Call, Route};
 use crate::service::ai::{self, AgentRelease};
-use domain::access::Action;
-use domain::ai::text;
 use domain::model::NamespaceId;
 use engine::error::Result;
 
@@ -23,25 +19,16 @@ pub(super) static ROWS: &[Route] = twins! {
     Get    "/a2a/version/list" versions;
 };
 
-/// Namespace and name of the agent in the request, after a check of the permission.
-fn agent(call: &Call<'_>, action: Action) -> Result<(NamespaceId, String)> {
-    let (namespace, name) = (namespace(call)?, required(&call.params, "agentName")?);
-    permit(call, &namespace, Some(name), action)?;
-    Ok((namespace, name.to_owned()))
+/// Namespace and name of the agent in the request.
+fn agent(call: &Call<'_>) -> Result<(NamespaceId, String)> {
+    Ok((namespace(call)?, required(&call.params, "agentName")?.to_owned()))
 }
 
 fn get(call: Call<'_>) -> Result<Answer> {
-    let (namespace, name) = agent(&call, Action::Read)?;
-    let (version, kind) = (
-        given(&call.params, "version"),
-        given(&call.params, "registrationType"),
-    );
-    call.reply(
-        call.services
-            .ai
-            .agents
-            .card(&namespace, &name, version, kind, &call.rights())?,
-    )
+    let (namespace, name) = agent(&call)?;
+    let [version, kind] = ["version", "registrationType"].map(|name| given(&call.params, name));
+    let agents = &call.services.ai.agents;
+    call.reply(agents.card(&namespace, &name, version, kind, &call.caller())?)
 }
 
 fn list(call: Call<'_>) -> Result<Answer> {
@@ -54,14 +41,18 @@ fn list(call: Call<'_>) -> Result<Answer> {
 }
 
 fn versions(call: Call<'_>) -> Result<Answer> {
-    let (namespace, name) = agent(&call, Action::Read)?;
-    call.reply(call.services.ai.agents.versions(&namespace, &name)?)
+    let (namespace, name) = agent(&call)?;
+    call.reply(
+        call.services
+            .ai
+            .agents
+            .versions(&namespace, &name, &call.caller())?,
+    )
 }
 
 fn card(call: &Call<'_>, default_type: &str) -> Result<AgentRelease> {
     let card = ai::object("agentCard", required(&call.params, "agentCard")?)?;
     let namespace = namespace(call)?;
-    permit(call, &namespace, text(&card, "name"), Action::Write)?;
     Ok(AgentRelease {
         namespace,
         card,
@@ -74,33 +65,29 @@ fn card(call: &Call<'_>, default_type: &str) -> Result<AgentRelease> {
 }
 
 fn create(call: Call<'_>) -> Result<Answer> {
-    let release = card(&call, "URL")?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.done_after(
-        async move { services.ai.agents.release(release, &caller).await },
-        OK,
-    )
+    let new = card(&call, "URL")?;
+    change(&call, |services, caller| async move {
+        Ok((OK, services.ai.agents.release(&new, &caller).await?))
+    })
 }
 
 fn update(call: Call<'_>) -> Result<Answer> {
-    let release = card(&call, "")?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.done_after(
-        async move { services.ai.agents.change(release, &caller).await },
-        OK,
-    )
+    let new = card(&call, "")?;
+    change(&call, |services, caller| async move {
+        Ok((OK, services.ai.agents.change(&new, &caller).await?))
+    })
 }
 
 fn delete(call: Call<'_>) -> Result<Answer> {
-    let (namespace, name) = agent(&call, Action::Write)?;
+    let (namespace, name) = agent(&call)?;
     let version = given(&call.params, "version").map(str::to_owned);
-    let (services, caller) = (Arc::clone(call.services), call.caller());
-    let deleted = async move {
-        services
-            .ai
-            .agents
-            .delete(&namespace, &name, version.as_deref(), &caller)
-            .await
-    };
-    call.done_after(deleted, OK)
+    change(&call, |services, caller| async move {
+        let agents = &services.ai.agents;
+        Ok((
+            OK,
+            agents
+                .delete(&namespace, &name, version.as_deref(), &caller)
+                .await?,
+        ))
+    })
 }

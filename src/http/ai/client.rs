@@ -7,15 +7,14 @@ use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, ETAG, HeaderValue};
 use http::{HeaderMap, HeaderName, StatusCode};
 use serde_json::{Value, json};
 
-use super::request::{OK, given, namespace, permit, required};
+use super::request::{OK, given, namespace, required};
 use crate::http::answer::Answer;
 use crate::http::reply::{self, Reply};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
 use crate::service::ai::http_clients::{self, Registration};
-use crate::service::ai::skills::{prompt_key, skill_key};
-use domain::access::Action;
-use domain::ai::resource::{Key, Stored};
+use crate::service::ai::skills::key;
+use domain::ai::resource::{Key, Kind, Stored};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -32,19 +31,27 @@ pub(super) static ROWS: &[Route] = rows! {
 fn capabilities(call: Call<'_>) -> Result<Answer> {
     call.reply(json!({
         "schemaVersion": 1,
-        "capabilities": {"radV1": false, "mcp": true, "skill": true, "prompt": true, "agentSpec": false},
+        "capabilities": {
+            "radV1": false, "mcp": true, "skill": true, "prompt": true, "agentSpec": false,
+        },
     }))
 }
 
 /// The version that a client asks for.
 fn selected(call: &Call<'_>, key: &Key) -> Result<Stored> {
     let (version, label) = (given(&call.params, "version"), given(&call.params, "label"));
-    call.services.ai.resources.selected(key, version, label)
+    call.services
+        .ai
+        .resources
+        .selected(key, version, label, &call.caller())
 }
 
 fn prompt(call: Call<'_>) -> Result<Answer> {
-    let key = prompt_key(&namespace(&call)?, required(&call.params, "promptKey")?)?;
-    permit(&call, &key.namespace, Some(&key.name), Action::Read)?;
+    let key = key(
+        Kind::Prompt,
+        &namespace(&call)?,
+        required(&call.params, "promptKey")?,
+    )?;
     let selected = selected(&call, &key)?;
     if given(&call.params, "md5") == Some(selected.md5.hex().as_str()) {
         return Ok(Answer::Ready(reply::reply(StatusCode::NOT_MODIFIED, None, "")));
@@ -53,11 +60,7 @@ fn prompt(call: Call<'_>) -> Result<Answer> {
 }
 
 fn skill(call: Call<'_>) -> Result<Answer> {
-    let key = skill_key(&namespace(&call)?, required(&call.params, "name")?)?;
-    let is_open = call.services.ai.is_public && call.services.ai.resources.get(&key)?.is_public;
-    if !is_open {
-        permit(&call, &key.namespace, Some(&key.name), Action::Read)?;
-    }
+    let key = key(Kind::Skill, &namespace(&call)?, required(&call.params, "name")?)?;
     let selected = selected(&call, &key)?;
     if given(&call.params, "md5") == Some(selected.md5.hex().as_str()) {
         let mut reply = reply::reply(StatusCode::NOT_MODIFIED, None, "");
@@ -117,7 +120,6 @@ fn times() -> Value {
 
 fn registration(call: &Call<'_>) -> Result<Registration> {
     let (namespace, server) = (namespace(call)?, required(&call.params, "mcpName")?);
-    permit(call, &namespace, Some(server), Action::Write)?;
     let port = required(&call.params, "port")?;
     Ok(Registration {
         namespace,
@@ -132,25 +134,25 @@ fn registration(call: &Call<'_>) -> Result<Registration> {
 }
 
 fn serve(call: Call<'_>) -> Result<Answer> {
-    let (registration, services, rights) = (registration(&call)?, Arc::clone(call.services), call.rights());
+    let (registration, services, caller) = (registration(&call)?, Arc::clone(call.services), call.caller());
     let version = given(&call.params, "version").map(|version| version.trim().to_owned());
     call.reply_later(async move {
         let servers = &services.ai.mcp;
-        servers.serve(&registration, version.as_deref(), &rights).await?;
+        servers.serve(&registration, version.as_deref(), &caller).await?;
         Ok(times())
     })
 }
 
 fn stop_serving(call: Call<'_>) -> Result<Answer> {
-    let (registration, services, rights) = (registration(&call)?, Arc::clone(call.services), call.rights());
-    let stopped = async move { services.ai.mcp.stop_serving(&registration, &rights).await };
+    let (registration, services, caller) = (registration(&call)?, Arc::clone(call.services), call.caller());
+    let stopped = async move { services.ai.mcp.stop_serving(&registration, &caller).await };
     call.done_after(stopped, OK)
 }
 
 fn heartbeat(call: Call<'_>) -> Result<Answer> {
-    let (program, services, rights) = (program(&call)?, Arc::clone(call.services), call.rights());
+    let (program, services, caller) = (program(&call)?, Arc::clone(call.services), call.caller());
     call.reply_later(async move {
-        services.ai.mcp.heartbeat(&program, &rights).await?;
+        services.ai.mcp.heartbeat(&program, &caller).await?;
         Ok(times())
     })
 }

@@ -2,15 +2,13 @@
 //! tells which of both it is about.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use super::request::twins;
-use super::request::{OK, given, namespace, permit, required, value_after};
+use super::request::{self, OK, given, namespace, required};
 use crate::http::answer::Answer;
 use crate::http::routes::{Call, Route};
-use crate::service::ai::skills::{prompt_key, skill_key};
-use domain::access::Action;
-use domain::ai::resource::{Contents, Key, Resource, ResourceRefusal};
+use crate::service::ai::skills::key;
+use domain::ai::resource::{Contents, Key, Kind, Resource, ResourceRefusal, read_tags};
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -18,6 +16,7 @@ use engine::error::{Error, Result};
 pub(super) static ROWS: &[Route] = twins! {
     Delete "/prompt"               delete;
     Delete "/prompt/draft"         delete_draft;
+    Delete "/prompt/versions"      delete_versions;
     Post   "/prompt/submit"        submit;
     Post   "/prompt/publish"       publish;
     Post   "/prompt/force-publish" force_publish;
@@ -28,6 +27,7 @@ pub(super) static ROWS: &[Route] = twins! {
     Put    "/prompt/biz-tags"      set_tags;
     Delete "/skills"               delete;
     Delete "/skills/draft"         delete_draft;
+    Delete "/skills/versions"      delete_versions;
     Post   "/skills/submit"        submit;
     Post   "/skills/publish"       publish;
     Post   "/skills/force-publish" force_publish;
@@ -44,16 +44,14 @@ fn is_of_prompts(call: &Call<'_>) -> bool {
     call.route.path.contains("/ai/prompt")
 }
 
-/// The prompt or skill in the request, after a check of the permission.
-pub(super) fn named(call: &Call<'_>, action: Action) -> Result<Key> {
-    let namespace = namespace(call)?;
-    let key = if is_of_prompts(call) {
-        prompt_key(&namespace, required(&call.params, "promptKey")?)?
+/// The prompt or skill in the request.
+pub(super) fn named(call: &Call<'_>) -> Result<Key> {
+    let (kind, parameter) = if is_of_prompts(call) {
+        (Kind::Prompt, "promptKey")
     } else {
-        skill_key(&namespace, required(&call.params, "skillName")?)?
+        (Kind::Skill, "skillName")
     };
-    permit(call, &namespace, Some(&key.name), action)?;
-    Ok(key)
+    key(kind, &namespace(call)?, required(&call.params, parameter)?)
 }
 
 /// Reads `PUBLIC` or `PRIVATE`.
@@ -68,20 +66,15 @@ pub(super) fn is_public(scope: &str) -> Result<bool> {
 }
 
 /// Changes the prompt or skill in the request.
-fn change(
+pub(super) fn change(
     call: &Call<'_>,
     change: impl Fn(&mut Resource) -> std::result::Result<Contents, ResourceRefusal> + Send + Sync + 'static,
 ) -> Result<Answer> {
-    let caller = call.caller();
-    let (key, services) = (named(call, Action::Write)?, Arc::clone(call.services));
-    let changed = async move {
-        services
-            .ai
-            .resources
-            .change(&key, |resource| Ok(((), change(resource)?)), &caller)
-            .await
-    };
-    call.done_after(changed, OK)
+    let key = named(call)?;
+    request::change(call, |services, caller| async move {
+        let change = |resource: &mut Resource| Ok((OK, change(resource)?));
+        services.ai.resources.change(&key, change, &caller).await
+    })
 }
 
 fn version(call: &Call<'_>) -> Result<String> {
@@ -89,13 +82,40 @@ fn version(call: &Call<'_>) -> Result<String> {
 }
 
 fn delete(call: Call<'_>) -> Result<Answer> {
-    let caller = call.caller();
-    let (key, services) = (named(&call, Action::Write)?, Arc::clone(call.services));
-    let deleted = async move { services.ai.resources.delete(&key, &caller).await };
-    if is_of_prompts(&call) {
-        return call.done_after(deleted, true);
-    }
-    call.done_after(deleted, OK)
+    let key = named(&call)?;
+    let done: serde_json::Value = if is_of_prompts(&call) {
+        true.into()
+    } else {
+        OK.into()
+    };
+    request::change(&call, |services, caller| async move {
+        Ok((done, services.ai.resources.delete(&key, &caller).await?))
+    })
+}
+
+/// Deletes the version `version`, or all but the `keep` newest ones. Answers with their number.
+fn delete_versions(call: Call<'_>) -> Result<Answer> {
+    let key = named(&call)?;
+    let kept = given(&call.params, "keep").map(|text| text.trim().parse::<usize>());
+    let (version, kept) = match (given(&call.params, "version"), kept) {
+        (Some(version), None) => (version.trim().to_owned(), None),
+        (None, Some(Ok(kept))) => (String::new(), Some(kept)),
+        _ => {
+            return Err(Error::Invalid(
+                "give either version, or keep with a number".to_owned(),
+            ));
+        }
+    };
+    request::change(&call, |services, caller| async move {
+        let delete = |resource: &mut Resource| {
+            let contents = match kept {
+                Some(kept) => resource.delete_old(kept),
+                None => resource.delete_version(&version)?,
+            };
+            Ok((contents.len(), contents))
+        };
+        services.ai.resources.change(&key, delete, &caller).await
+    })
 }
 
 fn delete_draft(call: Call<'_>) -> Result<Answer> {
@@ -103,13 +123,14 @@ fn delete_draft(call: Call<'_>) -> Result<Answer> {
 }
 
 fn submit(call: Call<'_>) -> Result<Answer> {
-    let caller = call.caller();
-    let (key, services) = (named(&call, Action::Write)?, Arc::clone(call.services));
+    let key = named(&call)?;
     let version = given(&call.params, "version").map(|version| version.trim().to_owned());
-    value_after(&call, async move {
+    request::change(&call, |services, caller| async move {
         let submit = |resource: &mut Resource| {
-            let version = resource.submit(version.as_deref(), clock::wall_ms())?;
-            Ok((version.into(), Contents::new()))
+            Ok((
+                resource.submit(version.as_deref(), clock::wall_ms())?,
+                Contents::new(),
+            ))
         };
         services.ai.resources.change(&key, submit, &caller).await
     })
@@ -136,8 +157,8 @@ fn force_publish(call: Call<'_>) -> Result<Answer> {
 
 /// There is no review here, so no version waits for one and could become a draft again.
 fn redraft(call: Call<'_>) -> Result<Answer> {
-    let (key, version) = (named(&call, Action::Write)?, version(&call)?);
-    let resource = call.services.ai.resources.get(&key)?;
+    let (key, version) = (named(&call)?, version(&call)?);
+    let resource = call.services.ai.resources.get(&key, &call.caller())?;
     let state = resource.version(&version).map(|stored| stored.state.as_str());
     Err(Error::Invalid(format!(
         "version {version} is {}: only a version under review becomes a draft again, and this server has no review",
@@ -180,7 +201,7 @@ fn set_labels(call: Call<'_>) -> Result<Answer> {
 }
 
 fn set_tags(call: Call<'_>) -> Result<Answer> {
-    let tags = crate::service::ai::resources::tags(call.params.get("bizTags").unwrap_or_default())?;
+    let tags = read_tags(call.params.get("bizTags").unwrap_or_default());
     change(&call, move |resource| {
         resource.tags.clone_from(&tags);
         Ok(Contents::new())

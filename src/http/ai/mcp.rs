@@ -1,17 +1,14 @@
 //! `/v3/admin/ai/mcp` and `/v3/client/ai/mcp`: MCP servers.
 
-use std::sync::Arc;
-
 use serde_json::Value;
 
 use super::request::twins;
-use super::request::{OK, given, namespace, pattern, permit, reply_text, required, value_after, visible};
+use super::request::{OK, change, given, namespace, pattern, reply_text, required, visible};
 use crate::http::answer::Answer;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::routes::{Call, Route, rows};
-use crate::service::ai::{self, McpName, McpRelease, ReleaseAs};
-use domain::access::Action;
-use domain::ai::{mcp, text};
+use crate::service::ai::{self, Audience, McpRelease, ReleaseAs};
+use domain::ai::mcp::{self, Summary};
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
@@ -23,6 +20,7 @@ pub(super) static ROWS: &[Route] = twins! {
     Delete "/mcp"         delete;
     Get    "/mcp/list"    list;
     Get    "/mcp/version" get_any;
+    Post   "/mcp/version" release;
     Put    "/mcp/status"  set_status;
     Put    "/mcp/scope"   set_scope;
 };
@@ -33,48 +31,38 @@ pub(super) static CLIENT_ROWS: &[Route] = rows! {
     Post "/v3/client/ai/mcp" Checked Log V3 release;
 };
 
-/// Namespace and name of the server in the request, after a check of the permission. A server can be named by its id.
-pub(super) fn server(call: &Call<'_>, action: Action) -> Result<(NamespaceId, String)> {
+/// Namespace and name of the server in the request. A server can be named by its id.
+pub(super) fn server(call: &Call<'_>) -> Result<(NamespaceId, String)> {
     let namespace = namespace(call)?;
     let name = match (given(&call.params, "mcpName"), given(&call.params, "mcpId")) {
-        (Some(name), _) => Some(name.to_owned()),
-        (None, Some(id)) => call.services.ai.mcp.name(&namespace, id),
+        (Some(name), _) => name.to_owned(),
+        // An unknown id is reported as the name of a server that does not exist.
+        (None, Some(id)) => call
+            .services
+            .ai
+            .mcp
+            .name(&namespace, id)
+            .unwrap_or_else(|| id.to_owned()),
         (None, None) => return Err(Error::missing("mcpName")),
     };
-    permit(call, &namespace, name.as_deref(), action)?;
-    // An unknown id is reported as the name of a server that does not exist.
-    let id = given(&call.params, "mcpId").unwrap_or_default();
-    Ok((namespace, name.unwrap_or_else(|| id.to_owned())))
-}
-
-pub(super) fn named(name: &str) -> McpName<'_> {
-    McpName {
-        name: Some(name),
-        id: None,
-    }
+    Ok((namespace, name))
 }
 
 fn get(call: Call<'_>) -> Result<Answer> {
-    let (namespace, name) = server(&call, Action::Read)?;
-    let version = given(&call.params, "version");
-    let found = call
-        .services
-        .ai
-        .mcp
-        .server(&namespace, named(&name), version, &call.rights())?;
-    reply_text(&call, found)
+    get_for(&call, Audience::Clients)
 }
 
-/// As [`get`], also for a version that clients do not get.
 fn get_any(call: Call<'_>) -> Result<Answer> {
-    let (namespace, name) = server(&call, Action::Read)?;
-    let version = given(&call.params, "version");
-    let found = call
-        .services
-        .ai
-        .mcp
-        .any_server(&namespace, named(&name), version, &call.rights())?;
-    reply_text(&call, found)
+    get_for(&call, Audience::Operators)
+}
+
+fn get_for(call: &Call<'_>, audience: Audience) -> Result<Answer> {
+    let ((namespace, name), version) = (server(call)?, given(&call.params, "version"));
+    let servers = &call.services.ai.mcp;
+    reply_text(
+        call,
+        servers.server(&namespace, &name, version, audience, &call.caller())?,
+    )
 }
 
 fn list(call: Call<'_>) -> Result<Answer> {
@@ -91,7 +79,7 @@ pub(super) fn specification(call: &Call<'_>) -> Result<McpRelease> {
     let params = &call.params;
     let server = ai::object("serverSpecification", required(params, "serverSpecification")?)?;
     let raw = |name| given(params, name).map_or(Ok(None), |json| ai::raw_object(name, json));
-    let release = McpRelease {
+    Ok(McpRelease {
         namespace: namespace(call)?,
         server,
         tools: raw("toolSpecification")?,
@@ -100,11 +88,7 @@ pub(super) fn specification(call: &Call<'_>) -> Result<McpRelease> {
             Some(json) => Some(ai::object("endpointSpecification", json)?),
             None => None,
         },
-    };
-    // The permission is for what is written, whatever other parameters say.
-    let name = text(&release.server, "name").or_else(|| given(params, "mcpName"));
-    permit(call, &release.namespace, name, Action::Write)?;
-    Ok(release)
+    })
 }
 
 /// An operator says where a server is reached, unless clients start it themselves.
@@ -115,79 +99,78 @@ fn with_endpoint(release: McpRelease) -> Result<McpRelease> {
     Ok(release)
 }
 
-pub(super) fn put(
-    call: &Call<'_>,
-    release: McpRelease,
-    how: ReleaseAs,
-) -> impl Future<Output = Result<String>> + Send + use<> {
-    let (services, caller, rights) = (Arc::clone(call.services), call.caller(), call.rights());
-    async move { services.ai.mcp.release(&release, how, &caller, &rights).await }
+/// Releases a version, and answers with the id of the server.
+fn put(call: &Call<'_>, new: McpRelease, how: ReleaseAs) -> Result<Answer> {
+    change(call, |services, caller| async move {
+        let (mut stored, released) = services.ai.mcp.release(&new, how, &caller).await?;
+        Ok((stored.remove("id"), released))
+    })
 }
 
 fn create(call: Call<'_>) -> Result<Answer> {
-    let release = with_endpoint(specification(&call)?)?;
-    value_after(&call, put(&call, release, ReleaseAs::Server))
+    put(&call, with_endpoint(specification(&call)?)?, ReleaseAs::Server)
 }
 
 fn release(call: Call<'_>) -> Result<Answer> {
-    let release = specification(&call)?;
     let how = match call.params.flag("createDraft")? {
         Some(true) => ReleaseAs::Draft { is_there: false },
         _ => ReleaseAs::Version,
     };
-    value_after(&call, put(&call, release, how))
+    put(&call, specification(&call)?, how)
 }
 
 fn update(call: Call<'_>) -> Result<Answer> {
-    let release = specification(&call)?;
-    if let Some(before) =
-        text(&release.server, "id").and_then(|id| call.services.ai.mcp.name(&release.namespace, id))
-    {
-        // The request may give the server another name.
-        permit(&call, &release.namespace, Some(&before), Action::Write)?;
-    }
+    let new = specification(&call)?;
     let as_latest = call.params.flag("latest")?.unwrap_or(false);
-    let changed = put(&call, release, ReleaseAs::Change { as_latest });
-    call.done_after(async move { changed.await.map(drop) }, OK)
+    change(&call, |services, caller| async move {
+        let changed = services
+            .ai
+            .mcp
+            .release(&new, ReleaseAs::Change { as_latest }, &caller);
+        Ok((OK, changed.await?.1))
+    })
 }
 
 fn delete(call: Call<'_>) -> Result<Answer> {
-    let (namespace, name) = server(&call, Action::Write)?;
+    let (namespace, name) = server(&call)?;
     let version = given(&call.params, "version").map(str::to_owned);
-    let (services, caller, rights) = (Arc::clone(call.services), call.caller(), call.rights());
-    let deleted = async move {
-        services
-            .ai
-            .mcp
-            .delete(&namespace, named(&name), version.as_deref(), &caller, &rights)
-            .await
+    let chosen = move |summary: &Summary| match &version {
+        Some(version) => Ok(vec![version.clone()]),
+        None => Ok(summary.states().map(|(version, _)| version.to_owned()).collect()),
     };
-    call.done_after(deleted, OK)
+    change(&call, |services, caller| async move {
+        Ok((
+            OK,
+            services.ai.mcp.delete(&namespace, &name, chosen, &caller).await?,
+        ))
+    })
 }
 
 fn set_status(call: Call<'_>) -> Result<Answer> {
     let enabled = call.params.flag("enabled")?.ok_or(Error::missing("enabled"))?;
-    set(&call, "enabled", enabled.into())
+    set(&call, mcp::ENABLED, move |_| Ok(enabled.into()))
 }
 
 fn set_scope(call: Call<'_>) -> Result<Answer> {
     let is_public = super::lifecycle::is_public(required(&call.params, "scope")?)?;
-    set(
-        &call,
-        "scope",
-        if is_public { "PUBLIC" } else { "PRIVATE" }.into(),
-    )
+    set(&call, "scope", move |_| {
+        Ok(if is_public { "PUBLIC" } else { "PRIVATE" }.into())
+    })
 }
 
-pub(super) fn set(call: &Call<'_>, field: &'static str, value: Value) -> Result<Answer> {
-    let (namespace, name) = server(call, Action::Write)?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
-    let changed = async move {
-        services
-            .ai
-            .mcp
-            .set(&namespace, named(&name), field, value, &caller)
-            .await
-    };
-    call.done_after(changed, OK)
+/// Sets a field that all versions of a server have in common.
+pub(super) fn set(
+    call: &Call<'_>,
+    field: &'static str,
+    value: impl Fn(&Summary) -> Result<Value> + Send + Sync + 'static,
+) -> Result<Answer> {
+    let (namespace, name) = server(call)?;
+    change(call, |services, caller| async move {
+        let set = |summary: &mut Summary, _: &str| {
+            let value = value(summary)?;
+            summary.0.insert(field.to_owned(), value);
+            Ok(OK)
+        };
+        services.ai.mcp.change(&namespace, &name, set, &caller).await
+    })
 }

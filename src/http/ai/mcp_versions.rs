@@ -1,21 +1,20 @@
 //! `/v3/admin/ai/mcp`: versions of MCP servers, their states and labels.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
+use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
-use super::mcp::{named, put, server, set, specification};
+use super::mcp::{server, set, specification};
 use super::request::twins;
-use super::request::{given, required};
+use super::request::{change, given, required};
 use crate::http::answer::Answer;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::routes::{Call, Route};
-use crate::service::ai::{McpRelease, McpTurn, ReleaseAs};
-use domain::access::Action;
-use domain::ai::mcp::{Summary, version_of};
+use crate::service::ai::{Audience, McpRelease, ReleaseAs};
+use domain::ai::mcp::{Summary, Turn, version_of};
 use domain::ai::resource::State;
-use domain::ai::{Object, text, version};
+use domain::ai::text;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -49,8 +48,12 @@ fn version_json(summary: &Summary, version: &str, state: State) -> Value {
 }
 
 fn versions(call: Call<'_>) -> Result<Answer> {
-    let ((namespace, name), page) = (server(&call, Action::Read)?, page_v3(&call.params)?);
-    let summary = call.services.ai.mcp.summary(&namespace, named(&name))?;
+    let ((namespace, name), page) = (server(&call)?, page_v3(&call.params)?);
+    let summary = call
+        .services
+        .ai
+        .mcp
+        .summary(&namespace, &name, Audience::Operators, &call.caller())?;
     let wanted = given(&call.params, "status");
     let all = summary.states();
     let all = all.filter(|(_, state)| wanted.is_none_or(|wanted| wanted == state.as_str()));
@@ -63,7 +66,7 @@ fn versions(call: Call<'_>) -> Result<Answer> {
 /// What the form says of a draft. Name and version can stand in parameters of their own.
 fn draft(call: &Call<'_>) -> Result<McpRelease> {
     let mut release = specification(call)?;
-    let (namespace, name) = server(call, Action::Write)?;
+    let (_, name) = server(call)?;
     if text(&release.server, "id").is_some() {
         return Err(Error::Invalid(
             "serverSpecification.id is not allowed here".to_owned(),
@@ -78,45 +81,27 @@ fn draft(call: &Call<'_>) -> Result<McpRelease> {
         _ => drop(release.server.insert("name".to_owned(), name.as_str().into())),
     }
     let wanted = given(&call.params, "version").or_else(|| version_of(&release.server));
-    let wanted = match wanted {
-        Some(version) => version.trim().to_owned(),
-        None => {
-            let known = call.services.ai.mcp.summary(&namespace, named(&name)).ok();
-            next_version(known.as_ref())
-        }
-    };
-    let mut detail = Object::new();
-    detail.insert("version".to_owned(), wanted.into());
-    release.server.insert("versionDetail".to_owned(), detail.into());
+    let detail = json!({"version": wanted.map(str::trim)});
+    release.server.insert("versionDetail".to_owned(), detail);
     Ok(release)
 }
 
-/// The version after the greatest one.
-fn next_version(summary: Option<&Summary>) -> String {
-    let all = summary.into_iter().flat_map(Summary::states);
-    let greatest = all
-        .filter_map(|(version, _)| version::Version::parse_short(version))
-        .max();
-    greatest
-        .map_or_else(version::Version::first, |version| version.next())
-        .to_string()
-}
-
 fn put_draft(call: &Call<'_>, is_there: bool) -> Result<Answer> {
-    let release = draft(call)?;
-    let namespace = release.namespace.clone();
-    let name = text(&release.server, "name").unwrap_or_default().to_owned();
-    let version = version_of(&release.server).unwrap_or_default().to_owned();
-    let (services, dialect, rights) = (Arc::clone(call.services), call.route.dialect, call.rights());
-    let made = put(call, release, ReleaseAs::Draft { is_there });
-    Ok(Answer::later(async move {
-        made.await?;
-        let found = services
-            .ai
-            .mcp
-            .any_server(&namespace, named(&name), Some(&version), &rights)?;
-        Ok(dialect.reply_json(found.into()))
-    }))
+    let new = draft(call)?;
+    change(call, |services, caller| async move {
+        let servers = &services.ai.mcp;
+        let (stored, released) = servers
+            .release(&new, ReleaseAs::Draft { is_there }, &caller)
+            .await?;
+        let (name, version) = (text(&stored, "name").unwrap_or_default(), version_of(&stored));
+        // A caller who may only write gets it without tools and addresses.
+        let found = servers
+            .server(&new.namespace, name, version, Audience::Operators, &caller)
+            .ok();
+        let found = found.unwrap_or_else(|| json!(stored).to_string());
+        let found = RawValue::from_string(found).map_err(|error| Error::Internal(error.to_string()))?;
+        Ok((found, released))
+    })
 }
 
 fn make_draft(call: Call<'_>) -> Result<Answer> {
@@ -128,65 +113,61 @@ fn change_draft(call: Call<'_>) -> Result<Answer> {
 }
 
 fn delete_draft(call: Call<'_>) -> Result<Answer> {
-    let (namespace, name) = server(&call, Action::Write)?;
-    let summary = call.services.ai.mcp.summary(&namespace, named(&name))?;
-    let draft = summary.draft().map(str::to_owned);
-    let draft = draft.ok_or_else(|| Error::NotFound(format!("the MCP server {name} has no draft")))?;
-    let (services, caller, rights) = (Arc::clone(call.services), call.caller(), call.rights());
-    let deleted = async move {
-        services
-            .ai
-            .mcp
-            .delete(&namespace, named(&name), Some(&draft), &caller, &rights)
-            .await
-    };
-    call.done_after(deleted, ())
+    let (namespace, name) = server(&call)?;
+    change(&call, |services, caller| async move {
+        let draft = |summary: &Summary| match summary.draft() {
+            Some(draft) => Ok(vec![draft.to_owned()]),
+            None => Err(Error::NotFound(format!("the MCP server {name} has no draft"))),
+        };
+        Ok((
+            (),
+            services.ai.mcp.delete(&namespace, &name, draft, &caller).await?,
+        ))
+    })
 }
 
 /// Changes the state of a version, and answers with it.
-fn turn(call: &Call<'_>, version: Option<&str>, turn: McpTurn) -> Result<Answer> {
-    let (namespace, name) = server(call, Action::Write)?;
+fn turn(call: &Call<'_>, version: Option<&str>, turn: Turn) -> Result<Answer> {
+    let (namespace, name) = server(call)?;
     let version = version.map(|version| version.trim().to_owned());
-    let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.reply_later(async move {
-        let version = services
+    change(call, |services, caller| async move {
+        let turned = services
             .ai
             .mcp
-            .turn(&namespace, &name, version.as_deref(), turn, &caller)
-            .await?;
-        let summary = services.ai.mcp.summary(&namespace, named(&name))?;
+            .turn(&namespace, &name, version.as_deref(), turn, &caller);
+        let ((version, summary), released) = turned.await?;
         let state = summary.state(&version).unwrap_or(State::Offline);
-        Ok(version_json(&summary, &version, state))
+        Ok((version_json(&summary, &version, state), released))
     })
 }
 
 fn submit(call: Call<'_>) -> Result<Answer> {
-    turn(&call, given(&call.params, "version"), McpTurn::Submit)
+    turn(&call, given(&call.params, "version"), Turn::Submit)
 }
 
 fn publish(call: Call<'_>) -> Result<Answer> {
-    turn(&call, Some(required(&call.params, "version")?), McpTurn::Publish)
+    turn(&call, Some(required(&call.params, "version")?), Turn::Publish)
 }
 
 fn force_publish(call: Call<'_>) -> Result<Answer> {
     turn(
         &call,
         Some(required(&call.params, "version")?),
-        McpTurn::ForcePublish,
+        Turn::ForcePublish,
     )
 }
 
 fn offline(call: Call<'_>) -> Result<Answer> {
-    turn(
-        &call,
-        Some(required(&call.params, "version")?),
-        McpTurn::TakeOffline,
-    )
+    turn(&call, Some(required(&call.params, "version")?), Turn::TakeOffline)
 }
 
 /// There is no review here, so no version waits for one and could become a draft again.
 fn redraft(call: Call<'_>) -> Result<Answer> {
-    let ((_, name), version) = (server(&call, Action::Write)?, required(&call.params, "version")?);
+    let ((namespace, name), version) = (server(&call)?, required(&call.params, "version")?);
+    call.services
+        .ai
+        .mcp
+        .summary(&namespace, &name, Audience::Operators, &call.caller())?;
     Err(Error::Invalid(format!(
         "version {version} of the MCP server {name} is not under review: this server has no review"
     )))
@@ -196,15 +177,16 @@ fn redraft(call: Call<'_>) -> Result<Answer> {
 fn set_labels(call: Call<'_>) -> Result<Answer> {
     let labels: BTreeMap<String, String> = serde_json::from_str(required(&call.params, "labels")?)
         .map_err(|error| Error::Invalid(format!("labels is not a JSON object of texts: {error}")))?;
-    let (namespace, name) = server(&call, Action::Write)?;
-    let summary = call.services.ai.mcp.summary(&namespace, named(&name))?;
-    let wrong = labels
-        .values()
-        .find(|version| summary.state(version) != Some(State::Online));
-    if let Some(version) = wrong {
-        return Err(Error::Invalid(format!(
-            "the MCP server {name} has no published version {version}"
-        )));
-    }
-    set(&call, "labels", json!(labels))
+    set(&call, "labels", move |summary| {
+        match labels
+            .values()
+            .find(|version| summary.state(version) != Some(State::Online))
+        {
+            Some(version) => Err(Error::Invalid(format!(
+                "the MCP server {} has no published version {version}",
+                summary.name()
+            ))),
+            None => Ok(json!(labels)),
+        }
+    })
 }

@@ -1,22 +1,21 @@
 //! `/v3/admin/ai/prompt`: prompts and their drafts.
 
-use std::sync::Arc;
-
 use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, HeaderValue};
 use serde_json::{Value, json};
 
-use super::lifecycle::named;
+use super::lifecycle::{self, named};
 use super::request::twins;
-use super::request::{OK, given, namespace, pattern, required, value_after, visible};
+use super::request::{OK, change, given, namespace, pattern, required, visible};
 use crate::http::answer::Answer;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::reply;
 use crate::http::routes::{Call, Route};
 use crate::service::Services;
-use crate::service::ai::resource as right_to;
-use crate::service::ai::skills::{NewVersion, Prompt, version_json};
-use domain::access::Action;
-use domain::ai::resource::{Key, Kind, Resource, Stored};
+use crate::service::ai::resources::check_text;
+use crate::service::ai::skills::{Body, NewVersion};
+use domain::access;
+use domain::ai::prompt::{Prompt, TEMPLATE_BYTES_MAX};
+use domain::ai::resource::{Key, Kind, Resource, Stored, read_tags};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -41,6 +40,7 @@ fn summary(name: &str, resource: &Resource) -> Value {
         "schemaVersion": 1,
         "promptKey": name,
         "description": resource.description,
+        "enable": !resource.is_disabled,
         "bizTags": resource.tags,
         "bizTagsStr": tags,
         "latestVersion": resource.latest().map(|stored| &stored.version),
@@ -49,6 +49,24 @@ fn summary(name: &str, resource: &Resource) -> Value {
         "reviewingVersion": null,
         "onlineCnt": resource.online().count(),
         "labels": resource.labels_with_latest(),
+        "downloadCount": 0,
+    })
+}
+
+/// A version as lists show it.
+pub(super) fn version_json(name_field: &str, name: &str, stored: &Stored) -> Value {
+    json!({
+        name_field: name,
+        "version": stored.version,
+        "status": stored.state.as_str(),
+        "md5": stored.md5.hex().as_str(),
+        "commitMsg": stored.message,
+        "author": stored.author,
+        "srcUser": stored.author,
+        "createTime": stored.created_ms,
+        "updateTime": stored.modified_ms,
+        "gmtModified": stored.modified_ms,
+        "publishPipelineInfo": null,
         "downloadCount": 0,
     })
 }
@@ -63,7 +81,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
             let has_tag = tag
                 .as_ref()
                 .is_none_or(|tag| resource.tags.iter().any(|one| **one == **tag));
-            has_tag && pattern.matches(name) && visible.shows(&right_to(&namespace, Some(name)))
+            has_tag && pattern.matches(name) && visible.shows(&access::Resource::ai(&namespace, Some(name)))
         });
         let found = page.part_of(found);
         list.reply(PageJson::lazy(&found, |(name, resource)| summary(name, resource)))
@@ -71,8 +89,8 @@ fn list(call: Call<'_>) -> Result<Answer> {
 }
 
 fn governance(call: Call<'_>) -> Result<Answer> {
-    let key = named(&call, Action::Read)?;
-    let resource = call.services.ai.resources.get(&key)?;
+    let key = named(&call)?;
+    let resource = call.services.ai.resources.get(&key, &call.caller())?;
     let mut shown = summary(&key.name, &resource);
     let versions: Vec<_> = resource.versions.iter().rev().collect();
     shown["versions"] = versions
@@ -87,8 +105,8 @@ fn governance(call: Call<'_>) -> Result<Answer> {
 }
 
 fn versions(call: Call<'_>) -> Result<Answer> {
-    let (key, page) = (named(&call, Action::Read)?, page_v3(&call.params)?);
-    let resource = call.services.ai.resources.get(&key)?;
+    let (key, page) = (named(&call)?, page_v3(&call.params)?);
+    let resource = call.services.ai.resources.get(&key, &call.caller())?;
     let versions = resource.versions.iter().rev();
     let versions: Vec<_> = versions
         .map(|stored| version_json("promptKey", &key.name, stored))
@@ -98,7 +116,7 @@ fn versions(call: Call<'_>) -> Result<Answer> {
 
 /// The version that an operator asks for, in any state. Without one it is the draft, or else the latest.
 pub(super) fn any_version(call: &Call<'_>, key: &Key) -> Result<Stored> {
-    let resource = call.services.ai.resources.get(key)?;
+    let resource = call.services.ai.resources.get(key, &call.caller())?;
     let found = match given(&call.params, "version") {
         Some(version) => resource.version(version.trim()),
         None => resource.draft().or_else(|| resource.latest()),
@@ -113,7 +131,7 @@ pub(super) fn any_version(call: &Call<'_>, key: &Key) -> Result<Stored> {
 }
 
 fn version(call: Call<'_>) -> Result<Answer> {
-    let key = named(&call, Action::Read)?;
+    let key = named(&call)?;
     let stored = any_version(&call, &key)?;
     call.reply_blocking(move |services| {
         let mut shown = version_json("promptKey", &key.name, &stored);
@@ -129,10 +147,10 @@ fn version(call: Call<'_>) -> Result<Answer> {
 
 /// The template as a Markdown file.
 fn download(call: Call<'_>) -> Result<Answer> {
-    let key = named(&call, Action::Read)?;
+    let key = named(&call)?;
     let stored = any_version(&call, &key)?;
     Ok(Answer::blocking(call.services, move |services: &Services| {
-        let prompt = Prompt::stored(&services.ai.resources.content(&key, &stored.version)?)?;
+        let prompt = services.ai.resources.prompt(&key, &stored.version)?;
         let mut reply = reply::text(prompt.template);
         let headers = reply.headers_mut();
         headers.insert(
@@ -154,99 +172,115 @@ fn download(call: Call<'_>) -> Result<Answer> {
     }))
 }
 
-fn new_version(call: &Call<'_>, version: &str) -> NewVersion {
-    let text = |name| call.params.get(name).map(str::to_owned);
-    NewVersion {
-        version: given(&call.params, version).map(|version| version.trim().to_owned()),
-        message: text("commitMsg").unwrap_or_default(),
-        description: text("description"),
-        tags: text("bizTags"),
-        overwrites: false,
+/// What the request says of a new version of a prompt or skill. `version` is the parameter with its number.
+pub(super) fn new_version(call: &Call<'_>, version: &str) -> Result<NewVersion> {
+    let params = &call.params;
+    Ok(NewVersion {
+        version: given(params, version).map(|version| version.trim().to_owned()),
+        message: params.get("commitMsg").unwrap_or_default().to_owned(),
+        description: params.get("description").map(str::to_owned),
+        tags: params.get("bizTags").map(read_tags),
+        publishes: params.flag("publish")?.unwrap_or(false),
+        ..NewVersion::default()
+    })
+}
+
+/// The answer for a version that is published at once. An equal content has added none.
+pub(super) fn published((stored, is_new): &(Stored, bool)) -> Value {
+    json!({"version": stored.version, "status": stored.state.as_str(), "isNew": is_new})
+}
+
+/// Makes a draft from `body`, or without one from the content of `basedOnVersion`. Answers with its version.
+pub(super) fn add_version(call: &Call<'_>, key: Key, body: Option<Body>, new: NewVersion) -> Result<Answer> {
+    let based_on = given(&call.params, "basedOnVersion")
+        .unwrap_or_default()
+        .trim()
+        .to_owned();
+    change(call, |services, caller| async move {
+        let resources = &services.ai.resources;
+        let body = match body {
+            Some(body) => body,
+            None => resources.body(&key, &based_on, &caller).await?,
+        };
+        let (made, released) = resources.add_version(&key, &body, &new, &caller).await?;
+        Ok((
+            if new.publishes {
+                published(&made)
+            } else {
+                json!(made.0.version)
+            },
+            released,
+        ))
+    })
+}
+
+/// The prompt in the request.
+fn body(call: &Call<'_>) -> Result<Body> {
+    let template = required(&call.params, "template")?;
+    if template.len() > TEMPLATE_BYTES_MAX {
+        return Err(Error::TooLarge(format!(
+            "the template of a prompt can have {} KiB",
+            TEMPLATE_BYTES_MAX >> 10
+        )));
     }
+    let variables = given(&call.params, "variables")
+        .map(serde_json::from_str)
+        .transpose();
+    let variables = variables
+        .map_err(|error| Error::Invalid(format!("variables is not a JSON list of variables: {error}")))?;
+    Ok(Body::Prompt(Prompt {
+        template: template.to_owned(),
+        variables: variables.unwrap_or_default(),
+    }))
 }
 
 /// Of Nacos 3.2.0: makes a version and publishes it.
 fn publish_at_once(call: Call<'_>) -> Result<Answer> {
-    let key = named(&call, Action::Write)?;
+    let key = named(&call)?;
     required(&call.params, "version")?;
-    let prompt = Prompt::read(required(&call.params, "template")?, call.params.get("variables"))?;
-    let new = new_version(&call, "version");
-    let (services, caller) = (Arc::clone(call.services), call.caller());
-    let made = async move {
-        services
-            .ai
-            .resources
-            .draft_prompt(&key, &prompt, &new, true, &caller)
-            .await
-            .map(drop)
-    };
-    call.done_after(made, true)
-}
-
-/// Makes a draft from a template, or from the content of another version.
-fn make_draft(call: Call<'_>) -> Result<Answer> {
-    let key = named(&call, Action::Write)?;
-    let given_prompt = match given(&call.params, "template") {
-        Some(template) => Some(Prompt::read(template, call.params.get("variables"))?),
-        None => None,
-    };
-    let based_on = given(&call.params, "basedOnVersion").map(|version| version.trim().to_owned());
-    if given_prompt.is_none() && based_on.is_none() {
-        return Err(Error::missing("template"));
-    }
-    let new = new_version(&call, "targetVersion");
-    let (services, caller) = (Arc::clone(call.services), call.caller());
-    value_after(&call, async move {
-        let prompt = match (given_prompt, based_on) {
-            (Some(prompt), _) => prompt,
-            (None, based_on) => {
-                let (services, key) = (Arc::clone(&services), key.clone());
-                let read = move || {
-                    Prompt::stored(
-                        &services
-                            .ai
-                            .resources
-                            .content(&key, &based_on.unwrap_or_default())?,
-                    )
-                };
-                let read = tokio::task::spawn_blocking(read).await;
-                read.map_err(|error| Error::Internal(error.to_string()))??
-            }
-        };
-        services
-            .ai
-            .resources
-            .draft_prompt(&key, &prompt, &new, false, &caller)
-            .await
+    let (body, mut new) = (body(&call)?, new_version(&call, "version")?);
+    new.publishes = true;
+    change(&call, |services, caller| async move {
+        Ok((
+            true,
+            services
+                .ai
+                .resources
+                .add_version(&key, &body, &new, &caller)
+                .await?
+                .1,
+        ))
     })
 }
 
+fn make_draft(call: Call<'_>) -> Result<Answer> {
+    let key = named(&call)?;
+    let has_body =
+        given(&call.params, "template").is_some() || given(&call.params, "basedOnVersion").is_none();
+    let body = has_body.then(|| body(&call)).transpose()?;
+    add_version(&call, key, body, new_version(&call, "targetVersion")?)
+}
+
 fn change_draft(call: Call<'_>) -> Result<Answer> {
-    let key = named(&call, Action::Write)?;
-    let prompt = Prompt::read(required(&call.params, "template")?, call.params.get("variables"))?;
+    let (key, body) = (named(&call)?, body(&call)?);
     let message = call.params.get("commitMsg").unwrap_or_default().to_owned();
-    let (services, caller) = (Arc::clone(call.services), call.caller());
-    let changed = async move {
-        services
-            .ai
-            .resources
-            .change_prompt_draft(&key, &prompt, &message, &caller)
-            .await
-    };
-    call.done_after(changed, OK)
+    change(&call, |services, caller| async move {
+        Ok((
+            OK,
+            services
+                .ai
+                .resources
+                .change_draft(&key, &body, &message, &caller)
+                .await?,
+        ))
+    })
 }
 
 fn describe(call: Call<'_>) -> Result<Answer> {
-    let key = named(&call, Action::Write)?;
     let description = call.params.required("description")?.to_owned();
-    crate::service::ai::resources::check_text("description", &description)?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
-    let changed = async move {
-        let change = |resource: &mut Resource| {
-            resource.description = description.as_str().into();
-            Ok(((), Vec::new()))
-        };
-        services.ai.resources.change(&key, change, &caller).await
-    };
-    call.done_after(changed, OK)
+    check_text("description", &description)?;
+    lifecycle::change(&call, move |resource| {
+        resource.description = description.as_str().into();
+        Ok(Vec::new())
+    })
 }

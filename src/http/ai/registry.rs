@@ -12,13 +12,13 @@ use serde_json::{Value, json};
 
 use super::request::{given, namespace};
 use crate::http::answer::Answer;
-use crate::http::guard::Rights;
 use crate::http::reply::{self, JSON, Reply};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
-use crate::service::ai::skills::skill_key;
-use crate::service::ai::{self, McpName};
-use domain::access::{Action, Visible};
+use crate::service::ai::skills::key;
+use crate::service::ai::{self, Audience};
+use crate::service::caller::Caller;
+use domain::access::Visible;
 use domain::ai::resource::{Kind, Resource, Stored};
 use domain::ai::{Object, list, skill, text};
 use domain::config::Pattern;
@@ -49,47 +49,21 @@ const SKILLS_SCHEMA: &str = "https://schemas.agentskills.io/discovery/0.2.0/sche
 /// What a client may see.
 struct Reader {
     services: Arc<Services>,
-    rights: Rights,
+    caller: Caller,
 }
 
 impl Reader {
     fn of(call: &Call<'_>) -> Reader {
         Reader {
             services: Arc::clone(call.services),
-            rights: call.rights(),
+            caller: call.caller(),
         }
-    }
-
-    fn sees(&self, namespace: &NamespaceId, name: &str, is_public: bool) -> bool {
-        let is_open = is_public && self.services.ai.is_public;
-        is_open
-            || self
-                .rights
-                .permit(&ai::resource(namespace, Some(name)), Action::Read)
-                .is_ok()
-    }
-
-    fn sees_server(&self, namespace: &NamespaceId, server: &Object) -> bool {
-        let is_enabled = server.get("enabled") != Some(&Value::Bool(false));
-        let is_public = text(server, "scope") == Some("PUBLIC");
-        is_enabled && self.sees(namespace, text(server, "name").unwrap_or_default(), is_public)
     }
 
     /// A version of a server in the format of the MCP Registry.
     fn server(&self, namespace: &NamespaceId, name: &str, version: Option<&str>) -> Result<Value> {
-        let named = McpName {
-            name: Some(name),
-            id: None,
-        };
-        let summary = self.services.ai.mcp.summary(namespace, named)?;
-        if !self.sees_server(namespace, &summary.0) {
-            return Err(Error::NotFound(format!("there is no server {name}")));
-        }
-        let found = self
-            .services
-            .ai
-            .mcp
-            .server(namespace, named, version, &self.rights)?;
+        let servers = &self.services.ai.mcp;
+        let found = servers.server(namespace, name, version, Audience::Registry, &self.caller)?;
         let found: Object =
             serde_json::from_str(&found).map_err(|error| Error::Internal(error.to_string()))?;
         Ok(registered(&found))
@@ -180,7 +154,12 @@ fn servers(call: Call<'_>) -> Result<Answer> {
             .list(&namespace, &pattern, &Visible::everything(), whole);
         let mut rest = all.items.iter().filter(|server| {
             let name = text(server, "name").unwrap_or_default();
-            name > cursor.last.as_str() && reader.sees_server(&namespace, server)
+            name > cursor.last.as_str()
+                && reader
+                    .services
+                    .ai
+                    .mcp
+                    .is_in_registry(&namespace, server, &reader.caller)
         });
         let (mut shown, mut last) = (Vec::new(), None);
         for server in rest.by_ref().take(limit) {
@@ -204,13 +183,11 @@ fn servers(call: Call<'_>) -> Result<Answer> {
 fn versions(call: Call<'_>) -> Result<Answer> {
     let (namespace, name) = (namespace(&call)?, call.request.segment(1)?);
     let reader = Reader::of(&call);
-    let summary = call.services.ai.mcp.summary(
-        &namespace,
-        McpName {
-            name: Some(&name),
-            id: None,
-        },
-    )?;
+    let summary = call
+        .services
+        .ai
+        .mcp
+        .summary(&namespace, &name, Audience::Registry, &reader.caller)?;
     let versions = summary.versions();
     let versions = versions.map(|version| reader.server(&namespace, &name, Some(version)));
     let versions = versions.collect::<Result<Vec<_>>>()?;
@@ -315,7 +292,11 @@ impl Reader {
             .into_iter();
         all.filter_map(move |(name, resource)| {
             let latest = resource.select(Kind::Skill, None, None)?.clone();
-            let is_seen = self.sees(namespace, &name, resource.is_public);
+            let is_seen = self
+                .services
+                .ai
+                .store
+                .shows(&self.caller, namespace, &name, resource.is_public);
             is_seen.then_some((name, resource, latest))
         })
     }
@@ -327,7 +308,7 @@ fn skills(call: Call<'_>) -> Result<Answer> {
     answer_blocking(&call, move |reader| {
         let mut shown = Vec::new();
         for (name, resource, latest) in reader.skills(&namespace) {
-            let key = skill_key(&namespace, &name)?;
+            let key = key(Kind::Skill, &namespace, &name)?;
             let digest = reader.services.ai.resources.skill_digest(&key, &latest)?;
             let description: String = resource.description.chars().take(1_024).collect();
             shown.push(json!({
@@ -384,18 +365,12 @@ fn search_skills(call: Call<'_>) -> Result<Answer> {
 /// The files of the latest version of a skill.
 fn files(reader: &Reader, namespace: &NamespaceId, name: &str) -> Result<skill::Files> {
     let missing = || Error::NotFound(format!("there is no skill {name}"));
-    let key = skill_key(namespace, name).map_err(|_| missing())?;
-    let resource = reader.services.ai.resources.get(&key)?;
-    let latest = resource.select(Kind::Skill, None, None).ok_or_else(missing)?;
-    if !reader.sees(namespace, name, resource.is_public) {
-        return Err(missing());
-    }
-    Ok(reader
-        .services
-        .ai
-        .resources
-        .skill_files(&key, &latest.version)?
-        .files)
+    let key = key(Kind::Skill, namespace, name).map_err(|_| missing())?;
+    let resources = &reader.services.ai.resources;
+    let latest = resources
+        .selected(&key, None, None, &reader.caller)
+        .map_err(|_| missing())?;
+    Ok(resources.skill_files(&key, &latest.version)?.files)
 }
 
 /// `NAME.zip`, with `SKILL.md` at its top.

@@ -1,12 +1,16 @@
-//! What the requests of the AI registry have in common: names, permissions and answers.
+//! What the requests of the AI registry have in common: names and answers.
 
-use serde_json::Value;
+use std::sync::Arc;
+
+use serde::Serialize;
 
 use crate::http::answer::Answer;
 use crate::http::form::Params;
 use crate::http::routes::Call;
-use crate::service::ai;
-use domain::access::{Action, Visible};
+use crate::service::ai::release::Released;
+use crate::service::caller::Caller;
+use crate::service::{Services, ai};
+use domain::access::Visible;
 use domain::config::Pattern;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
@@ -50,16 +54,6 @@ pub(super) fn namespace(call: &Call<'_>) -> Result<NamespaceId> {
     ai::namespace(call.params.get("namespaceId"))
 }
 
-/// Checks the permission for something of the AI registry; without a name for everything in the namespace.
-pub(super) fn permit(
-    call: &Call<'_>,
-    namespace: &NamespaceId,
-    name: Option<&str>,
-    action: Action,
-) -> Result<()> {
-    call.permit(&ai::resource(namespace, name), action)
-}
-
 /// What the client may see in a list.
 pub(super) fn visible(call: &Call<'_>, namespace: &NamespaceId) -> Result<Visible> {
     call.visible(domain::access::Kind::Ai, Some(namespace))
@@ -82,10 +76,12 @@ pub(super) fn reply_text(call: &Call<'_>, json: String) -> Result<Answer> {
     Ok(Answer::Ready(call.route.dialect.reply_json(json.into())))
 }
 
-/// Answers with a value that a change returns.
-pub(super) fn value_after(
-    call: &Call<'_>,
-    change: impl Future<Output = Result<String>> + Send + 'static,
-) -> Result<Answer> {
-    call.reply_later(async move { Ok(Value::from(change.await?)) })
+/// Makes a change, and answers with its value.
+pub(super) fn change<T, F>(call: &Call<'_>, change: impl FnOnce(Arc<Services>, Caller) -> F) -> Result<Answer>
+where
+    T: Serialize,
+    F: Future<Output = Result<(T, Released)>> + Send + 'static,
+{
+    let changed = Box::pin(change(Arc::clone(call.services), call.caller()));
+    call.reply_later(async move { Ok(changed.await?.0) })
 }

@@ -6,16 +6,17 @@ use bytes::Bytes;
 use serde_json::{Value, json};
 
 use super::client;
-use super::lifecycle::named;
-use super::prompt::any_version;
+use super::lifecycle::{is_public, named};
+use super::prompt::{self, add_version, any_version, published, version_json};
 use super::request::twins;
-use super::request::{OK, given, namespace, pattern, permit, required, value_after, visible};
+use super::request::{OK, change, given, namespace, pattern, required, visible};
 use crate::http::answer::Answer;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::routes::{Call, Route};
-use crate::service::ai::skills::{NewVersion, version_json};
-use crate::service::ai::{self, resource as right_to};
-use domain::access::Action;
+use crate::service::ai;
+use crate::service::ai::release::Released;
+use crate::service::ai::skills::{Body, NewVersion, key};
+use domain::access;
 use domain::ai::resource::{Kind, Resource};
 use domain::ai::skill::Skill;
 use domain::model::NamespaceId;
@@ -58,9 +59,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
     let (pattern, visible) = (pattern(&call.params, "skillName")?, visible(&call, &namespace)?);
     let text = |name| given(&call.params, name).map(str::to_owned);
     let (owner, tag) = (text("owner"), text("bizTag"));
-    let scope = text("scope")
-        .map(|scope| super::lifecycle::is_public(&scope))
-        .transpose()?;
+    let scope = text("scope").map(|scope| is_public(&scope)).transpose()?;
     call.reply_listing(move |services, list| {
         let mut found = services.ai.resources.list(Kind::Skill, &namespace);
         found.retain(|(name, resource)| {
@@ -70,7 +69,7 @@ fn list(call: Call<'_>) -> Result<Answer> {
                     .is_none_or(|tag| resource.tags.iter().any(|one| **one == **tag))
                 && scope.is_none_or(|scope| scope == resource.is_public)
                 && pattern.matches(name)
-                && visible.shows(&right_to(&namespace, Some(name)))
+                && visible.shows(&access::Resource::ai(&namespace, Some(name)))
         });
         let found = page.part_of(found);
         list.reply(PageJson::lazy(&found, |(name, resource)| {
@@ -80,8 +79,8 @@ fn list(call: Call<'_>) -> Result<Answer> {
 }
 
 fn get(call: Call<'_>) -> Result<Answer> {
-    let key = named(&call, Action::Read)?;
-    let resource = call.services.ai.resources.get(&key)?;
+    let key = named(&call)?;
+    let resource = call.services.ai.resources.get(&key, &call.caller())?;
     let mut shown = summary(&key.namespace, &key.name, &resource);
     let versions = resource.versions.iter().rev();
     shown["versions"] = versions
@@ -91,7 +90,7 @@ fn get(call: Call<'_>) -> Result<Answer> {
 }
 
 fn version(call: Call<'_>) -> Result<Answer> {
-    let key = named(&call, Action::Read)?;
+    let key = named(&call)?;
     let stored = any_version(&call, &key)?;
     call.reply_blocking(move |services| {
         let mut card = services.ai.resources.skill_files(&key, &stored.version)?.card();
@@ -102,7 +101,7 @@ fn version(call: Call<'_>) -> Result<Answer> {
 }
 
 fn download(call: Call<'_>) -> Result<Answer> {
-    let key = named(&call, Action::Read)?;
+    let key = named(&call)?;
     let stored = any_version(&call, &key)?;
     Ok(Answer::blocking(call.services, move |services| {
         client::zip(services, &key, &stored)
@@ -116,64 +115,61 @@ fn file(call: &Call<'_>) -> Result<Bytes> {
 
 fn new_version(call: &Call<'_>) -> Result<NewVersion> {
     Ok(NewVersion {
-        version: given(&call.params, "targetVersion").map(|version| version.trim().to_owned()),
-        message: call.params.get("commitMsg").unwrap_or_default().to_owned(),
-        description: None,
-        tags: None,
         overwrites: call.params.flag("overwrite")?.unwrap_or(false),
+        is_public: given(&call.params, "scope").map(is_public).transpose()?,
+        ..prompt::new_version(call, "targetVersion")?
     })
 }
 
 /// Makes a draft from a zip file with one skill, and answers with its name.
 fn upload(call: Call<'_>) -> Result<Answer> {
     let (namespace, file, new) = (namespace(&call)?, file(&call)?, new_version(&call)?);
-    let (services, caller, rights) = (Arc::clone(call.services), call.caller(), call.rights());
-    value_after(&call, async move {
-        let skill = Skill::of_files(services.ai.resources.unpack_skill(file).await?);
+    change(&call, |services, caller| async move {
+        let resources = &services.ai.resources;
+        let skill = Skill::of_files(resources.unpack_skill(file).await?);
         let skill = skill.map_err(|error| Error::Invalid(error.to_string()))?;
-        // The name is known only now.
-        rights.permit(&ai::resource(&namespace, Some(&skill.name)), Action::Write)?;
-        let name = skill.name.clone();
-        services
-            .ai
-            .resources
-            .draft_skill(&namespace, skill, &new, &caller)
-            .await?;
-        Ok(name)
+        let (key, body) = (
+            key(Kind::Skill, &namespace, &skill.name)?,
+            Body::Skill(Arc::new(skill)),
+        );
+        let (made, released) = resources.add_version(&key, &body, &new, &caller).await?;
+        Ok((
+            if new.publishes {
+                published(&made)
+            } else {
+                json!(key.name)
+            },
+            released,
+        ))
     })
 }
 
 /// As [`upload`], for a file with a folder for each skill. Good ones are stored, whatever the others are like.
 fn upload_all(call: Call<'_>) -> Result<Answer> {
     let (namespace, file, new) = (namespace(&call)?, file(&call)?, new_version(&call)?);
-    let (services, caller, rights) = (Arc::clone(call.services), call.caller(), call.rights());
-    call.reply_later(async move {
-        let (skills, failed) = Skill::each_of(services.ai.resources.unpack_skill(file).await?);
-        let failed = failed
-            .into_iter()
-            .map(|(folder, reason)| (folder, reason.to_string()));
-        let (mut succeeded, mut failed) = (Vec::new(), failed.collect::<Vec<_>>());
+    change(&call, |services, caller| async move {
+        let resources = &services.ai.resources;
+        let (skills, failed) = Skill::each_of(resources.unpack_skill(file).await?);
+        let failure = |name: &str, reason: String| json!({"name": name, "reason": reason});
+        let mut failed: Vec<_> = failed
+            .iter()
+            .map(|(folder, why)| failure(folder, why.to_string()))
+            .collect();
+        let (mut succeeded, mut last) = (Vec::new(), Released::default());
         for skill in skills {
-            let name = skill.name.clone();
-            let stored = match rights.permit(&ai::resource(&namespace, Some(&name)), Action::Write) {
-                Ok(()) => {
-                    services
-                        .ai
-                        .resources
-                        .draft_skill(&namespace, skill, &new, &caller)
-                        .await
+            let (key, body) = (
+                key(Kind::Skill, &namespace, &skill.name)?,
+                Body::Skill(Arc::new(skill)),
+            );
+            match resources.add_version(&key, &body, &new, &caller).await {
+                Ok((_, released)) => {
+                    succeeded.push(key.name);
+                    last = released;
                 }
-                Err(error) => Err(error),
-            };
-            match stored {
-                Ok(_) => succeeded.push(name),
-                Err(error) => failed.push((name, error.to_string())),
+                Err(error) => failed.push(failure(&key.name, error.to_string())),
             }
         }
-        let failed = failed
-            .into_iter()
-            .map(|(name, reason)| json!({"name": name, "reason": reason}));
-        Ok(json!({"succeeded": succeeded, "failed": failed.collect::<Vec<_>>()}))
+        Ok((json!({"succeeded": succeeded, "failed": failed}), last))
     })
 }
 
@@ -193,44 +189,24 @@ fn card(call: &Call<'_>) -> Result<Skill> {
 /// Makes a draft from `skillCard`, or from the files of another version.
 fn make_draft(call: Call<'_>) -> Result<Answer> {
     let new = new_version(&call)?;
-    let based_on = given(&call.params, "basedOnVersion").map(|version| version.trim().to_owned());
-    let (services, caller) = (Arc::clone(call.services), call.caller());
-    let Some(based_on) = based_on else {
-        let (namespace, skill) = (namespace(&call)?, card(&call)?);
-        permit(&call, &namespace, Some(&skill.name), Action::Write)?;
-        return value_after(&call, async move {
-            services
-                .ai
-                .resources
-                .draft_skill(&namespace, skill, &new, &caller)
-                .await
-        });
-    };
-    let key = named(&call, Action::Write)?;
-    value_after(&call, async move {
-        let (reader, read) = (Arc::clone(&services), key.clone());
-        let files =
-            tokio::task::spawn_blocking(move || reader.ai.resources.skill_files(&read, &based_on)).await;
-        let mut skill = files.map_err(|error| Error::Internal(error.to_string()))??;
-        // The copy gets a version of its own.
-        skill.version = None;
-        services
-            .ai
-            .resources
-            .draft_skill(&key.namespace, skill, &new, &caller)
-            .await
-    })
+    if given(&call.params, "basedOnVersion").is_some() {
+        return add_version(&call, named(&call)?, None, new);
+    }
+    let (namespace, skill) = (namespace(&call)?, card(&call)?);
+    let key = key(Kind::Skill, &namespace, &skill.name)?;
+    add_version(&call, key, Some(Body::Skill(Arc::new(skill))), new)
 }
 
 fn change_draft(call: Call<'_>) -> Result<Answer> {
-    let (key, skill) = (named(&call, Action::Write)?, card(&call)?);
-    let (services, caller) = (Arc::clone(call.services), call.caller());
-    let changed = async move {
-        services
-            .ai
-            .resources
-            .change_skill_draft(&key, skill, &caller)
-            .await
-    };
-    call.done_after(changed, OK)
+    let (key, body) = (named(&call)?, Body::Skill(Arc::new(card(&call)?)));
+    change(&call, |services, caller| async move {
+        Ok((
+            OK,
+            services
+                .ai
+                .resources
+                .change_draft(&key, &body, "", &caller)
+                .await?,
+        ))
+    })
 }

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::{Document, Permissions, check_version, refused, resource, while_others_change};
+use super::store::{Document, Store, check_version, refused, while_others_change};
+use crate::service::ai::release::{Release, Released};
 use crate::service::caller::Caller;
-use crate::service::config::{Configs, Together};
-use crate::service::naming::{ServiceName, ServiceRegistry};
+use crate::service::naming::ServiceName;
 use domain::access::{Action, Resource, Visible};
 use domain::ai::agent::{self, BadCard, Summary};
 use domain::ai::{Object, name_in_service, text};
@@ -52,34 +52,27 @@ fn no_version(name: &str, version: &str) -> Error {
 /// The agents of the AI registry.
 #[derive(Debug)]
 pub struct Agents {
-    /// Holds their cards.
-    pub(super) configs: Arc<Configs>,
-    /// Holds their addresses.
-    pub(super) registry: Arc<ServiceRegistry>,
+    pub(super) store: Store,
 }
 
 impl Agents {
     /// Makes an agent, or releases a version as an SDK does.
     ///
     /// # Errors
-    /// The card is invalid; an operator makes an agent that is there; otherwise as
-    /// [`Configs::publish`].
-    pub async fn release(&self, release: AgentRelease, caller: &Caller) -> Result<()> {
-        let card = agent::complete(release.card.clone()).map_err(|error| bad_card(&error))?;
-        check_version(text(&card, "version").unwrap_or_default())?;
-        let (release, card) = (&release, &card);
+    /// The card is invalid; an operator makes an agent that is there; otherwise as for any release.
+    pub async fn release(&self, new: &AgentRelease, caller: &Caller) -> Result<Released> {
+        let card = &self.checked(new, caller)?;
+        let [name, version] = ["name", "version"].map(|field| text(card, field).unwrap_or_default());
         while_others_change(|| async move {
-            let known = self.agent_summary(&release.namespace, text(card, "name").unwrap_or_default());
-            let version = text(card, "version").unwrap_or_default();
-            match &known {
-                Some((_, summary)) if !release.is_by_client => {
-                    let text = format!("there is an agent {} already: change it instead", summary.name());
+            let release = match self.agent_summary(&new.namespace, name) {
+                Some(_) if !new.is_by_client => {
+                    let text = format!("there is an agent {name} already: change it instead");
                     return Err(refused(AiRefusal::Exists, text));
                 }
-                Some((_, summary)) if summary.versions().any(|found| found == version) => return Ok(()),
-                _ => {}
-            }
-            self.put_card(release, card, known, caller).await
+                Some((_, summary)) if summary.versions().any(|found| found == version) => Release::default(),
+                known => self.plan(new, card, known, caller)?,
+            };
+            self.store.releases.make(caller, release).await
         })
         .await
     }
@@ -88,34 +81,44 @@ impl Agents {
     ///
     /// # Errors
     /// There is no such agent; the version is there with another content; otherwise as [`Agents::release`].
-    pub async fn change(&self, release: AgentRelease, caller: &Caller) -> Result<()> {
-        let card = agent::complete(release.card.clone()).map_err(|error| bad_card(&error))?;
-        check_version(text(&card, "version").unwrap_or_default())?;
-        let (release, card) = (&release, &card);
+    pub async fn change(&self, new: &AgentRelease, caller: &Caller) -> Result<Released> {
+        let card = &self.checked(new, caller)?;
+        let [name, version] = ["name", "version"].map(|field| text(card, field).unwrap_or_default());
         while_others_change(|| async move {
-            let name = text(card, "name").unwrap_or_default();
-            let known = self.agent_summary(&release.namespace, name);
-            let known = known.ok_or_else(|| no_agent(name))?;
-            let version = text(card, "version").unwrap_or_default();
-            if let Ok(stored) = self.stored_card(&release.namespace, name, version) {
-                let is_same = card.iter().all(|(field, value)| stored.get(field) == Some(value));
-                if !is_same {
-                    let text = format!("the agent {name} has another version {version} already");
-                    return Err(refused(AiRefusal::AgentVersionExists, text));
-                }
+            let known = self
+                .agent_summary(&new.namespace, name)
+                .ok_or_else(|| no_agent(name))?;
+            if let Ok(stored) = self.stored_card(&new.namespace, name, version)
+                && card.iter().any(|(field, value)| stored.get(field) != Some(value))
+            {
+                let text = format!("the agent {name} has another version {version} already");
+                return Err(refused(AiRefusal::AgentVersionExists, text));
             }
-            self.put_card(release, card, Some(known), caller).await
+            let release = self.plan(new, card, Some(known), caller)?;
+            self.store.releases.make(caller, release).await
         })
         .await
     }
 
-    async fn put_card(
+    /// The card in both forms.
+    fn checked(&self, new: &AgentRelease, caller: &Caller) -> Result<Object> {
+        self.store.allow_change(
+            caller,
+            &new.namespace,
+            text(&new.card, "name").unwrap_or_default(),
+        )?;
+        let card = agent::complete(new.card.clone()).map_err(|error| bad_card(&error))?;
+        check_version(text(&card, "version").unwrap_or_default())?;
+        Ok(card)
+    }
+
+    fn plan(
         &self,
         release: &AgentRelease,
         card: &Object,
         known: Option<(Arc<Entry>, Summary)>,
         caller: &Caller,
-    ) -> Result<()> {
+    ) -> Result<Release> {
         let namespace = &release.namespace;
         let expected = known
             .as_ref()
@@ -143,26 +146,26 @@ impl Agents {
         summary.release(card, &registration_type, release.as_latest, clock::wall_ms());
         let mut stored = card.clone();
         stored.insert("registrationType".to_owned(), registration_type.into());
-        let mut changes = Together::default();
-        let card_id = agent::card_id(name, version);
+        let mut changes = Release::of_ai(namespace, name);
         let card = Document {
-            namespace,
-            group: agent::CARDS,
-            data_id: &card_id,
+            key: ConfigKey::new(namespace, agent::CARDS, &agent::card_id(name, version)),
             content: Value::Object(stored).to_string(),
             name,
             tags: agent::CARD_TAG.to_owned(),
+            expected: Expected::Anything,
         };
-        card.publish(&self.configs, &mut changes, Expected::Anything, caller)?;
-        let data_id = agent::encode(name);
-        let summary = summary_document(namespace, &data_id, &summary, name);
-        summary.publish(&self.configs, &mut changes, expected, caller)?;
-        self.configs.change_together(changes, caller).await
+        self.store.publish(&mut changes, card, caller)?;
+        self.store.publish(
+            &mut changes,
+            summary_document(namespace, name, &summary, expected),
+            caller,
+        )?;
+        Ok(changes)
     }
 
     fn agent_summary(&self, namespace: &NamespaceId, name: &str) -> Option<(Arc<Entry>, Summary)> {
         let key = ConfigKey::new(namespace, agent::AGENTS, &agent::encode(name));
-        let entry = self.configs.state.get(&key)?;
+        let entry = self.store.configs.state.get(&key)?;
         let summary = Summary::read(&entry.content)?;
         Some((entry, summary))
     }
@@ -171,7 +174,7 @@ impl Agents {
     /// the same data id.
     fn is_card_of_another(&self, namespace: &NamespaceId, name: &str, version: &str) -> bool {
         let key = ConfigKey::new(namespace, agent::CARDS, &agent::card_id(name, version));
-        let entry = self.configs.state.get(&key);
+        let entry = self.store.configs.state.get(&key);
         let card = entry.and_then(|entry| serde_json::from_slice::<Object>(&entry.content).ok());
         card.is_some_and(|card| {
             let owner = text(&card, "name").zip(text(&card, "version"));
@@ -183,7 +186,7 @@ impl Agents {
 
     fn stored_card(&self, namespace: &NamespaceId, name: &str, version: &str) -> Result<Object> {
         let key = ConfigKey::new(namespace, agent::CARDS, &agent::card_id(name, version));
-        let entry = self.configs.state.get(&key);
+        let entry = self.store.configs.state.get(&key);
         let entry = entry.filter(|_| !self.is_card_of_another(namespace, name, version));
         let entry = entry.ok_or_else(|| no_version(name, version))?;
         serde_json::from_slice(&entry.content).map_err(|_| {
@@ -198,15 +201,16 @@ impl Agents {
     /// the addresses come from; blank means as it was released.
     ///
     /// # Errors
-    /// There is none, this node does not know all instances yet, or as [`agent_service`].
+    /// There is none, this node does not know all instances yet, or as [`Agents::service`].
     pub fn card(
         &self,
         namespace: &NamespaceId,
         name: &str,
         version: Option<&str>,
         registration_type: Option<&str>,
-        client: &dyn Permissions,
+        caller: &Caller,
     ) -> Result<Object> {
+        self.store.allow_read(caller, namespace, name)?;
         let (_, summary) = self
             .agent_summary(namespace, name)
             .ok_or_else(|| no_agent(name))?;
@@ -220,12 +224,12 @@ impl Agents {
         let mut card = agent::complete(stored).map_err(|error| Error::Internal(error.to_string()))?;
         let asked = registration_type.map(str::trim).filter(|kind| !kind.is_empty());
         if asked.unwrap_or(&stored_type).eq_ignore_ascii_case("SERVICE") {
-            let service = agent_service(namespace, name, version, client, Action::Read)?;
+            let service = self.service(namespace, name, version, Action::Read, caller)?;
             let filter = Filter {
                 healthy_only: true,
                 ..Filter::default()
             };
-            let hosts = self.registry.view(&service, &filter)?.hosts.into_iter();
+            let hosts = self.store.registry.view(&service, &filter)?.hosts.into_iter();
             let endpoints = hosts.map(|(endpoint, seen)| agent::Endpoint {
                 address: endpoint.ip.to_string(),
                 port: endpoint.port,
@@ -258,13 +262,14 @@ impl Agents {
             ..Query::all(namespace.clone())
         };
         let mut found = Vec::new();
-        self.configs
+        self.store
+            .configs
             .state
             .for_each(&query, &Visible::everything(), |entry| {
                 let summary = Summary::read(&entry.content);
                 let summary = summary.filter(|summary| pattern.matches(summary.name()));
                 found.extend(
-                    summary.filter(|summary| visible.shows(&resource(namespace, Some(summary.name())))),
+                    summary.filter(|summary| visible.shows(&Resource::ai(namespace, Some(summary.name())))),
                 );
             });
         found.sort_by(|one, other| one.name().cmp(other.name()));
@@ -277,7 +282,8 @@ impl Agents {
     ///
     /// # Errors
     /// There is no such agent.
-    pub fn versions(&self, namespace: &NamespaceId, name: &str) -> Result<Value> {
+    pub fn versions(&self, namespace: &NamespaceId, name: &str, caller: &Caller) -> Result<Value> {
+        self.store.allow_read(caller, namespace, name)?;
         let (_, summary) = self
             .agent_summary(namespace, name)
             .ok_or_else(|| no_agent(name))?;
@@ -287,94 +293,84 @@ impl Agents {
     /// Deletes a version of an agent, or the whole agent. It is not an error if there is none.
     ///
     /// # Errors
-    /// As [`Configs::publish`].
+    /// As for any release.
     pub async fn delete(
         &self,
         namespace: &NamespaceId,
         name: &str,
         version: Option<&str>,
         caller: &Caller,
-    ) -> Result<()> {
-        /// With one config for each version this stays below the limit of a batch.
-        const VERSIONS_AT_ONCE: usize = 900;
-        loop {
-            let is_done = while_others_change(|| async move {
-                let Some((entry, mut summary)) = self.agent_summary(namespace, name) else {
-                    return Ok(true);
-                };
-                let versions: Vec<_> = match version {
-                    Some(version) => vec![version.to_owned()],
-                    None => summary
-                        .versions()
-                        .take(VERSIONS_AT_ONCE)
-                        .map(str::to_owned)
-                        .collect(),
-                };
-                let mut changes = Together::default();
-                for version in &versions {
-                    summary.remove(version);
-                    if self.is_card_of_another(namespace, name, version) {
-                        continue;
+    ) -> Result<Released> {
+        self.store.allow_change(caller, namespace, name)?;
+        while_others_change(|| async move {
+            let mut release = Release::of_ai(namespace, name);
+            if let Some((entry, mut summary)) = self.agent_summary(namespace, name) {
+                let all = || summary.versions().map(str::to_owned).collect();
+                for version in version.map_or_else(all, |version| vec![version.to_owned()]) {
+                    summary.remove(&version);
+                    if !self.is_card_of_another(namespace, name, &version) {
+                        let key = ConfigKey::new(namespace, agent::CARDS, &agent::card_id(name, &version));
+                        self.store.remove(&mut release, key, Expected::Anything, caller);
                     }
-                    let key = ConfigKey::new(namespace, agent::CARDS, &agent::card_id(name, version));
-                    changes.remove(&self.configs, key, Expected::Anything, caller);
                 }
-                let is_gone = summary.versions().next().is_none();
                 let expected = Expected::Content(entry.md5);
-                if is_gone {
-                    changes.remove(&self.configs, entry.key.clone(), expected, caller);
+                if summary.versions().next().is_none() {
+                    self.store
+                        .remove(&mut release, entry.key.clone(), expected, caller);
                 } else {
-                    let document = summary_document(namespace, entry.key.data_id(), &summary, name);
-                    document.publish(&self.configs, &mut changes, expected, caller)?;
+                    self.store.publish(
+                        &mut release,
+                        summary_document(namespace, name, &summary, expected),
+                        caller,
+                    )?;
                 }
-                self.configs.change_together(changes, caller).await?;
-                Ok(is_gone || version.is_some())
-            });
-            if is_done.await? {
-                return Ok(());
             }
+            self.store.delete(release, caller).await
+        })
+        .await
+    }
+
+    /// The service whose instances are the addresses of a version. The agent need not exist.
+    ///
+    /// # Errors
+    /// A name cannot be used. Or colons in the version spell the service of another agent, and the caller has no permission
+    /// for that service.
+    pub fn service(
+        &self,
+        namespace: &NamespaceId,
+        name: &str,
+        version: &str,
+        action: Action,
+        caller: &Caller,
+    ) -> Result<ServiceKey> {
+        agent::check_name(name).map_err(|error| bad_card(&error))?;
+        check_version(version)?;
+        let service = ServiceName {
+            namespace: Some(namespace.as_str()),
+            group: Some(agent::ENDPOINTS),
+            service: Some(&agent::service_name(name, version)),
         }
+        .key()?;
+        if name_in_service(service.name()) != Some(&agent::encode(name)) {
+            self.store
+                .releases
+                .allow(caller, Resource::service(&service), action)?;
+        }
+        Ok(service)
     }
 }
 
 fn summary_document<'a>(
-    namespace: &'a NamespaceId,
-    data_id: &'a str,
-    summary: &Summary,
+    namespace: &NamespaceId,
     name: &'a str,
+    summary: &Summary,
+    expected: Expected,
 ) -> Document<'a> {
     Document {
-        namespace,
-        group: agent::AGENTS,
-        data_id,
+        key: ConfigKey::new(namespace, agent::AGENTS, &agent::encode(name)),
         content: summary.write(),
         name,
         tags: agent::AGENT_TAG.to_owned(),
+        expected,
     }
-}
-
-/// The service whose instances are the addresses of a version. The agent need not exist.
-///
-/// # Errors
-/// A name cannot be used. Or colons in the version spell the service of another agent, and the client has no permission
-/// for that service.
-pub fn agent_service(
-    namespace: &NamespaceId,
-    name: &str,
-    version: &str,
-    client: &dyn Permissions,
-    action: Action,
-) -> Result<ServiceKey> {
-    agent::check_name(name).map_err(|error| bad_card(&error))?;
-    check_version(version)?;
-    let service = ServiceName {
-        namespace: Some(namespace.as_str()),
-        group: Some(agent::ENDPOINTS),
-        service: Some(&agent::service_name(name, version)),
-    }
-    .key()?;
-    if name_in_service(service.name()) != Some(&agent::encode(name)) {
-        client.permit(&Resource::service(&service), action)?;
-    }
-    Ok(service)
 }

@@ -2,24 +2,17 @@
 //!
 //! Each is an instance that beats keep alive. A program sends one heartbeat for all of its addresses, to any node, and
 //! names only itself. So each instance has the program's id in its metadata, and a node that gets a heartbeat finds the
-//! instances by it. It reads them from its registry, which has those of all nodes, at most once in `READ_MS`.
-
-use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
-use std::time::Duration;
-
-use tokio::time::Instant;
+//! instances by it. It reads them from its registry, which has those of all nodes, at most every two seconds.
 
 use super::mcp::McpServers;
-use super::permissions::{Permissions, permit_service};
-use super::refused;
+use super::programs::{CLIENT, Place, SERVER};
+use super::store::refused;
 use crate::service::caller::Caller;
-use crate::service::naming::{Leaving, NewInstance, ServiceRegistry};
-use domain::access::Action;
+use crate::service::naming::{Leaving, NewInstance};
+use domain::access::{Action, Resource};
 use domain::ai::mcp::INSTANCE_VERSION;
-use domain::model::{Endpoint, NamespaceId, ServiceKey};
+use domain::model::NamespaceId;
 use domain::naming::{Kind, preserved};
-use engine::clock;
 use engine::error::{AiRefusal, Error, Result};
 
 /// Interval at which programs are asked to send heartbeats, ms.
@@ -31,16 +24,6 @@ pub const EXPIRE_MS: u64 = 30_000;
 
 /// Maximum length of the id of a program.
 const ID_MAX: usize = 256;
-/// Metadata of an instance: the program that keeps it alive, and the server.
-const CLIENT: &str = "__nacos.ai.client__";
-const SERVER: &str = "__nacos.ai.mcp.name__";
-
-/// Interval at which the instances are read again.
-const READ_MS: u64 = 2_000;
-/// The same if a program is not known: it may have registered through another node just now.
-const READ_FOR_UNKNOWN_MS: u64 = 200;
-/// Reading may take this part of the time.
-const SHARE: u32 = 50;
 
 /// An address at which a program serves an MCP server.
 #[derive(Clone, Debug)]
@@ -55,85 +38,6 @@ pub struct Registration {
     pub port: u16,
     /// The id that the program has given itself.
     pub program: String,
-}
-
-/// An address of a program.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct Place {
-    server: Box<str>,
-    service: ServiceKey,
-    endpoint: Endpoint,
-}
-
-/// The addresses of each program, as they were when they were read last.
-#[derive(Debug, Default)]
-pub(super) struct HttpClients(Mutex<Seen>);
-
-#[derive(Debug, Default)]
-struct Seen {
-    /// When the instances were read, and how long it took.
-    read: Option<(Instant, Duration)>,
-    places: HashMap<Box<str>, Vec<Place>>,
-}
-
-impl HttpClients {
-    fn places(&self, registry: &ServiceRegistry, client: &str) -> Vec<Place> {
-        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let pause = if seen.places.contains_key(client) {
-            READ_MS
-        } else {
-            READ_FOR_UNKNOWN_MS
-        };
-        let begun = clock::now();
-        let is_due = seen.read.is_none_or(|(at, took)| {
-            begun.duration_since(at) >= Duration::from_millis(pause).max(took * SHARE)
-        });
-        if is_due {
-            seen.places = read(registry);
-            seen.read = Some((begun, clock::now().duration_since(begun)));
-        }
-        seen.places.get(client).cloned().unwrap_or_default()
-    }
-
-    /// Notes an address that was just registered here: its first heartbeat may come before the instances are read again.
-    fn add(&self, client: &str, place: Place) {
-        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let places = seen.places.entry(client.into()).or_default();
-        if !places.contains(&place) {
-            places.push(place);
-        }
-    }
-
-    fn remove(&self, client: &str, place: &Place) {
-        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(places) = seen.places.get_mut(client) {
-            places.retain(|known| known != place);
-        }
-    }
-
-    /// Forgets a program whose addresses are not as they were read.
-    fn forget(&self, client: &str) {
-        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        seen.places.remove(client);
-    }
-}
-
-fn read(registry: &ServiceRegistry) -> HashMap<Box<str>, Vec<Place>> {
-    let mut places: HashMap<Box<str>, Vec<Place>> = HashMap::new();
-    registry.scan_all(|registry, service| {
-        for (endpoint, seen) in registry.instances(service) {
-            let metadata = &seen.instance.metadata;
-            if let (Some(client), Some(server)) = (metadata.get(CLIENT), metadata.get(SERVER)) {
-                let place = Place {
-                    server: server.into(),
-                    service: service.clone(),
-                    endpoint: endpoint.clone(),
-                };
-                places.entry(client.into()).or_default().push(place);
-            }
-        }
-    });
-    places
 }
 
 /// Checks the id that a program has chosen for itself.
@@ -162,10 +66,10 @@ impl McpServers {
         &self,
         registration: &Registration,
         version: Option<&str>,
-        permissions: &dyn Permissions,
+        caller: &Caller,
     ) -> Result<()> {
         let (server, client) = (&*registration.server, &*registration.program);
-        let service = self.service_to_join(&registration.namespace, server, version, permissions)?;
+        let service = self.service_to_join(&registration.namespace, server, version, caller)?;
         let times = [
             (preserved::BEAT_TIMEOUT, UNHEALTHY_MS.to_string()),
             (preserved::DELETE_TIMEOUT, EXPIRE_MS.to_string()),
@@ -181,14 +85,17 @@ impl McpServers {
                 .collect(),
             ..NewInstance::default()
         };
-        let (endpoint, instance) = new.check(self.registry.metadata_max())?;
+        let (endpoint, instance) = new.check(self.store.registry.metadata_max())?;
         let place = Place {
             server: server.into(),
             service: service.clone(),
             endpoint: endpoint.clone(),
         };
-        self.registry.register(service, endpoint, instance, true).await?;
-        self.http_clients.add(client, place);
+        self.store
+            .registry
+            .register(service, endpoint, instance, true)
+            .await?;
+        self.programs.add(client, place);
         Ok(())
     }
 
@@ -197,27 +104,26 @@ impl McpServers {
     /// # Errors
     /// The client may not write the service; otherwise as
     /// [`ServiceRegistry::deregister`](crate::service::naming::ServiceRegistry::deregister).
-    pub async fn stop_serving(
-        &self,
-        registration: &Registration,
-        permissions: &dyn Permissions,
-    ) -> Result<()> {
+    pub async fn stop_serving(&self, registration: &Registration, caller: &Caller) -> Result<()> {
+        let server = Resource::ai(&registration.namespace, Some(&registration.server));
+        self.store.releases.allow(caller, server, Action::Write)?;
         let client = &registration.program;
-        for place in self.http_clients.places(&self.registry, client) {
+        for place in self.programs.places(&self.store.registry, client) {
             let is_it = *place.server == *registration.server
                 && place.service.namespace_id() == registration.namespace
                 && *place.endpoint.ip == *registration.address
                 && place.endpoint.port == registration.port;
             if is_it {
-                permit_service(permissions, &place.service, Action::Write)?;
+                self.store.allow_service(caller, &place.service, Action::Write)?;
                 let leaving = Leaving {
                     endpoint: place.endpoint.clone(),
                     kind: Some(Kind::Ephemeral),
                 };
-                self.registry
-                    .deregister(place.service.clone(), leaving, &Caller::default())
+                self.store
+                    .registry
+                    .deregister(place.service.clone(), leaving, caller)
                     .await?;
-                self.http_clients.remove(client, &place);
+                self.programs.remove(client, &place);
             }
         }
         Ok(())
@@ -228,13 +134,17 @@ impl McpServers {
     ///
     /// # Errors
     /// The program has none, or one has expired: then it registers all of them again.
-    pub async fn heartbeat(&self, client: &str, permissions: &dyn Permissions) -> Result<()> {
-        let mut places = self.http_clients.places(&self.registry, client);
-        places.retain(|place| permit_service(permissions, &place.service, Action::Write).is_ok());
+    pub async fn heartbeat(&self, client: &str, caller: &Caller) -> Result<()> {
+        let mut places = self.programs.places(&self.store.registry, client);
+        places.retain(|place| {
+            self.store
+                .allow_service(caller, &place.service, Action::Write)
+                .is_ok()
+        });
         let has_places = !places.is_empty();
         let mut is_whole = has_places;
         for place in places {
-            let beat = self.registry.beat(place.service, place.endpoint, None);
+            let beat = self.store.registry.beat(place.service, place.endpoint, None);
             is_whole &= beat.await?.is_some();
         }
         if is_whole {
@@ -242,7 +152,7 @@ impl McpServers {
         }
         // A client without permissions must not make this node forget the addresses of another.
         if has_places {
-            self.http_clients.forget(client);
+            self.programs.forget(client);
         }
         Err(refused(
             AiRefusal::NoClient,

@@ -6,6 +6,7 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use domain::access::Visible;
 use domain::ai::mcp::{self, Summary};
+use domain::config::batch::Expected;
 use domain::config::{Entry, Pattern, Query};
 use domain::model::{ConfigKey, NamespaceId};
 use domain::state::{Event, Reader};
@@ -13,6 +14,25 @@ use domain::state::{Event, Reader};
 /// Maximum size of a summary that is read, in bytes: some 10,000 versions. Anybody who may write configs can write a larger
 /// one, which would delay the changes after it.
 const SUMMARY_BYTES_MAX: usize = 1 << 20;
+
+/// Maximum number of deleted versions whose services wait to be deleted. Those of further ones stay.
+const DELETED_MAX: usize = 10_000;
+
+/// A server that is stored.
+pub(super) struct Known {
+    pub(super) entry: Arc<Entry>,
+    pub(super) summary: Summary,
+}
+
+impl Known {
+    pub(super) fn id(&self) -> &str {
+        mcp::id_of(self.entry.key.data_id()).unwrap_or_default()
+    }
+
+    pub(super) fn expected(&self) -> Expected {
+        Expected::Content(self.entry.md5)
+    }
+}
 
 /// The names of all MCP servers.
 #[derive(Debug)]
@@ -26,6 +46,10 @@ struct Names {
     /// Namespace, name of the server, data id of its summary. If two servers have one name, the first one counts.
     by_name: BTreeSet<(NamespaceId, Box<str>, Box<str>)>,
     by_key: HashMap<ConfigKey, Box<str>>,
+    /// Number of changes of summaries and versions.
+    changes: u64,
+    /// Namespace, name and version of what was deleted lately.
+    deleted: BTreeSet<(NamespaceId, Box<str>, Box<str>)>,
 }
 
 impl McpIndex {
@@ -41,6 +65,14 @@ impl McpIndex {
 
     /// Follows changes of the state.
     pub fn on_change(&self, events: &[Event]) {
+        // First the versions: the summary that has their name may be deleted with them.
+        for event in events {
+            if let Event::ConfigChanged { key, .. } = event
+                && key.group() == mcp::SERVERS
+            {
+                self.follow_version(key);
+            }
+        }
         for event in events {
             match event {
                 Event::ConfigChanged { key, .. } if key.group() == mcp::VERSIONS => self.follow(key),
@@ -51,7 +83,10 @@ impl McpIndex {
     }
 
     fn reload(&self) {
-        let mut names = Names::default();
+        let mut names = Names {
+            changes: self.changes() + 1,
+            ..Names::default()
+        };
         // Namespaces that nobody has created can have configs too, and the state does not list them.
         for namespace in self.state.config_namespaces() {
             let query = Query {
@@ -70,8 +105,47 @@ impl McpIndex {
         self.write().set(key, name);
     }
 
+    fn follow_version(&self, key: &ConfigKey) {
+        let deleted = mcp::version_in(key.data_id()).filter(|_| self.state.get(key).is_none());
+        let mut names = self.write();
+        names.changes += 1;
+        if let Some((id, version)) = deleted.filter(|_| names.deleted.len() < DELETED_MAX) {
+            let summary = ConfigKey::new(&key.namespace_id(), mcp::VERSIONS, &mcp::summary_id(id));
+            let name = names.by_key.get(&summary).cloned();
+            names
+                .deleted
+                .extend(name.map(|name| (key.namespace_id(), name, version.into())));
+        }
+    }
+
+    /// A number that grows with each change of a server.
+    pub(super) fn changes(&self) -> u64 {
+        self.read().changes
+    }
+
+    /// What `left` finds for each deleted version. A version for which it finds nothing is forgotten.
+    pub(super) fn deleted<T>(&self, left: impl Fn(&NamespaceId, &str, &str) -> Option<T>) -> Vec<T> {
+        let mut deleted = std::mem::take(&mut self.write().deleted);
+        let mut found = Vec::new();
+        deleted.retain(|(namespace, name, version)| {
+            left(namespace, name, version).map(|it| found.push(it)).is_some()
+        });
+        self.write().deleted.append(&mut deleted);
+        found
+    }
+
+    /// Namespace and name of all servers.
+    pub(super) fn names(&self) -> Vec<(NamespaceId, Box<str>)> {
+        let names = self.read();
+        names
+            .by_name
+            .iter()
+            .map(|(namespace, name, _)| (namespace.clone(), name.clone()))
+            .collect()
+    }
+
     /// The summary of a server, with the config in which it is stored.
-    pub(super) fn find(&self, namespace: &NamespaceId, name: &str) -> Option<(Arc<Entry>, Summary)> {
+    pub(super) fn find(&self, namespace: &NamespaceId, name: &str) -> Option<Known> {
         let data_id = {
             let names = self.read();
             let from = (namespace.clone(), Box::from(name), Box::default());
@@ -82,16 +156,16 @@ impl McpIndex {
     }
 
     /// The summary of the server with this id.
-    pub(super) fn with_id(&self, namespace: &NamespaceId, id: &str) -> Option<(Arc<Entry>, Summary)> {
+    pub(super) fn with_id(&self, namespace: &NamespaceId, id: &str) -> Option<Known> {
         self.summary(namespace, &mcp::summary_id(id))
     }
 
-    fn summary(&self, namespace: &NamespaceId, data_id: &str) -> Option<(Arc<Entry>, Summary)> {
+    fn summary(&self, namespace: &NamespaceId, data_id: &str) -> Option<Known> {
         let entry = self
             .state
             .get(&ConfigKey::new(namespace, mcp::VERSIONS, data_id))?;
         let summary = Summary::read(&entry.content)?;
-        Some((entry, summary))
+        Some(Known { entry, summary })
     }
 
     /// Name and data id of each server of a namespace whose name matches, by name.
@@ -118,6 +192,7 @@ impl McpIndex {
 
 impl Names {
     fn set(&mut self, key: &ConfigKey, name: Option<Box<str>>) {
+        self.changes += 1;
         let place = |name: Box<str>| (key.namespace_id(), name, Box::from(key.data_id()));
         if let Some(before) = self.by_key.remove(key) {
             self.by_name.remove(&place(before));

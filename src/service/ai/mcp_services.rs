@@ -1,205 +1,242 @@
-//! Services whose instances serve an MCP server.
+//! The services that the registry makes for versions of MCP servers with a direct address.
+//!
+//! They follow from the configs, and are changed only after a commit. The request that commits does it at once. The leader
+//! does it for all other commits, such as that of a proposal, and for a request that has failed halfway.
 
-use super::mcp::{McpRelease, McpServers, key_of};
-use super::permissions::{Permissions, permit_service};
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::mcp::McpServers;
+use super::resources::aside;
+use super::store::key_of;
 use crate::service::caller::Caller;
+use crate::service::failure_log::FailureLog;
 use crate::service::naming::NewInstance;
-use domain::access::Action;
-use domain::ai::mcp::{self, ServiceRef};
-use domain::ai::{Object, text};
-use domain::model::{NamespaceId, ServiceKey};
-use domain::naming::{ClusterMetadata, ServiceMetadata};
+use domain::ai::{Object, mcp, text};
+use domain::model::{Endpoint, NamespaceId, ServiceKey};
+use domain::naming::{ClusterMetadata, Filter, Instance, Kind, ServiceMetadata};
 use engine::error::{Error, NamingRefusal, Result};
 
-/// Where a released version is served.
-enum Backend<'a> {
-    /// By the instances of a service.
-    Service(ServiceRef),
-    /// At the address in `data`, for which the registry makes the service.
-    Direct {
-        service: ServiceRef,
-        data: Option<&'a Object>,
-    },
-}
+/// Interval at which the leader looks for changed versions.
+const CHECK_EVERY: Duration = Duration::from_secs(1);
+/// Metadata of a service: the address that it was given last. While its version has that one, operators may change the
+/// instances.
+const GIVEN: &str = "__rnacos.ai.mcp.address__";
 
-impl<'a> Backend<'a> {
-    /// `made` is the service of a version that names no other.
-    fn of(release: &'a McpRelease, made: ServiceRef) -> Result<Backend<'a>> {
-        let Some(endpoint) = &release.endpoint else {
-            let given = release.server.get("remoteServerConfig");
-            let given = given.and_then(|remote| ServiceRef::read(remote.get("serviceRef")?));
-            return Ok(Backend::Service(given.unwrap_or(made)));
-        };
-        let data = endpoint.get("data");
-        match text(endpoint, "type") {
-            Some(kind) if kind.eq_ignore_ascii_case("REF") => {
-                let service = data.and_then(ServiceRef::read).ok_or_else(|| {
-                    Error::Invalid(
-                        "endpointSpecification.data of the type REF needs namespaceId, groupName and serviceName"
-                            .to_owned(),
-                    )
-                })?;
-                key_of(&service).map(|_| Backend::Service(service))
-            }
-            Some(kind) if kind.eq_ignore_ascii_case("DIRECT") => {
-                let data = data.and_then(|data| data.as_object());
-                let protocol = data.and_then(|data| text(data, "transportProtocol"));
-                let service = ServiceRef {
-                    protocol: protocol.map(str::to_owned),
-                    ..made
-                };
-                Ok(Backend::Direct { service, data })
-            }
-            _ => Err(Error::Invalid(
-                "endpointSpecification.type must be DIRECT or REF".to_owned(),
-            )),
-        }
-    }
-}
+/// A service with the instance that it must have.
+pub(super) struct Direct(ServiceKey, Endpoint, Instance);
 
 impl McpServers {
-    /// Writes into `server` the service that has its addresses. For a direct address that service is made here, after all
-    /// permissions were checked.
-    pub(super) async fn attach_service(
+    /// Keeps the services in step with the configs while this node leads. Ends with its own task.
+    pub async fn keep_services(self: Arc<Self>) {
+        let failures = FailureLog::new("changing the services of MCP servers");
+        let mut seen = None;
+        loop {
+            let changes = self.index.changes();
+            // The request that has committed comes first.
+            tokio::time::sleep(CHECK_EVERY).await;
+            let deleted = self
+                .index
+                .deleted(|namespace, name, version| self.unused(namespace, name, version));
+            if !self.store.log.consensus().status().leads() {
+                seen = None;
+                continue;
+            }
+            if seen == Some(changes) && deleted.is_empty() {
+                continue;
+            }
+            let servers = Arc::clone(&self);
+            let (caller, mut done) = (Caller::default(), Ok(()));
+            let missing = aside(move || servers.missing()).await.unwrap_or_else(|error| {
+                done = Err(error);
+                Vec::new()
+            });
+            for service in deleted {
+                done = done.and(self.delete_service(service, &caller).await);
+            }
+            for direct in missing {
+                done = done.and(self.serve_directly(direct, &caller).await);
+            }
+            seen = failures.check(done).map(|()| changes);
+        }
+    }
+
+    /// Gives a version that was just committed its direct address.
+    pub(super) async fn serve_now(&self, namespace: &NamespaceId, server: &Object, caller: &Caller) {
+        if let Ok(Some(direct)) = self.direct(namespace, server)
+            && let Err(error) = self.serve_directly(direct, caller).await
+        {
+            tracing::warn!(%error, "an MCP server gets its address later");
+        }
+    }
+
+    /// Deletes the services of versions that were just deleted.
+    pub(super) async fn end_now(
         &self,
-        release: &McpRelease,
-        server: &mut Object,
-        client: &dyn Permissions,
+        namespace: &NamespaceId,
+        name: &str,
+        versions: &[String],
         caller: &Caller,
-    ) -> Result<()> {
-        let mut direct = None;
-        if !mcp::is_local(server) {
-            let name = text(server, "name").unwrap_or_default();
-            let version = mcp::version_of(server).unwrap_or_default();
-            match Backend::of(release, made_service(&release.namespace, name, version))? {
-                Backend::Service(service) => mcp::refer(server, &service),
-                Backend::Direct { service, data } => {
-                    mcp::refer(server, &service);
-                    direct = Some((key_of(&service)?, data));
+    ) {
+        for version in versions {
+            if let Some(service) = self.unused(namespace, name, version)
+                && let Err(error) = self.delete_service(service, caller).await
+            {
+                tracing::warn!(%error, "the service of a deleted MCP server is deleted later");
+            }
+        }
+    }
+
+    /// The direct address of a version, if it has one.
+    ///
+    /// # Errors
+    /// The registry would refuse it.
+    pub(super) fn direct(&self, namespace: &NamespaceId, server: &Object) -> Result<Option<Direct>> {
+        let Some((ip, port)) = mcp::direct_address(server) else {
+            return Ok(None);
+        };
+        let (name, version) = (text(server, "name"), mcp::version_of(server));
+        let service = own_service(namespace, name.unwrap_or_default(), version.unwrap_or_default())?;
+        if self.store.registry.kind(&service) == Some(Kind::Ephemeral) {
+            return Err(Error::Invalid(format!(
+                "programs register in the service {service}: a direct address needs another version"
+            )));
+        }
+        let instance = NewInstance {
+            ip: ip.into(),
+            port,
+            ..NewInstance::default()
+        };
+        let (endpoint, instance) = instance.check(self.store.registry.metadata_max())?;
+        Ok(Some(Direct(service, endpoint, instance)))
+    }
+
+    /// The direct addresses that their services have not got yet. Reads all versions.
+    fn missing(&self) -> Vec<Direct> {
+        let mut found = Vec::new();
+        let followed = self.store.configs.state.follows();
+        for (namespace, name) in self.index.names() {
+            // The follower copies the instances of a read-only copy.
+            let is_copy = followed.as_ref().is_some_and(|task| task.owns(&namespace));
+            let Some(known) = self.index.find(&namespace, &name).filter(|_| !is_copy) else {
+                continue;
+            };
+            for (version, _) in known.summary.states() {
+                let server = self.stored(&namespace, &name, known.id(), version).ok();
+                // An edited config can name another server.
+                let server = server
+                    .filter(|it| text(it, "name") == Some(&name) && mcp::version_of(it) == Some(version));
+                match server.map_or(Ok(None), |server| self.direct(&namespace, &server)) {
+                    Ok(direct) => found.extend(direct),
+                    Err(error) => {
+                        tracing::warn!(%error, "a version of the MCP server {name} lacks its address")
+                    }
                 }
             }
         }
-        // A name that no service can have refers to nothing.
-        for service in mcp::references(server).iter().flat_map(key_of) {
-            permit_service(client, &service, Action::Read).or_else(|denied| {
-                // A program that only registers itself may lack the permission to read.
-                permit_service(client, &service, Action::Write).map_err(|_| denied)
-            })?;
-        }
-        if let Some((service, data)) = direct {
-            permit_service(client, &service, Action::Write)?;
-            self.serve_directly(service, data.unwrap_or(&Object::new()), caller)
-                .await?;
-        }
-        Ok(())
+        found.retain(|Direct(service, endpoint, _)| {
+            self.metadata(service, GIVEN) != Some(endpoint.to_string())
+        });
+        found
     }
 
     /// Makes a service with one persistent instance. Nothing connects to the address, so it is never checked.
-    async fn serve_directly(&self, service: ServiceKey, data: &Object, caller: &Caller) -> Result<()> {
-        let needed = || {
-            Error::Invalid("endpointSpecification.data of the type DIRECT needs address and port".to_owned())
-        };
-        let port = data.get("port").ok_or_else(needed)?;
-        let port = port
-            .as_str()
-            .map_or_else(|| port.to_string(), |text| text.trim().to_owned());
-        let instance = NewInstance {
-            ip: text(data, "address").ok_or_else(needed)?.into(),
-            port: port.parse().map_err(|_| needed())?,
-            ..NewInstance::default()
-        };
-        let (endpoint, instance) = instance.check(self.registry.metadata_max())?;
-        let set = ServiceMetadata {
-            ephemeral: false,
-            metadata: [(mcp::SERVICE_MARK, "true")].into_iter().collect(),
-            ..ServiceMetadata::default()
-        };
-        match self.registry.create_service(service.clone(), set, caller).await {
-            Ok(()) => {}
+    async fn serve_directly(
+        &self,
+        Direct(service, endpoint, instance): Direct,
+        caller: &Caller,
+    ) -> Result<()> {
+        let registry = &self.store.registry;
+        let mut set = registry
+            .describe(&service)
+            .map(|found| found.set)
+            .unwrap_or_else(|| ServiceMetadata {
+                ephemeral: false,
+                metadata: [(mcp::SERVICE_MARK, "true")].into_iter().collect(),
+                ..ServiceMetadata::default()
+            });
+        match registry
+            .create_service(service.clone(), set.clone(), caller)
+            .await
+        {
             Err(Error::Naming {
                 refusal: NamingRefusal::ServiceExists,
                 ..
             }) => {}
-            Err(error) => return Err(error),
+            created => created?,
         }
         let unchecked = ClusterMetadata {
             checker: r#"{"type":"NONE"}"#.into(),
             ..crate::service::naming::lists::unset_cluster()
         };
-        self.registry
+        registry
             .update_cluster(service.clone(), &endpoint.cluster, unchecked, caller)
             .await?;
-        for other in self.addresses_in(&service) {
-            if other != endpoint {
-                self.registry
-                    .deregister_persistent(service.clone(), other, caller)
-                    .await?;
-            }
+        let (given, before) = (endpoint.to_string(), self.addresses_in(&service)?);
+        // An instance that is there keeps what an operator has set for it.
+        if !before.contains(&endpoint) {
+            registry
+                .register_persistent(service.clone(), endpoint.clone(), instance, true, caller)
+                .await?;
         }
-        self.registry
-            .register_persistent(service, endpoint, instance, true, caller)
-            .await
+        for other in before.into_iter().filter(|other| *other != endpoint) {
+            registry
+                .deregister_persistent(service.clone(), other, caller)
+                .await?;
+        }
+        let others = set.metadata.iter().filter(|(name, _)| *name != GIVEN);
+        set.metadata = others.chain([(GIVEN, given.as_str())]).collect();
+        registry.update_service(service, set, caller).await
     }
 
-    fn addresses_in(&self, service: &ServiceKey) -> Vec<domain::model::Endpoint> {
-        let filter = domain::naming::Filter {
+    /// The service of a deleted version, if the registry has made it and no other version has taken it over.
+    fn unused(&self, namespace: &NamespaceId, name: &str, version: &str) -> Option<ServiceKey> {
+        let service = own_service(namespace, name, version).ok()?;
+        let is_listed = self
+            .index
+            .find(namespace, name)
+            .is_some_and(|it| it.summary.state(version).is_some());
+        let is_used = || {
+            self.services(namespace, name)
+                .is_ok_and(|all| all.contains(&service))
+        };
+        let is_copy = self
+            .store
+            .configs
+            .state
+            .follows()
+            .is_some_and(|task| task.owns(namespace));
+        (self.is_made(&service) && !is_listed && !is_copy && !is_used()).then_some(service)
+    }
+
+    async fn delete_service(&self, service: ServiceKey, caller: &Caller) -> Result<()> {
+        for endpoint in self.addresses_in(&service)? {
+            self.store
+                .registry
+                .deregister_persistent(service.clone(), endpoint, caller)
+                .await?;
+        }
+        self.store.registry.delete_service(service, caller).await
+    }
+
+    fn addresses_in(&self, service: &ServiceKey) -> Result<Vec<Endpoint>> {
+        let filter = Filter {
             with_disabled: true,
-            ..Default::default()
+            ..Filter::default()
         };
-        let view = self.registry.view(service, &filter).unwrap_or_default();
-        view.hosts.into_iter().map(|(endpoint, _)| endpoint).collect()
-    }
-
-    /// Deletes the service of a deleted version, if the registry has made it. Others may still use any other service.
-    pub(super) async fn delete_made_service(
-        &self,
-        namespace: &NamespaceId,
-        name: &str,
-        version: &str,
-        client: &dyn Permissions,
-        caller: &Caller,
-    ) {
-        let Ok(service) = key_of(&made_service(namespace, name, version)) else {
-            return;
-        };
-        // Blanks or `@@` in the name of a server, or colons in its version, can spell the service of another one.
-        if permit_service(client, &service, Action::Write).is_err() {
-            return;
-        }
-        // A later version may have taken over the address.
-        if self
-            .services(namespace, name)
-            .is_ok_and(|others| others.contains(&service))
-        {
-            return;
-        }
-        let described = self.registry.describe(&service);
-        let is_made =
-            described.is_some_and(|found| found.set.metadata.get(mcp::SERVICE_MARK) == Some("true"));
-        if !is_made {
-            return;
-        }
-        let mut deleted = Ok(());
-        for endpoint in self.addresses_in(&service) {
-            deleted = deleted.and(
-                self.registry
-                    .deregister_persistent(service.clone(), endpoint, caller)
-                    .await,
-            );
-        }
-        deleted = deleted.and(self.registry.delete_service(service.clone(), caller).await);
-        if let Err(error) = deleted {
-            tracing::warn!(%service, %error, "the service of a deleted MCP server stays: delete it in the console");
-        }
+        let hosts = self.store.registry.view(service, &filter)?.hosts;
+        Ok(hosts.into_iter().map(|(endpoint, _)| endpoint).collect())
     }
 }
 
-/// The service of a version that names no other.
-fn made_service(namespace: &NamespaceId, name: &str, version: &str) -> ServiceRef {
-    ServiceRef {
-        namespace: namespace.as_public_str().to_owned(),
-        group: mcp::ENDPOINTS.to_owned(),
-        service: format!("{name}::{version}"),
-        protocol: None,
+/// The service that the registry makes for a version.
+fn own_service(namespace: &NamespaceId, name: &str, version: &str) -> Result<ServiceKey> {
+    let service = key_of(&mcp::made_service(namespace, name, version))?;
+    // Blanks or `@@` in the name of a server, or colons in its version, can spell the service of another one.
+    if mcp::owner_of(&service) != Some(name) {
+        return Err(Error::Invalid(format!(
+            "version {version} of the MCP server {name} can have no direct address: {service} is the service of another"
+        )));
     }
+    Ok(service)
 }

@@ -4,7 +4,7 @@
 //! changes all configs of a server or agent with one entry of the log. Whoever edits such a config by hand changes the
 //! registry: what is found by name is an index kept from the configs ([`index`]).
 //!
-//! Their addresses are instances of services, for which [`Permissions`] are checked here.
+//! Their addresses are instances of services. Every permission is checked here, before anything is looked up.
 //!
 //! Prompts and skills have a table of their own ([`resources`]).
 
@@ -12,40 +12,28 @@ mod agents;
 pub mod http_clients;
 pub mod index;
 mod mcp;
-mod mcp_contents;
+mod mcp_changes;
 mod mcp_services;
-mod mcp_states;
-mod permissions;
+mod programs;
+pub mod release;
 pub mod resources;
 pub mod skills;
+mod store;
 
 use std::sync::Arc;
 
 use serde_json::value::RawValue;
 
-pub use self::agents::{AgentRelease, Agents, agent_service};
-use self::http_clients::HttpClients;
+pub use self::agents::{AgentRelease, Agents};
 use self::index::McpIndex;
-pub use self::mcp::{McpName, McpRelease, McpServers, ReleaseAs};
-pub use self::mcp_states::McpTurn;
-pub use self::permissions::Permissions;
+pub use self::mcp::{Audience, McpServers};
+pub use self::mcp_changes::{McpRelease, ReleaseAs};
 use self::resources::{AppliedResources, Resources};
-use super::caller::Caller;
-use super::config::{Configs, Name, NewConfig, Together};
-use super::naming::ServiceRegistry;
+pub use self::store::{Store, namespace};
 use super::readiness::Readiness;
 use super::shared::Shared;
-use domain::access::{Kind, Resource};
 use domain::ai::Object;
-use domain::config::batch::Expected;
-use domain::model::{NamespaceId, validate};
-use engine::error::{AiRefusal, Error, Result};
-
-/// Group under which clients sign requests for everything of the AI registry.
-const GROUP: &str = "DEFAULT_GROUP";
-
-/// Attempts to change something that others change at the same moment.
-const ATTEMPTS: usize = 5;
+use engine::error::{Error, Result};
 
 /// The parts of the AI registry.
 #[derive(Debug)]
@@ -53,11 +41,11 @@ pub struct AiRegistry {
     /// Agents and their cards.
     pub agents: Agents,
     /// MCP servers.
-    pub mcp: McpServers,
+    pub mcp: Arc<McpServers>,
     /// Prompts and skills.
-    pub resources: Resources,
-    /// Whether strangers may read what has the scope `PUBLIC`.
-    pub is_public: bool,
+    pub resources: Arc<Resources>,
+    /// What they have in common.
+    pub store: Store,
     readiness: Arc<Readiness>,
 }
 
@@ -65,25 +53,19 @@ impl AiRegistry {
     /// `index` and `applied` must be notified of changes of the state.
     pub fn new(
         shared: &Shared,
-        configs: &Arc<Configs>,
-        registry: &Arc<ServiceRegistry>,
+        store: Store,
         index: Arc<McpIndex>,
         applied: Arc<AppliedResources>,
-        is_public: bool,
     ) -> AiRegistry {
         AiRegistry {
-            agents: Agents {
-                configs: Arc::clone(configs),
-                registry: Arc::clone(registry),
-            },
-            mcp: McpServers {
-                configs: Arc::clone(configs),
-                registry: Arc::clone(registry),
+            agents: Agents { store: store.clone() },
+            mcp: Arc::new(McpServers {
+                store: store.clone(),
                 index,
-                http_clients: HttpClients::default(),
-            },
-            resources: Resources::new(shared, applied),
-            is_public,
+                programs: programs::Programs::default(),
+            }),
+            resources: Arc::new(Resources::new(store.clone(), applied)),
+            store,
             readiness: Arc::clone(&shared.readiness),
         }
     }
@@ -95,27 +77,6 @@ impl AiRegistry {
     pub async fn wait_until_ready(&self) -> Result<()> {
         self.readiness.wait_until_log_readable().await
     }
-}
-
-/// The resource for which a request of the AI registry needs a permission. Without a name it is everything of a
-/// namespace.
-pub fn resource<'a>(namespace: &'a NamespaceId, name: Option<&'a str>) -> Resource<'a> {
-    Resource {
-        namespace: namespace.as_str(),
-        group: name.map(|_| GROUP),
-        kind: Kind::Ai,
-        name,
-    }
-}
-
-/// The namespace in a request.
-///
-/// # Errors
-/// It is not the id of a namespace.
-pub fn namespace(text: Option<&str>) -> Result<NamespaceId> {
-    let text = text.map(str::trim).unwrap_or_default();
-    validate::namespace_id(text).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
-    Ok(NamespaceId::new(text))
 }
 
 /// Reads a JSON object from a request.
@@ -139,71 +100,4 @@ pub fn raw_object(name: &'static str, json: &str) -> Result<Option<Box<RawValue>
         _ if value.get() == "null" => Ok(None),
         _ => Err(Error::Invalid(format!("{name} is not a JSON object"))),
     }
-}
-
-/// A refusal of the AI registry.
-fn refused(refusal: AiRefusal, text: String) -> Error {
-    Error::Ai { refusal, text }
-}
-
-/// A config of the AI registry.
-struct Document<'a> {
-    namespace: &'a NamespaceId,
-    group: &'static str,
-    data_id: &'a str,
-    content: String,
-    /// Name of the server or agent.
-    name: &'a str,
-    tags: String,
-}
-
-impl Document<'_> {
-    /// Adds its publish to changes that are made together.
-    fn publish(
-        self,
-        configs: &Configs,
-        into: &mut Together,
-        expected: Expected,
-        caller: &Caller,
-    ) -> Result<()> {
-        let new = NewConfig {
-            name: Name {
-                namespace: Some(self.namespace.as_str()),
-                group: Some(self.group),
-                data_id: Some(self.data_id),
-            },
-            content: Some(self.content.into()),
-            app_name: Some(self.name),
-            config_tags: Some(self.tags.into()),
-            kind: Some("json"),
-            is_copy: true,
-            ..NewConfig::default()
-        };
-        into.publish(configs.prepare(new, caller)?, expected);
-        Ok(())
-    }
-}
-
-/// Checks a version that becomes a part of data ids.
-fn check_version(version: &str) -> Result<()> {
-    let is_right = version.len() <= domain::ai::version::LENGTH_MAX && validate::data_id(version).is_ok();
-    if is_right {
-        return Ok(());
-    }
-    Err(Error::Invalid(format!(
-        "the version {version:?} must have 1 to {} letters, digits and the characters - _ . :",
-        domain::ai::version::LENGTH_MAX
-    )))
-}
-
-/// Repeats a change while others change the same thing in between.
-async fn while_others_change<T, F: Future<Output = Result<T>>>(attempt: impl Fn() -> F) -> Result<T> {
-    let mut result = attempt().await;
-    for _ in 1..ATTEMPTS {
-        if !matches!(result, Err(Error::Conflict(_))) {
-            break;
-        }
-        result = attempt().await;
-    }
-    result
 }

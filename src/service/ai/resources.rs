@@ -6,14 +6,15 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use bytes::Bytes;
 use tokio::sync::Semaphore;
 
-use super::while_others_change;
+use super::store::{Store, while_others_change};
+use crate::service::ai::release::{Release, Released};
 use crate::service::caller::Caller;
-use crate::service::log::ReplicatedLog;
-use crate::service::outcome::{unexpected, unreadable};
-use crate::service::shared::Shared;
-use domain::ai::resource::{Contents, Key, Kind, NAME_BYTES_MAX, Put, Resource, ResourceRefusal, TEXT_MAX};
+use crate::service::outcome::unreadable;
+use domain::ai::resource::{
+    Contents, Key, Kind, Put, Resource, ResourceRefusal, Stored, TEXT_MAX, check_tags,
+};
 use domain::model::NamespaceId;
-use domain::state::{Command, Event, LEVEL_3, Outcome, ReadError, Reader};
+use domain::state::{Event, LEVEL_3, ReadError, Reader};
 use engine::error::{Error, Result};
 
 /// Maximum number of prompts and skills together. Each takes some KiB of memory.
@@ -122,22 +123,10 @@ pub fn check_text(name: &str, text: &str) -> Result<()> {
     Ok(())
 }
 
-/// Reads tags, separated by commas or as a JSON list.
-///
-/// # Errors
-/// One is too long, or there are too many.
-pub fn tags(text: &str) -> Result<Vec<Box<str>>> {
-    let listed: Option<Vec<String>> = serde_json::from_str(text).ok();
-    let listed = listed.unwrap_or_else(|| text.split(',').map(str::to_owned).collect());
-    let tags = listed.iter().map(|tag| tag.trim()).filter(|tag| !tag.is_empty());
-    let tags: Vec<Box<str>> = tags.map(Box::from).collect();
-    let most = domain::ai::resource::LABELS_MAX;
-    if tags.len() > most || tags.iter().any(|tag| tag.len() > NAME_BYTES_MAX) {
-        return Err(Error::Invalid(format!(
-            "bizTags can have {most} words of up to {NAME_BYTES_MAX} bytes"
-        )));
-    }
-    Ok(tags)
+/// Runs work that takes long on a thread that may block.
+pub(super) async fn aside<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.map_err(|error| Error::Internal(error.to_string()))
 }
 
 /// Number of uploads that are unpacked at the same time. Each takes up to 150 MiB. Others are refused, and can be repeated.
@@ -146,8 +135,7 @@ const UPLOADS_MAX: usize = 2;
 /// The prompts and skills of the AI registry.
 #[derive(Debug)]
 pub struct Resources {
-    log: ReplicatedLog,
-    state: Arc<Reader>,
+    pub(super) store: Store,
     pub(super) applied: Arc<AppliedResources>,
     /// Uploads that may be unpacked now.
     pub(super) uploads: Semaphore,
@@ -156,10 +144,9 @@ pub struct Resources {
 }
 
 impl Resources {
-    pub(super) fn new(shared: &Shared, applied: Arc<AppliedResources>) -> Resources {
+    pub(super) fn new(store: Store, applied: Arc<AppliedResources>) -> Resources {
         Resources {
-            log: shared.log.clone(),
-            state: Arc::clone(&shared.state),
+            store,
             applied,
             uploads: Semaphore::new(UPLOADS_MAX),
             digests: Mutex::default(),
@@ -169,9 +156,39 @@ impl Resources {
     /// A prompt or a skill.
     ///
     /// # Errors
-    /// There is none.
-    pub fn get(&self, key: &Key) -> Result<Arc<Resource>> {
+    /// The caller may not read it, or there is none.
+    pub fn get(&self, key: &Key, caller: &Caller) -> Result<Arc<Resource>> {
+        self.store.allow_read(caller, &key.namespace, &key.name)?;
+        self.found(key)
+    }
+
+    pub(super) fn found(&self, key: &Key) -> Result<Arc<Resource>> {
         self.applied.find(key).ok_or_else(|| missing(key))
+    }
+
+    /// The version for a client, which names one, or a label, or none. A public skill needs no permission.
+    ///
+    /// # Errors
+    /// As [`Resources::get`].
+    pub fn selected(
+        &self,
+        key: &Key,
+        version: Option<&str>,
+        label: Option<&str>,
+        caller: &Caller,
+    ) -> Result<Stored> {
+        let public = self
+            .applied
+            .find(key)
+            .filter(|it| key.kind == Kind::Skill && it.is_public && self.store.is_public);
+        let resource = public.map_or_else(|| self.get(key, caller), Ok)?;
+        resource.select(key.kind, version, label).cloned().ok_or_else(|| {
+            let (kind, wanted) = (key.kind.as_str(), version.or(label).unwrap_or("latest"));
+            Error::NotFound(format!(
+                "the {kind} {} has no version {wanted} for clients",
+                key.name
+            ))
+        })
     }
 
     /// All prompts or skills of a namespace, by name.
@@ -184,7 +201,7 @@ impl Resources {
     /// # Errors
     /// There is none, or the tables cannot be read.
     pub fn content(&self, key: &Key, version: &str) -> Result<Bytes> {
-        let found = self.state.resource_content(key, version);
+        let found = self.applied.state.resource_content(key, version);
         found.map_err(unreadable)?.ok_or_else(|| missing(key))
     }
 
@@ -197,15 +214,17 @@ impl Resources {
         key: &Key,
         change: impl Fn(&mut Resource) -> std::result::Result<(T, Contents), ResourceRefusal>,
         caller: &Caller,
-    ) -> Result<T> {
-        let (change, resources) = (&change, &self.applied);
+    ) -> Result<(T, Released)> {
+        self.store.allow_change(caller, &key.namespace, &key.name)?;
+        let change = &change;
         while_others_change(|| async move {
-            let before = resources.find(key).ok_or_else(|| missing(key))?;
+            let before = self.found(key)?;
             let mut after = Resource::clone(&before);
             let (value, contents) = change(&mut after).map_err(refusal)?;
-            self.put(key, before.revision, Some(after), contents, caller)
-                .await?;
-            Ok(value)
+            Ok((
+                value,
+                self.put(key, &before, Some(after), contents, caller).await?,
+            ))
         })
         .await
     }
@@ -213,46 +232,42 @@ impl Resources {
     /// Deletes a prompt or a skill with all of its versions. It is not an error if there is none.
     ///
     /// # Errors
-    /// As for any write.
-    pub async fn delete(&self, key: &Key, caller: &Caller) -> Result<()> {
+    /// As for any release.
+    pub async fn delete(&self, key: &Key, caller: &Caller) -> Result<Released> {
+        self.store.allow_change(caller, &key.namespace, &key.name)?;
         while_others_change(|| async move {
-            match self.applied.find(key) {
-                None => Ok(()),
-                Some(before) => self.put(key, before.revision, None, Vec::new(), caller).await,
-            }
+            let before = self.applied.find(key).unwrap_or_default();
+            self.put(key, &before, None, Vec::new(), caller).await
         })
         .await
     }
 
-    /// Stores a resource, unless somebody has changed it since `expected`.
+    /// Releases a resource on the condition that it still is as `before`, whose revision is 0 if there was none.
     pub(super) async fn put(
         &self,
         key: &Key,
-        expected: u64,
-        resource: Option<Resource>,
+        before: &Resource,
+        after: Option<Resource>,
         contents: Contents,
         caller: &Caller,
-    ) -> Result<()> {
-        self.log.needs_level(LEVEL_3, "prompts and skills need")?;
+    ) -> Result<Released> {
+        let (expected, releases) = (before.revision, &self.store.releases);
+        if contents.is_empty() && after.as_ref().map_or(expected == 0, |after| after == before) {
+            return releases.make(caller, Release::default()).await;
+        }
+        self.store.log.needs_level(LEVEL_3, "prompts and skills need")?;
         if expected == 0 && self.applied.is_full() {
             return Err(Error::Overloaded(format!(
                 "there are {RESOURCES_MAX} prompts and skills, and there can be no more"
             )));
         }
+        check_tags(after.as_ref().map_or(&[], |after| &after.tags)).map_err(refusal)?;
         let put = Put {
             key: key.clone(),
             expected,
-            resource,
+            resource: after,
             contents,
         };
-        match self.log.propose(caller, Command::Resource(Box::new(put))).await? {
-            Outcome::ResourceDone => Ok(()),
-            Outcome::ResourceRefused => Err(Error::Conflict(format!(
-                "somebody else is changing the {} {}",
-                key.kind.as_str(),
-                key.name
-            ))),
-            other => Err(unexpected(other)),
-        }
+        Box::pin(releases.make(caller, put.into())).await
     }
 }

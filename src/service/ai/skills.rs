@@ -3,78 +3,32 @@
 use std::sync::{Arc, PoisonError};
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use super::resources::{Resources, check_text, refusal, tags};
-use super::while_others_change;
+use super::resources::{Resources, aside, check_text, refusal};
+use super::store::while_others_change;
+use crate::service::ai::release::Released;
 use crate::service::caller::Caller;
-use domain::ai::resource::{Content, Key, Kind, NAME_BYTES_MAX, Resource, ResourceRefusal, State, Stored};
+use domain::ai::copy::VersionCopy;
+use domain::ai::prompt::Prompt;
+use domain::ai::resource::{Content, Contents, Key, Kind, NAME_BYTES_MAX, Resource, ResourceRefusal, Stored};
 use domain::ai::skill::{self, BadSkill, Skill};
 use domain::ai::version::Version;
 use domain::model::{Md5, NamespaceId};
 use engine::clock;
 use engine::error::{Error, Result};
 
-/// Maximum size of a prompt's template, in bytes.
-const TEMPLATE_BYTES_MAX: usize = 1 << 20;
-
 /// Number of digests of skills that are remembered.
 const DIGESTS_MAX: usize = 10_000;
 
-/// A variable of a prompt.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct Variable {
-    /// Name of the variable, which stands in the template as `{{name}}`.
-    pub name: String,
-    /// The text for programs that give none.
-    pub default_value: Option<String>,
-    /// What it means.
-    pub description: Option<String>,
-}
-
-/// The content of a prompt. Programs fill in the variables, not this server.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Prompt {
-    /// The text.
-    pub template: String,
-    /// Variables of the prompt.
-    pub variables: Vec<Variable>,
-}
-
-impl Prompt {
-    /// Reads what a client sends. `variables` is a JSON list.
-    ///
-    /// # Errors
-    /// The template is too long, or the variables are not such a list.
-    pub fn read(template: &str, variables: Option<&str>) -> Result<Prompt> {
-        if template.len() > TEMPLATE_BYTES_MAX {
-            return Err(Error::TooLarge(format!(
-                "the template of a prompt can have {} KiB",
-                TEMPLATE_BYTES_MAX >> 10
-            )));
-        }
-        let variables = variables.map(str::trim).filter(|text| !text.is_empty());
-        let variables: Option<Vec<Variable>> = variables
-            .map(serde_json::from_str)
-            .transpose()
-            .map_err(|error| Error::Invalid(format!("variables is not a JSON list of variables: {error}")))?;
-        Ok(Prompt {
-            template: template.to_owned(),
-            variables: variables.unwrap_or_default(),
-        })
-    }
-
-    /// Reads a stored content.
-    ///
-    /// # Errors
-    /// It is none.
-    pub fn stored(content: &[u8]) -> Result<Prompt> {
-        serde_json::from_slice(content)
-            .map_err(|error| Error::Internal(format!("a prompt cannot be read: {error}")))
-    }
+/// The content of a new version.
+#[derive(Clone, Debug)]
+pub enum Body {
+    /// A prompt.
+    Prompt(Prompt),
+    /// A skill.
+    Skill(Arc<Skill>),
 }
 
 /// What a client says of a new version.
@@ -87,63 +41,32 @@ pub struct NewVersion {
     /// What the resource is for; `None` keeps the text.
     pub description: Option<String>,
     /// Words to search by; `None` keeps them.
-    pub tags: Option<String>,
+    pub tags: Option<Vec<Box<str>>>,
+    /// Whether strangers may read the resource; `None` keeps that.
+    pub is_public: Option<bool>,
     /// Whether it replaces a draft that is there.
     pub overwrites: bool,
+    /// Whether it is online at once. The content of the newest version then adds none, unless it gets a number.
+    pub publishes: bool,
 }
 
-impl NewVersion {
-    fn check(&self) -> Result<()> {
-        check_text("commitMsg", &self.message)?;
-        check_text("description", self.description.as_deref().unwrap_or_default())?;
-        tags(self.tags.as_deref().unwrap_or_default()).map(drop)
-    }
-
-    /// Notes what the resource gets with the version.
-    fn describe(&self, resource: &mut Resource, caller: &Caller) -> Result<()> {
-        if resource.revision == 0 {
-            resource.owner = caller.user().into();
-        }
-        if let Some(description) = &self.description {
-            resource.description = description.as_str().into();
-        }
-        if let Some(given) = &self.tags {
-            resource.tags = tags(given)?;
-        }
-        Ok(())
-    }
-}
-
-/// The key of a prompt.
+/// The key of a prompt or skill.
 ///
 /// # Errors
 /// The name cannot be used.
-pub fn prompt_key(namespace: &NamespaceId, name: &str) -> Result<Key> {
-    let is_right =
-        !name.trim().is_empty() && name.len() <= NAME_BYTES_MAX && !name.chars().any(char::is_control);
-    if !is_right {
+pub fn key(kind: Kind, namespace: &NamespaceId, name: &str) -> Result<Key> {
+    if kind == Kind::Skill {
+        skill::check_name(name).map_err(bad_skill)?;
+    } else if name.trim().is_empty() || name.len() > NAME_BYTES_MAX || name.chars().any(char::is_control) {
         return Err(Error::Invalid(format!(
             "promptKey must have 1 to {NAME_BYTES_MAX} visible characters"
         )));
     }
-    Ok(key(Kind::Prompt, namespace, name))
-}
-
-/// The key of a skill.
-///
-/// # Errors
-/// The name cannot be used.
-pub fn skill_key(namespace: &NamespaceId, name: &str) -> Result<Key> {
-    skill::check_name(name).map_err(bad_skill)?;
-    Ok(key(Kind::Skill, namespace, name))
-}
-
-fn key(kind: Kind, namespace: &NamespaceId, name: &str) -> Key {
-    Key {
+    Ok(Key {
         kind,
         namespace: namespace.clone(),
         name: name.into(),
-    }
+    })
 }
 
 fn bad_skill(error: BadSkill) -> Error {
@@ -153,78 +76,178 @@ fn bad_skill(error: BadSkill) -> Error {
     }
 }
 
-fn content(bytes: impl Into<Bytes>, message: &str, caller: &Caller) -> Content {
-    let bytes = bytes.into();
-    Content {
-        md5: Md5::of(&bytes),
-        bytes,
-        author: caller.user().into(),
-        message: message.into(),
-        now_ms: clock::wall_ms(),
+fn bad_prompt(error: serde_json::Error) -> Error {
+    Error::Internal(format!("a prompt cannot be read: {error}"))
+}
+
+impl Body {
+    /// The content as it is stored. A skill has its version in its files.
+    async fn content(&self, version: &str, message: &str, caller: &Caller) -> Result<Content> {
+        let bytes = match self {
+            Body::Prompt(prompt) => prompt.write().map_err(bad_prompt)?,
+            Body::Skill(skill) => {
+                let (skill, version) = (Arc::clone(skill), version.to_owned());
+                aside(move || skill.pack(&version))
+                    .await?
+                    .map_err(bad_skill)?
+                    .into()
+            }
+        };
+        Ok(Content {
+            md5: Md5::of(&bytes),
+            bytes,
+            author: caller.user().into(),
+            message: message.into(),
+            now_ms: clock::wall_ms(),
+        })
+    }
+
+    fn describe(&self, resource: &mut Resource) {
+        if let Body::Skill(skill) = self {
+            resource.description = skill.description.as_str().into();
+        }
     }
 }
 
-/// Runs work that takes long on a thread that may block.
-async fn aside<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T> {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.map_err(|error| Error::Internal(error.to_string()))
-}
-
 impl Resources {
-    /// Makes a draft of a prompt, which may be new. With `publishes` it is online at once. Returns its version.
+    /// Adds a version to a prompt or skill, which may be new. Returns the version, and whether it was added.
     ///
     /// # Errors
-    /// A value is invalid, or there is another draft; otherwise as for any write.
-    pub async fn draft_prompt(
+    /// A value is invalid, or there is another draft; otherwise as for any release.
+    pub async fn add_version(
         &self,
         key: &Key,
-        prompt: &Prompt,
+        body: &Body,
         new: &NewVersion,
-        publishes: bool,
         caller: &Caller,
-    ) -> Result<String> {
-        new.check()?;
-        let json = serde_json::to_vec(prompt).map_err(|error| Error::Internal(error.to_string()))?;
-        let content = &content(json, &new.message, caller);
+    ) -> Result<((Stored, bool), Released)> {
+        self.store.allow_change(caller, &key.namespace, &key.name)?;
+        check_text("commitMsg", &new.message)?;
+        check_text("description", new.description.as_deref().unwrap_or_default())?;
         while_others_change(|| async move {
-            let mut resource = self.found_or_new(key);
-            let before = resource.revision;
-            new.describe(&mut resource, caller)?;
-            let made = resource.make_draft(new.version.as_deref(), new.overwrites, content.clone());
-            let (version, contents) = made.map_err(refusal)?;
-            if publishes {
-                resource.submit(Some(&version), content.now_ms).map_err(refusal)?;
+            let before = self.applied.find(key).unwrap_or_default();
+            let mut after = Resource::clone(&before);
+            if before.revision == 0 {
+                after.owner = caller.user().into();
             }
-            self.put(key, before, Some(resource), contents, caller).await?;
-            Ok(version.into())
+            after.description = new.description.as_deref().map_or(after.description, Box::from);
+            after.tags = new.tags.clone().unwrap_or(after.tags);
+            after.is_public = new.is_public.unwrap_or(after.is_public);
+            body.describe(&mut after);
+            let (version, has_number) = match body {
+                Body::Prompt(_) => (new.version.clone(), new.version.is_some()),
+                Body::Skill(skill) => {
+                    let named = [&skill.version, &new.version].into_iter().flatten();
+                    let named = named.filter_map(|text| Version::parse_short(text)).next();
+                    let version = after.upload_version(named.clone());
+                    (Some(version.to_string()), named == Some(version))
+                }
+            };
+            // Also if the newest one is offline: the same content must not come back under another number.
+            if let Some(newest) = before.newest().filter(|_| new.publishes && !has_number)
+                && body.content(&newest.version, "", caller).await?.md5 == newest.md5
+            {
+                let released = self
+                    .put(key, &before, Some(after), Contents::new(), caller)
+                    .await?;
+                return Ok(((newest.clone(), false), released));
+            }
+            let content = body
+                .content(version.as_deref().unwrap_or_default(), &new.message, caller)
+                .await?;
+            let (version, contents) = after
+                .make_draft(version.as_deref(), new.overwrites, content)
+                .map_err(refusal)?;
+            if new.publishes {
+                after.submit(Some(&version), clock::wall_ms()).map_err(refusal)?;
+            }
+            let made = after
+                .version(&version)
+                .cloned()
+                .ok_or(refusal(ResourceRefusal::NoDraft))?;
+            Ok((
+                (made, true),
+                self.put(key, &before, Some(after), contents, caller).await?,
+            ))
         })
         .await
     }
 
-    fn found_or_new(&self, key: &Key) -> Resource {
-        let found = self.applied.find(key);
-        found.map_or_else(Resource::default, |found| Resource::clone(&found))
-    }
-
-    /// Replaces the draft of a prompt.
+    /// Replaces the content of a draft.
     ///
     /// # Errors
-    /// There is none; otherwise as [`Resources::draft_prompt`].
-    pub async fn change_prompt_draft(
+    /// There is none; otherwise as [`Resources::add_version`].
+    pub async fn change_draft(
         &self,
         key: &Key,
-        prompt: &Prompt,
+        body: &Body,
         message: &str,
         caller: &Caller,
-    ) -> Result<()> {
+    ) -> Result<Released> {
+        self.store.allow_change(caller, &key.namespace, &key.name)?;
         check_text("commitMsg", message)?;
-        let json = serde_json::to_vec(prompt).map_err(|error| Error::Internal(error.to_string()))?;
-        let content = &content(json, message, caller);
-        self.change(
-            key,
-            |resource| Ok(((), resource.change_draft(content.clone())?)),
-            caller,
-        )
+        while_others_change(|| async move {
+            let before = self.found(key)?;
+            let draft = before.draft().ok_or_else(|| refusal(ResourceRefusal::NoDraft))?;
+            let content = body.content(&draft.version, message, caller).await?;
+            let mut after = Resource::clone(&before);
+            body.describe(&mut after);
+            let contents = after.change_draft(content).map_err(refusal)?;
+            self.put(key, &before, Some(after), contents, caller).await
+        })
+        .await
+    }
+
+    /// The content of a version, for a new one that is based on it.
+    ///
+    /// # Errors
+    /// The caller may not make one, or there is no such version.
+    pub async fn body(self: &Arc<Self>, key: &Key, version: &str, caller: &Caller) -> Result<Body> {
+        self.store.allow_change(caller, &key.namespace, &key.name)?;
+        let (resources, key, version) = (Arc::clone(self), key.clone(), version.to_owned());
+        let read = move || match key.kind {
+            Kind::Prompt => resources.prompt(&key, &version).map(Body::Prompt),
+            Kind::Skill => {
+                // The copy gets a version of its own.
+                let files = resources.skill_files(&key, &version)?;
+                Ok(Body::Skill(Arc::new(Skill {
+                    version: None,
+                    ..files
+                })))
+            }
+        };
+        aside(read).await?
+    }
+
+    /// Names what differs from a version of another registry; `None` if there is no version of that number here.
+    ///
+    /// # Errors
+    /// Its names cannot be used.
+    pub fn differences(&self, copy: &VersionCopy, md5: Option<Md5>) -> Result<Option<Vec<&'static str>>> {
+        Ok(self
+            .applied
+            .find(&key_of(copy)?)
+            .and_then(|here| here.differences(copy, md5)))
+    }
+
+    /// Stores a version of another registry; see [`Resource::take`].
+    ///
+    /// # Errors
+    /// It is invalid, or is a second draft; otherwise as for any release.
+    pub async fn take(&self, copy: VersionCopy, overwrites: bool, caller: &Caller) -> Result<Released> {
+        let key = &key_of(&copy)?;
+        let copy = &aside(move || copy.check().map(|()| copy))
+            .await?
+            .map_err(Error::Invalid)?;
+        while_others_change(|| async move {
+            let before = self.applied.find(key).unwrap_or_default();
+            let mut after = Resource::clone(&before);
+            if !overwrites && before.version(&copy.version).is_some() {
+                return Err(refusal(ResourceRefusal::Exists(copy.version.as_str().into())));
+            }
+            let contents = after.take(copy, overwrites).map_err(refusal)?;
+            self.put(key, &before, Some(after), contents, caller).await
+        })
         .await
     }
 
@@ -241,130 +264,21 @@ impl Resources {
         aside(move || skill::unpack(&packed)).await?.map_err(bad_skill)
     }
 
-    /// Makes a draft of a skill, which may be new. Returns its version.
-    ///
-    /// # Errors
-    /// A value is invalid, or there is another draft; otherwise as for any write.
-    pub async fn draft_skill(
-        &self,
-        namespace: &NamespaceId,
-        skill: Skill,
-        new: &NewVersion,
-        caller: &Caller,
-    ) -> Result<String> {
-        new.check()?;
-        let (key, skill) = (&skill_key(namespace, &skill.name)?, &Arc::new(skill));
-        while_others_change(|| async move {
-            let mut resource = self.found_or_new(key);
-            let before = resource.revision;
-            new.describe(&mut resource, caller)?;
-            resource.description = skill.description.as_str().into();
-            let version = version_of(skill, new.version.as_deref(), &resource).to_string();
-            let content = self.packed(skill, &version, &new.message, caller).await?;
-            let made = resource.make_draft(Some(&version), new.overwrites, content);
-            let (_, contents) = made.map_err(refusal)?;
-            self.put(key, before, Some(resource), contents, caller).await?;
-            Ok(version)
-        })
-        .await
-    }
-
-    /// Replaces all files in the draft of a skill.
-    ///
-    /// # Errors
-    /// There is none; otherwise as [`Resources::draft_skill`].
-    pub async fn change_skill_draft(&self, key: &Key, skill: Skill, caller: &Caller) -> Result<()> {
-        let skill = &Arc::new(skill);
-        while_others_change(|| async move {
-            let before = self.get(key)?;
-            let draft = before.draft().ok_or_else(|| refusal(ResourceRefusal::NoDraft))?;
-            let content = self.packed(skill, &draft.version, "", caller).await?;
-            let mut after = Resource::clone(&before);
-            after.description = skill.description.as_str().into();
-            let contents = after.change_draft(content).map_err(refusal)?;
-            self.put(key, before.revision, Some(after), contents, caller)
-                .await
-        })
-        .await
-    }
-
-    async fn packed(
-        &self,
-        skill: &Arc<Skill>,
-        version: &str,
-        message: &str,
-        caller: &Caller,
-    ) -> Result<Content> {
-        let (skill, version) = (Arc::clone(skill), version.to_owned());
-        let packed = aside(move || skill.pack(&version)).await?;
-        Ok(content(packed.map_err(bad_skill)?, message, caller))
-    }
-
     /// The files of a version of a skill. Must be called where blocking is allowed.
     ///
     /// # Errors
     /// There is none, or the tables cannot be read.
     pub fn skill_files(&self, key: &Key, version: &str) -> Result<Skill> {
-        let files = skill::unpack(&self.content(key, version)?);
-        let skill = files.and_then(Skill::of_files);
+        let skill = skill::unpack(&self.content(key, version)?).and_then(Skill::of_files);
         skill.map_err(|error| Error::Internal(format!("the skill {} cannot be read: {error}", key.name)))
     }
-}
 
-/// The version of an upload: what the skill says, else what the client wants. One that is not above the published ones
-/// becomes the next one.
-fn version_of(skill: &Skill, wanted: Option<&str>, resource: &Resource) -> Version {
-    let parsed = |text: Option<&str>| text.and_then(Version::parse_short);
-    let published = resource
-        .versions
-        .iter()
-        .filter(|stored| stored.state != State::Draft);
-    let newest = published
-        .filter_map(|stored| Version::parse_short(&stored.version))
-        .max();
-    let named = parsed(skill.version.as_deref()).or_else(|| parsed(wanted));
-    match (named, newest) {
-        (Some(named), Some(newest)) if named <= newest => newest.next(),
-        (Some(named), _) => named,
-        (None, Some(newest)) => newest.next(),
-        (None, None) => Version::first(),
-    }
-}
-
-/// A version as lists show it.
-pub fn version_json(name_field: &str, name: &str, stored: &Stored) -> Value {
-    serde_json::json!({
-        name_field: name,
-        "version": stored.version,
-        "status": stored.state.as_str(),
-        "md5": stored.md5.hex().as_str(),
-        "commitMsg": stored.message,
-        "author": stored.author,
-        "srcUser": stored.author,
-        "createTime": stored.created_ms,
-        "updateTime": stored.modified_ms,
-        "gmtModified": stored.modified_ms,
-        "publishPipelineInfo": null,
-        "downloadCount": 0,
-    })
-}
-
-impl Resources {
-    /// The version of a prompt or skill for a client, which names one, or a label, or none.
+    /// A version of a prompt. Must be called where blocking is allowed.
     ///
     /// # Errors
-    /// There is none.
-    pub fn selected(&self, key: &Key, version: Option<&str>, label: Option<&str>) -> Result<Stored> {
-        let resource = self.get(key)?;
-        let selected = resource.select(key.kind, version, label).cloned();
-        selected.ok_or_else(|| {
-            let wanted = version.or(label).unwrap_or("latest");
-            Error::NotFound(format!(
-                "the {} {} has no version {wanted} for clients",
-                key.kind.as_str(),
-                key.name
-            ))
-        })
+    /// There is none, or the tables cannot be read.
+    pub fn prompt(&self, key: &Key, version: &str) -> Result<Prompt> {
+        Prompt::read(&self.content(key, version)?).map_err(bad_prompt)
     }
 
     /// A version of a prompt as clients get it. Must be called where blocking is allowed.
@@ -372,7 +286,7 @@ impl Resources {
     /// # Errors
     /// The tables cannot be read.
     pub fn prompt_json(&self, key: &Key, stored: &Stored) -> Result<Value> {
-        let prompt = Prompt::stored(&self.content(key, &stored.version)?)?;
+        let prompt = self.prompt(key, &stored.version)?;
         Ok(serde_json::json!({
             "promptKey": key.name,
             "version": stored.version,
@@ -406,4 +320,12 @@ impl Resources {
         known.insert(stored.md5.0, digest.clone());
         Ok(digest)
     }
+}
+
+fn key_of(copy: &VersionCopy) -> Result<Key> {
+    key(
+        copy.kind,
+        &super::store::namespace(Some(&copy.namespace))?,
+        &copy.name,
+    )
 }

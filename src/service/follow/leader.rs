@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::memory::Memory;
 use super::{Edit, Follow, Phase, Report, Task, site, source};
+use crate::service::ai::resources::Resources;
 use crate::service::caller::Caller;
 use crate::service::config::Configs;
 use crate::service::failure_log::FailureLog;
@@ -44,6 +45,8 @@ pub struct FollowerParts {
     pub namespaces: Namespaces,
     /// Services and instances of this cluster.
     pub registry: Arc<ServiceRegistry>,
+    /// Prompts and skills of this cluster.
+    pub resources: Arc<Resources>,
 }
 
 /// The leader's work.
@@ -193,6 +196,7 @@ impl Follower {
                 tokio::join!(
                     self.follow_configs(),
                     self.follow_instances(),
+                    Box::pin(self.follow_resources()),
                     self.keep_reporting()
                 );
             }

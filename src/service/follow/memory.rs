@@ -58,6 +58,8 @@ pub(super) struct Memory {
     pub(super) copy_removals: Removals<(ServiceKey, Endpoint)>,
     /// Services that have persistent instances on one side and ephemeral ones on the other.
     pub(super) skipped: BTreeSet<ServiceKey>,
+    /// Prompts and skills that could not be copied, each with the reason.
+    pub(super) resource_failures: Vec<String>,
     /// What could not be copied: the state of both sides, the time and the reason.
     failures: HashMap<About, (Pair, Instant, String)>,
 }
@@ -187,6 +189,8 @@ impl Memory {
                 "service {service}: it has persistent instances on one side and ephemeral ones on the other"
             )
         }));
+        let resources = self.resource_failures.iter();
+        named.extend(resources.map(|failure| failure.chars().take(FAILURE_MAX).collect::<String>()));
         named.sort_unstable();
         named.truncate(most);
         named

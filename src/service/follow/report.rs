@@ -42,6 +42,8 @@ pub struct Report {
     pub displaced_by: String,
     /// What could not be copied, and why.
     pub failures: Vec<String>,
+    /// Kinds of things that are never copied, and why.
+    pub left_out: Vec<String>,
 }
 
 /// Numbers of removals that are not carried out yet.

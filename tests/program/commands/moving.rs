@@ -127,7 +127,11 @@ fn a_transfer_file_has_all_that_r_nacos_can_hold() {
         .iter()
         .map(|left| left["what"].as_str())
         .collect();
-    assert_eq!(left, [Some("user ci_bot")], "{done:#}");
+    assert_eq!(left.last(), Some(&Some("user ci_bot")), "{done:#}");
+    assert!(
+        left.iter().flatten().any(|what| what.contains("webhooks")),
+        "{done:#}"
+    );
     let told = String::from_utf8(try_run(folder, &export).stderr).expect("text");
     assert!(told.contains("--policy overwrite"), "{told}");
     let names = |report: &Value| -> BTreeSet<String> {

@@ -117,8 +117,8 @@ const AI: &str = "\
 | What | Limit |
 |---|---|
 | tools of a version | {crates/domain/src/model/validate CONTENT_MAX} |
-| template of a prompt | {src/service/ai/skills TEMPLATE_BYTES_MAX} |
+| template of a prompt | {crates/domain/src/ai/prompt TEMPLATE_BYTES_MAX} |
 | skill | {crates/domain/src/ai/skill FILES_MAX} files, {crates/domain/src/ai/skill PACKED_MAX} packed, {crates/domain/src/ai/skill UNPACKED_MAX} unpacked; no links, no paths out of its folder |
 | versions of a prompt or skill | {crates/domain/src/ai/resource VERSIONS_MAX} |
-| skills that are unpacked at the same time | {src/service/ai/resources UPLOADS_MAX}; others are refused (503) |
+| uploads of skills that are unpacked at the same time | {src/service/ai/resources UPLOADS_MAX}; others are refused (503) |
 ";

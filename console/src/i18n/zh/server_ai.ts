@@ -12,6 +12,13 @@ export const ofAi: Record<string, string> = {
   'other skills are being unpacked: nothing was done, try again': '正在解压其他技能：未执行任何操作，请重试',
   '{}/{}: {}; nothing was changed': '{1}/{2}：{3}；未做任何更改',
   'version {} not found': '版本 {1} 不存在',
+  'version {} has the label {}: move or remove the label first': '版本 {1} 带有标签 {2}：请先移动或删除该标签',
+  'a resource can have {} versions: delete old ones with `rnacos prompt rm` or `skill rm` and --keep':
+    '最多 {1} 个版本：请用 rnacos prompt rm 或 skill rm 加 --keep 删除旧版本',
+  'a prompt cannot be read: {}': '无法读取提示词：{1}',
+  'it exists only here; `rnacos export nacos` copies it': '仅存在于此处；可用 rnacos export nacos 复制',
+  'the other registry has no prompts and skills': '对方注册中心不支持提示词和技能',
+  'each cluster has its own; set them up again': '每个集群各自独立，请重新设置',
   'there is no draft': '没有草稿',
   'version {} is still a draft: submit or delete it first': '版本 {1} 仍是草稿：请先提交或删除它',
   'version {} exists already': '版本 {1} 已存在',

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand, ValueHint};
 
 use super::server::Server;
@@ -20,6 +21,31 @@ pub(crate) struct Place {
     pub(crate) namespace: String,
     #[command(flatten)]
     pub(crate) server: Server,
+}
+
+/// The reason of a change.
+#[derive(Clone, Debug, PartialEq, Eq, Args)]
+pub(crate) struct Way {
+    /// Reason for the change.
+    #[arg(
+        short,
+        long,
+        value_name = "TEXT",
+        default_value = "",
+        hide_default_value = true
+    )]
+    pub(crate) message: String,
+}
+
+/// The versions of a prompt or skill that are deleted. Without a flag it is all of them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
+pub(crate) struct Deleted {
+    /// Delete only this version.
+    #[arg(long, value_name = "VERSION", value_parser = NonEmptyStringValueParser::new())]
+    pub(crate) release: Option<String>,
+    /// Delete only old versions: keep this number of the newest, the latest, those with a label, and the draft.
+    #[arg(long, value_name = "COUNT", conflicts_with = "release")]
+    pub(crate) keep: Option<usize>,
 }
 
 /// What MCP servers and agents have in common.
@@ -99,22 +125,17 @@ pub(crate) enum PromptCommand {
         /// Number of the version [default: the next one].
         #[arg(long, value_name = "VERSION")]
         release: Option<String>,
-        /// Reason for the change.
-        #[arg(
-            short,
-            long,
-            value_name = "TEXT",
-            default_value = "",
-            hide_default_value = true
-        )]
-        message: String,
+        #[command(flatten)]
+        way: Way,
         #[command(flatten)]
         place: Place,
     },
-    /// Delete a prompt with all its versions.
+    /// Delete a prompt, or some of its versions.
     Rm {
         /// Name of the prompt.
         name: String,
+        #[command(flatten)]
+        deleted: Deleted,
         #[command(flatten)]
         place: Place,
     },
@@ -151,25 +172,20 @@ pub(crate) enum SkillCommand {
         /// The folder with SKILL.md.
         #[arg(value_hint = ValueHint::DirPath)]
         dir: PathBuf,
-        /// Reason for the change.
-        #[arg(
-            short,
-            long,
-            value_name = "TEXT",
-            default_value = "",
-            hide_default_value = true
-        )]
-        message: String,
+        #[command(flatten)]
+        way: Way,
         /// Let strangers read the skill, where the server allows that.
         #[arg(long)]
         public: bool,
         #[command(flatten)]
         place: Place,
     },
-    /// Delete a skill with all its versions.
+    /// Delete a skill, or some of its versions.
     Rm {
         /// Name of the skill.
         name: String,
+        #[command(flatten)]
+        deleted: Deleted,
         #[command(flatten)]
         place: Place,
     },

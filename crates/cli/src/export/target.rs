@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::Failure;
 use client::{AccessList, Attributes, Audience, Client, ClientError, Condition, NewConfig};
+use domain::ai::resource;
 use migration::item::{Config, Instance, Item, Namespace, Service, Variant, default_as_empty};
 use migration::report::{Imported, Outcome};
 use migration::running::Kind;
@@ -15,6 +16,8 @@ pub(super) struct Target {
     kind: Kind,
     /// Whether the server lists variants by tag.
     lists_tags: bool,
+    /// Whether the server has a place for prompts and skills.
+    holds_resources: bool,
     /// Names of the namespaces by id.
     namespaces: BTreeMap<String, String>,
     roles: Vec<Value>,
@@ -54,7 +57,15 @@ impl Target {
                 .await
                 .unwrap_or_default();
         }
+        let holds_resources = kind == Kind::Nacos
+            && match client.resource_names(resource::Kind::Prompt, "").await {
+                Ok(names) => names.is_some(),
+                Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
+                // The attempt to write one says what is wrong.
+                Err(_) => true,
+            };
         Ok(Target {
+            holds_resources,
             lists_tags: kind == Kind::Nacos && client.is_rnacos().await?,
             namespaces: named.collect(),
             client,
@@ -72,6 +83,8 @@ impl Target {
                 Some("r-nacos has three fixed roles")
             }
             Item::Variant(_) if self.kind == Kind::RNacos => Some("r-nacos has no variants"),
+            Item::Resource(_) if self.kind == Kind::RNacos => Some(migration::r_nacos::NO_RESOURCES),
+            Item::Resource(_) if !self.holds_resources => Some("Nacos has prompts and skills only since 3.2"),
             _ => None,
         }
     }
@@ -89,6 +102,13 @@ impl Target {
             Item::Variant(it) => self.variant(it, overwrites, dry_run).await,
             Item::Service(it) => self.service(it, overwrites, dry_run).await,
             Item::Instance(it) => self.instance(it, overwrites, dry_run).await,
+            Item::Resource(it) => {
+                match super::resources::put(&mut self.client, it, overwrites, dry_run).await {
+                    // Permissions for the AI registry are given apart from all others.
+                    Err(ClientError::NotAllowed(why)) => refused(&why),
+                    done => done,
+                }
+            }
             Item::User(_) => refused(NO_HASHES),
             Item::Role(it) if has(&self.roles, &[("role", &it.role), ("username", &it.user)]) => {
                 Ok(Outcome::Equal.into())

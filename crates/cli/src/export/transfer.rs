@@ -22,7 +22,7 @@ use engine::terminal::complain;
 use migration::item::Found;
 use migration::r_nacos::{TransferWriter, Written};
 use migration::report::{Imported, Outcome, Report};
-use migration::running::read_services;
+use migration::running::read_beside_backup;
 use migration::source::read_blocking;
 
 pub(super) async fn into_file(file: &Path, how: &How, settings: &Settings) -> CommandResult {
@@ -50,7 +50,7 @@ pub(super) async fn into_file(file: &Path, how: &How, settings: &Settings) -> Co
     let reading = async {
         let read = read_blocking(sender.clone(), move |each| read_backup(&backup, each)).await;
         stopped(read)?;
-        stopped(read_services(&mut context.client, &sender).await)?;
+        stopped(read_beside_backup(&mut context.client, &sender).await)?;
         drop(sender);
         Ok::<_, Failure>(())
     };

@@ -120,6 +120,17 @@ impl<'a> Resource<'a> {
         }
     }
 
+    /// An MCP server, agent, prompt or skill. Without a name it is all of them in the namespace. Clients sign requests for
+    /// them with the default group.
+    pub fn ai(namespace: &'a crate::model::NamespaceId, name: Option<&'a str>) -> Resource<'a> {
+        Resource {
+            namespace: namespace.as_str(),
+            group: name.map(|_| "DEFAULT_GROUP"),
+            kind: Kind::Ai,
+            name,
+        }
+    }
+
     /// Everything of a kind in a namespace.
     pub fn all(kind: Kind, namespace: &'a str) -> Resource<'a> {
         Resource {

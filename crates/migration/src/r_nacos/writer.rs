@@ -95,6 +95,7 @@ impl<W: Write> TransferWriter<W> {
             Item::Config(it) if it.attributes.is_encrypted() => left(NO_PLACE_FOR_KEYS),
             Item::Config(it) => self.config(*it)?,
             Item::Variant(_) => left("r-nacos has no variants"),
+            Item::Resource(_) => left(super::NO_RESOURCES),
             Item::Service(_) => left("r-nacos does not store the settings of services"),
             Item::Instance(it) => {
                 let address = (it.name.clone(), it.ip.clone(), it.port);

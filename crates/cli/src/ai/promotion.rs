@@ -1,0 +1,193 @@
+//! The prompts and skills in `rnacos config promote`: the latest version of each becomes the latest in the target.
+
+use super::publishing::NewVersion;
+use crate::{Context, Failure};
+use client::ClientError;
+use domain::ai::copy::VersionCopy;
+use domain::ai::prompt::Prompt;
+use domain::ai::resource::{Kind, State};
+use domain::ai::skill::{self, Skill};
+use domain::ai::version;
+use domain::config::Pattern;
+use domain::kinds::Copier;
+use migration::left_behind;
+
+/// What a promotion does beside the configs.
+#[derive(Default)]
+pub(crate) struct Promotion {
+    /// Namespace of the target.
+    to: String,
+    steps: Vec<Step>,
+    /// Number of prompts and skills whose newest version in the target is equal.
+    equal: usize,
+    /// What is not copied, with the reasons.
+    left: Vec<String>,
+}
+
+/// A version to publish.
+struct Step {
+    /// With its content.
+    copy: VersionCopy,
+    /// Whether the target has a published version.
+    is_known: bool,
+    /// Whether its number is above those of the target. Otherwise it gets the next one there.
+    keeps_number: bool,
+}
+
+impl Promotion {
+    /// Compares the prompts and skills whose names contain `pattern`, or match it if it has a `*`.
+    pub(crate) async fn plan(
+        context: &mut Context,
+        from: &str,
+        to: &str,
+        pattern: &str,
+    ) -> Result<Promotion, Failure> {
+        let mut plan = Promotion {
+            to: to.to_owned(),
+            ..Promotion::default()
+        };
+        let wanted = if pattern.contains('*') {
+            Pattern::blur(pattern)
+        } else {
+            Pattern::contains(pattern)
+        };
+        for kind in Kind::ALL {
+            let names = match context.client.resource_names(kind, from).await {
+                Ok(names) => names.unwrap_or_default(),
+                // Permissions for configs and for the AI registry are given apart.
+                Err(ClientError::NotAllowed(why)) => {
+                    plan.left.push(format!("{}s of {from}: {why}", kind.as_str()));
+                    continue;
+                }
+                Err(error) => return Err(error.into()),
+            };
+            for name in names.iter().filter(|name| wanted.matches(name)) {
+                match plan.compare(context, kind, from, name).await {
+                    Err(ClientError::NotAllowed(why)) => {
+                        plan.left.push(format!("{} {name}: {why}", kind.as_str()))
+                    }
+                    compared => compared?,
+                }
+            }
+        }
+        if pattern.is_empty() {
+            let left = left_behind::of_namespace(&mut context.client, from, Copier::Promote, &[]).await?;
+            plan.left.extend(left.iter().map(ToString::to_string));
+        }
+        Ok(plan)
+    }
+
+    async fn compare(
+        &mut self,
+        context: &mut Context,
+        kind: Kind,
+        from: &str,
+        name: &str,
+    ) -> client::Result<()> {
+        let client = &mut context.client;
+        let mut versions = client.resource_versions(kind, from, name).await?.into_iter();
+        let Some(mut copy) = versions.rfind(|copy| copy.state == State::Online && !copy.settings.is_disabled)
+        else {
+            self.left.push(format!(
+                "{} {name}: clients of {from} get no version of it",
+                kind.as_str()
+            ));
+            return Ok(());
+        };
+        copy.content = client.resource_content(&copy).await?;
+        let there = client.resource_versions(kind, &self.to, name).await?;
+        let newest = there.iter().rfind(|there| there.state != State::Draft);
+        if let Some(newest) = newest
+            && is_equal(&copy, &client.resource_content(newest).await?)
+        {
+            self.equal += 1;
+        } else if let Some(draft) = there.iter().find(|there| there.state == State::Draft) {
+            let why = format!("version {} is still a draft in {}", draft.version, self.to);
+            self.left.push(format!("{} {name}: {why}", kind.as_str()));
+        } else {
+            self.steps.push(Step {
+                is_known: newest.is_some(),
+                keeps_number: newest
+                    .is_none_or(|newest| version::compare(&copy.version, &newest.version).is_gt()),
+                copy,
+            });
+        }
+        Ok(())
+    }
+
+    /// Whether it publishes nothing.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.steps.is_empty()
+    }
+
+    /// Whether the source has a prompt or skill that was asked for.
+    pub(crate) fn has_found(&self) -> bool {
+        self.steps.len() + self.equal > 0
+    }
+
+    /// A line for each version that it publishes, and for what stays behind.
+    pub(crate) fn describe(&self) -> String {
+        let steps = self.steps.iter().map(|Step { copy, is_known, .. }| {
+            let sign = if *is_known { '~' } else { '+' };
+            format!("{sign} {} {} {}\n", copy.kind.as_str(), copy.name, copy.version)
+        });
+        let left = self
+            .left
+            .iter()
+            .map(|left| format!("not copied: {}\n", crate::output::one_line(left)));
+        steps.chain(left).collect()
+    }
+
+    /// Publishes the versions, each as a release of its own. Returns a sentence for each.
+    pub(crate) async fn carry_out(
+        &self,
+        context: &mut Context,
+        message: &str,
+    ) -> Result<Vec<String>, Failure> {
+        let mut done = Vec::new();
+        for Step {
+            copy, keeps_number, ..
+        } in &self.steps
+        {
+            let tags = serde_json::json!(copy.settings.tags).to_string();
+            let (prompt, variables);
+            let mut params = vec![("bizTags", tags.as_str())];
+            params.extend(keeps_number.then_some(("targetVersion", copy.version.as_str())));
+            let file = (copy.kind == Kind::Skill).then_some(&*copy.content);
+            if file.is_none() {
+                prompt = Prompt::read(&copy.content)
+                    .map_err(|error| Failure::NotDone(format!("{copy}: {error}")))?;
+                variables = serde_json::json!(prompt.variables).to_string();
+                params.extend([("template", prompt.template.as_str()), ("variables", &variables)]);
+                params.push(("description", &copy.settings.description));
+            }
+            let new = NewVersion {
+                namespace: &self.to,
+                name: &copy.name,
+                message,
+                params,
+                file,
+            };
+            match new.publish(context).await {
+                Ok(sentence) => done.push(sentence),
+                Err(error) => {
+                    done.push(format!("{} {}: {error}", copy.kind.as_str(), copy.name));
+                    return Err(Failure::NotDone(done.join("\n")));
+                }
+            }
+        }
+        Ok(done)
+    }
+}
+
+/// Whether two versions have the same content. The files of a skill may name different versions.
+fn is_equal(copy: &VersionCopy, other: &[u8]) -> bool {
+    let packed = |file: &[u8]| {
+        Skill::of_files(skill::unpack(file).ok()?)
+            .ok()?
+            .pack("0.0.0")
+            .ok()
+    };
+    copy.content == other
+        || (copy.kind == Kind::Skill && packed(other).is_some_and(|it| Some(it) == packed(&copy.content)))
+}

@@ -1,0 +1,154 @@
+//! Writes versions of prompts and skills to a registry with the routes of Nacos 3.2.
+
+use std::collections::BTreeMap;
+
+use http::Method;
+
+use client::{Client, ClientError, Result};
+use domain::ai::copy::{Settings, VersionCopy};
+use domain::ai::resource::{Kind, State};
+use domain::ai::version;
+use migration::report::{Imported, Outcome};
+
+/// Writes a version, unless this is a dry run.
+pub(super) async fn put(
+    client: &mut Client,
+    it: &VersionCopy,
+    overwrites: bool,
+    dry_run: bool,
+) -> Result<Imported> {
+    let all = client.resource_versions(it.kind, &it.namespace, &it.name).await?;
+    let there = all.iter().find(|there| there.version == it.version);
+    let mut has_content = false;
+    if let Some(there) = there {
+        has_content = it.has_content(&client.resource_content(there).await?);
+        let mut differences = it.differences(there.state, &there.labels, &there.settings);
+        differences.extend((!has_content).then_some("content"));
+        if differences.is_empty() {
+            return Ok(Outcome::Equal.into());
+        }
+        if !overwrites {
+            let why = format!("it differs there: {}", differences.join(", "));
+            return Ok(Imported::new(Outcome::Kept, why));
+        }
+    }
+    if let Some(why) = obstacle(it, there, has_content, &all) {
+        let outcome = if overwrites {
+            Outcome::Refused
+        } else {
+            Outcome::Kept
+        };
+        return Ok(Imported::new(outcome, why));
+    }
+    if !dry_run {
+        if !has_content {
+            client.draft_resource(it, there.is_some()).await?;
+        }
+        // Before the version is published: clients must not get a skill that is switched off.
+        if overwrites || all.is_empty() {
+            let before = all.first().map(|there| there.settings.clone());
+            set_settings(client, it, &before.unwrap_or_default()).await?;
+        }
+        set_state(client, it, there.map_or(State::Draft, |there| there.state)).await?;
+        set_labels(client, it, &all, overwrites).await?;
+    }
+    Ok(there.map_or(Outcome::Created, |_| Outcome::Changed).into())
+}
+
+/// Why the routes cannot make this version there.
+fn obstacle(
+    it: &VersionCopy,
+    there: Option<&VersionCopy>,
+    has_content: bool,
+    all: &[VersionCopy],
+) -> Option<String> {
+    if there.is_some_and(|there| there.state != State::Draft) {
+        let is_possible = has_content && it.state != State::Draft;
+        return (!is_possible).then(|| "another one is published there, and never changes".to_owned());
+    }
+    let mut others = all.iter().filter(|other| other.version != it.version);
+    others.find_map(|other| match other.state {
+        State::Draft => Some(format!("version {} is still a draft there", other.version)),
+        // The upload would get the next number.
+        _ if it.kind == Kind::Skill && version::compare(&other.version, &it.version).is_gt() => {
+            Some(format!("the later version {} is published there", other.version))
+        }
+        _ => None,
+    })
+}
+
+async fn set_settings(client: &mut Client, it: &VersionCopy, there: &Settings) -> Result<()> {
+    let wanted = &it.settings;
+    // A skill has its description in its files.
+    if it.kind == Kind::Prompt && wanted.description != there.description {
+        let params = [("description", &*wanted.description)];
+        client
+            .change_resource(it, Method::PUT, "/description", &params)
+            .await?;
+    }
+    if wanted.tags != there.tags {
+        let tags = json(&wanted.tags)?;
+        client
+            .change_resource(it, Method::PUT, "/biz-tags", &[("bizTags", &tags)])
+            .await?;
+    }
+    if wanted.is_public != there.is_public {
+        let scope = if wanted.is_public { "PUBLIC" } else { "PRIVATE" };
+        client
+            .change_resource(it, Method::PUT, "/scope", &[("scope", scope)])
+            .await?;
+    }
+    if wanted.is_disabled != there.is_disabled {
+        let end = if wanted.is_disabled { "/offline" } else { "/online" };
+        client
+            .change_resource(it, Method::POST, end, &[("scope", "skill")])
+            .await?;
+    }
+    Ok(())
+}
+
+async fn set_state(client: &mut Client, it: &VersionCopy, there: State) -> Result<()> {
+    let steps: &[&str] = match (there, it.state) {
+        (State::Draft, State::Online) => &["/submit", "/publish"],
+        (State::Draft, State::Offline) => &["/submit", "/publish", "/offline"],
+        (State::Online, State::Offline) => &["/offline"],
+        (State::Offline, State::Online) => &["/online"],
+        _ => &[],
+    };
+    for step in steps {
+        client
+            .change_resource(it, Method::POST, step, &[("version", &it.version)])
+            .await?;
+    }
+    Ok(())
+}
+
+/// The route replaces all labels, so those of the other versions are sent too.
+async fn set_labels(
+    client: &mut Client,
+    it: &VersionCopy,
+    all: &[VersionCopy],
+    overwrites: bool,
+) -> Result<()> {
+    let mut before = BTreeMap::new();
+    for there in all {
+        before.extend(there.labels.iter().map(|label| (label, &there.version)));
+    }
+    let mut labels = before.clone();
+    labels.retain(|_, version| **version != it.version);
+    for label in &it.labels {
+        if overwrites || !labels.contains_key(label) {
+            labels.insert(label, &it.version);
+        }
+    }
+    if labels == before {
+        return Ok(());
+    }
+    client
+        .change_resource(it, Method::PUT, "/labels", &[("labels", &json(&labels)?)])
+        .await
+}
+
+fn json(value: &impl serde::Serialize) -> Result<String> {
+    serde_json::to_string(value).map_err(|error| ClientError::Refused(error.to_string()))
+}

@@ -1,0 +1,214 @@
+//! Prompts and skills, by the routes of Nacos 3.2.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use http::{Method, StatusCode};
+use serde_json::Value;
+
+use super::transport::Asked;
+use super::{Client, ClientError, Result, text};
+use domain::ai::copy::{Settings, VersionCopy};
+use domain::ai::prompt::Prompt;
+use domain::ai::resource::{Kind, LATEST, State, read_tags};
+use domain::ai::{skill, version};
+use domain::model::{Md5, NamespaceId};
+
+/// Path of a route for prompts or skills.
+fn path(kind: Kind, end: &str) -> String {
+    match kind {
+        Kind::Prompt => format!("/v3/admin/ai/prompt{end}"),
+        Kind::Skill => format!("/v3/admin/ai/skills{end}"),
+    }
+}
+
+/// The parameters that name a prompt or a skill.
+fn named<'a>(kind: Kind, namespace: &'a str, name: &'a str) -> [(&'static str, &'a str); 2] {
+    let namespace = if namespace.is_empty() {
+        NamespaceId::PUBLIC
+    } else {
+        namespace
+    };
+    let parameter = if kind == Kind::Prompt {
+        "promptKey"
+    } else {
+        "skillName"
+    };
+    [("namespaceId", namespace), (parameter, name)]
+}
+
+impl Client {
+    /// The names of the prompts or skills of a namespace; `None` if the server has no place for them.
+    ///
+    /// # Errors
+    /// A refusal, or no answer.
+    pub async fn resource_names(&mut self, kind: Kind, namespace: &str) -> Result<Option<Vec<String>>> {
+        let (list, [namespace, _]) = (path(kind, "/list"), named(kind, namespace, ""));
+        let asked = Asked {
+            verb: &Method::GET,
+            path: &list,
+            params: &[namespace, ("pageNo", "1"), ("pageSize", "1")],
+            headers: &[],
+        };
+        let lacking = [
+            StatusCode::NOT_FOUND,
+            StatusCode::GONE,
+            StatusCode::NOT_IMPLEMENTED,
+        ];
+        if self.is_old || lacking.contains(&self.transport.ask(asked).await?.status) {
+            return Ok(None);
+        }
+        let rows = self.own_list(&list, &[namespace]).await?;
+        Ok(Some(
+            rows.iter().map(|row| text(row, &["promptKey", "name"])).collect(),
+        ))
+    }
+
+    /// The versions of a prompt or skill without their contents, the smallest first; empty if there is none.
+    ///
+    /// # Errors
+    /// A refusal, or no answer.
+    pub async fn resource_versions(
+        &mut self,
+        kind: Kind,
+        namespace: &str,
+        name: &str,
+    ) -> Result<Vec<VersionCopy>> {
+        let (end, field) = match kind {
+            Kind::Prompt => ("/governance", "versionDetails"),
+            Kind::Skill => ("", "versions"),
+        };
+        let about = match self
+            .own(Method::GET, &path(kind, end), &named(kind, namespace, name))
+            .await
+        {
+            Err(ClientError::NotFound(_)) => return Ok(Vec::new()),
+            about => about?,
+        };
+        let labels: BTreeMap<Box<str>, String> =
+            serde_json::from_value(about["labels"].clone()).unwrap_or_default();
+        let settings = Settings {
+            description: text(&about, &["description"]).into(),
+            tags: read_tags(&text(&about, &["bizTags"])),
+            is_public: about["scope"] == "PUBLIC",
+            is_disabled: about["enable"] == false,
+        };
+        let rows = about[field].as_array().into_iter().flatten();
+        let versions = rows.map(|row| {
+            let version = text(row, &["version"]);
+            let labels = labels
+                .iter()
+                .filter(|(label, to)| **to == version && &***label != LATEST);
+            VersionCopy {
+                kind,
+                namespace: NamespaceId::new(namespace).as_str().to_owned(),
+                name: name.to_owned(),
+                settings: settings.clone(),
+                state: match row["status"].as_str() {
+                    Some("online") => State::Online,
+                    Some("offline") => State::Offline,
+                    // Also one under review, which clients do not get either.
+                    _ => State::Draft,
+                },
+                labels: labels.map(|(label, _)| label.clone()).collect(),
+                version,
+                author: text(row, &["author", "srcUser"]),
+                message: text(row, &["commitMsg"]),
+                created_ms: text(row, &["createTime", "gmtModified"])
+                    .parse()
+                    .unwrap_or_default(),
+                md5: Md5::from_hex(&text(row, &["md5"])),
+                content: Bytes::new(),
+            }
+        });
+        let mut versions: Vec<_> = versions.collect();
+        versions.sort_by(|one, other| version::compare(&one.version, &other.version));
+        Ok(versions)
+    }
+
+    /// The content of a version, as rnacos stores it.
+    ///
+    /// # Errors
+    /// There is none; a refusal, or no answer.
+    pub async fn resource_content(&mut self, of: &VersionCopy) -> Result<Bytes> {
+        let [namespace, name] = named(of.kind, &of.namespace, &of.name);
+        let params = [namespace, name, ("version", &of.version)];
+        if of.kind == Kind::Skill {
+            return self
+                .skill_file(&path(of.kind, "/version/download"), &params)
+                .await;
+        }
+        let mut found = self.own(Method::GET, &path(of.kind, "/version"), &params).await?;
+        let variables = found.get_mut("variables").map(Value::take).unwrap_or_default();
+        let variables: Option<_> = serde_json::from_value(variables).map_err(unreadable)?;
+        let prompt = Prompt {
+            template: text(&found, &["template"]),
+            variables: variables.unwrap_or_default(),
+        };
+        prompt.write().map_err(unreadable)
+    }
+
+    /// Downloads the zip file of a skill.
+    ///
+    /// # Errors
+    /// It is too large; a refusal, or no answer.
+    pub async fn skill_file(&mut self, path: &str, params: &[(&str, &str)]) -> Result<Bytes> {
+        let (mut answer, mut packed) = (self.stream(path, params).await?, Vec::new());
+        while let Some(part) = answer.next().await? {
+            packed.extend_from_slice(&part);
+            if packed.len() > skill::PACKED_MAX {
+                return Err(ClientError::Refused(skill::BadSkill::TooLarge.to_string()));
+            }
+        }
+        Ok(packed.into())
+    }
+
+    /// Makes the draft of a prompt or skill, or with `replaces` changes its content.
+    ///
+    /// # Errors
+    /// There is another draft; a refusal, or no answer.
+    pub async fn draft_resource(&mut self, copy: &VersionCopy, replaces: bool) -> Result<()> {
+        let version = [
+            ("targetVersion", copy.version.as_str()),
+            ("commitMsg", &copy.message),
+        ];
+        if copy.kind == Kind::Skill {
+            let [namespace, _] = named(copy.kind, &copy.namespace, "");
+            let overwrite = ("overwrite", if replaces { "true" } else { "false" });
+            let params = [namespace, version[0], version[1], overwrite];
+            return self
+                .own_file(&path(copy.kind, "/upload"), &params, &copy.content)
+                .await
+                .map(drop);
+        }
+        let prompt = Prompt::read(&copy.content).map_err(unreadable)?;
+        let variables = serde_json::to_string(&prompt.variables).map_err(unreadable)?;
+        let params = [
+            version[0],
+            version[1],
+            ("template", &prompt.template),
+            ("variables", &variables),
+        ];
+        let verb = if replaces { Method::PUT } else { Method::POST };
+        self.change_resource(copy, verb, "/draft", &params).await
+    }
+
+    /// Sends a request that changes the prompt or skill of a version. `end` is the end of the route's path.
+    ///
+    /// # Errors
+    /// A refusal, or no answer.
+    pub async fn change_resource(
+        &mut self,
+        of: &VersionCopy,
+        verb: Method,
+        end: &str,
+        params: &[(&str, &str)],
+    ) -> Result<()> {
+        let params = [&named(of.kind, &of.namespace, &of.name)[..], params].concat();
+        self.own(verb, &path(of.kind, end), &params).await.map(drop)
+    }
+}
+
+fn unreadable(error: serde_json::Error) -> ClientError {
+    ClientError::Refused(format!("a prompt cannot be read: {error}"))
+}

@@ -1,0 +1,363 @@
+//! Changes of MCP servers. Each is one release of their configs.
+
+use serde_json::Value;
+use serde_json::value::RawValue;
+
+use super::index::Known;
+use super::mcp::{McpServers, no_server, no_version};
+use super::store::{Document, check_version, key_of, refused, while_others_change};
+use crate::service::ai::release::{Release, Released};
+use crate::service::caller::Caller;
+use domain::access::Action;
+use domain::ai::mcp::{self, Summary, Turn};
+use domain::ai::resource::State;
+use domain::ai::{Object, text, version};
+use domain::config::batch::Expected;
+use domain::model::{ConfigKey, NamespaceId};
+use engine::clock;
+use engine::error::{AiRefusal, Error, Result};
+
+/// Maximum length of the name of a server, in characters.
+const NAME_MAX: usize = 255;
+
+/// A version of a server, as a client releases it.
+#[derive(Clone, Debug)]
+pub struct McpRelease {
+    /// Namespace of the server.
+    pub namespace: NamespaceId,
+    /// `serverSpecification`
+    pub server: Object,
+    /// `toolSpecification`. Its text is stored as it is: programs compare what they get with what they released.
+    pub tools: Option<Box<RawValue>>,
+    /// `resourceSpecification`
+    pub resources: Option<Box<RawValue>>,
+    /// `endpointSpecification`
+    pub endpoint: Option<Object>,
+}
+
+/// What a release may do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReleaseAs {
+    /// Adds a version or a server. This is what SDKs do.
+    Version,
+    /// Makes a server whose name is new.
+    Server,
+    /// Changes a server, and adds or replaces a version of it.
+    Change {
+        /// Whether the version becomes the latest one.
+        as_latest: bool,
+    },
+    /// Adds a version that clients do not get yet, or changes it. Without a number it is the next version.
+    Draft {
+        /// Whether the version must be the draft that is there.
+        is_there: bool,
+    },
+}
+
+impl McpServers {
+    /// Releases a version of a server. Returns its specification as it is stored.
+    ///
+    /// # Errors
+    /// The specification is invalid, or does not fit what is stored; the caller has no permission for a service that it
+    /// refers to; otherwise as for any release.
+    pub async fn release(
+        &self,
+        new: &McpRelease,
+        how: ReleaseAs,
+        caller: &Caller,
+    ) -> Result<(Object, Released)> {
+        let name = text(&new.server, "name").ok_or(Error::missing("serverSpecification.name"))?;
+        self.store.allow_change(caller, &new.namespace, name)?;
+        if name.chars().count() > NAME_MAX || name.chars().any(char::is_control) {
+            return Err(Error::Invalid(format!(
+                "serverSpecification.name must have 1 to {NAME_MAX} visible characters"
+            )));
+        }
+        let (server, released) = while_others_change(|| async move {
+            let (server, release) = self.plan(new, name, how, caller)?;
+            Ok((server, self.store.releases.make(caller, release).await?))
+        })
+        .await?;
+        self.serve_now(&new.namespace, &server, caller).await;
+        Ok((server, released))
+    }
+
+    fn plan(
+        &self,
+        new: &McpRelease,
+        name: &str,
+        how: ReleaseAs,
+        caller: &Caller,
+    ) -> Result<(Object, Release)> {
+        let (namespace, now_ms, given_id) = (&new.namespace, clock::wall_ms(), text(&new.server, "id"));
+        let mut known = self.index.find(namespace, name);
+        if let (ReleaseAs::Change { .. }, None, Some(id)) = (how, &known, given_id) {
+            // The server gets another name.
+            known = self.index.with_id(namespace, id);
+            self.store.allow_change(
+                caller,
+                namespace,
+                known.as_ref().map_or(name, |it| it.summary.name()),
+            )?;
+        }
+        let id = match &known {
+            Some(known) => known.id().to_owned(),
+            None => self.new_id(namespace, name, given_id)?,
+        };
+        let expected = known.as_ref().map_or(Expected::Nothing, Known::expected);
+        let (known, mut given) = (known.map(|known| known.summary), new.server.clone());
+        if matches!(how, ReleaseAs::Draft { .. }) && mcp::version_of(&given).is_none() {
+            given.insert(
+                "version".to_owned(),
+                known.clone().unwrap_or_default().next_version().into(),
+            );
+        }
+        let version =
+            mcp::version_of(&given).ok_or(Error::missing("serverSpecification.versionDetail.version"))?;
+        check_version(version)?;
+        check_known(known.as_ref(), how, namespace, name, version)?;
+        let server = mcp::with_service(&given, new.endpoint.as_ref(), namespace);
+        let mut server = server.map_err(|bad| Error::Invalid(bad.to_string()))?;
+        self.allow_references(namespace, &server, caller)?;
+        mcp::complete(
+            &mut server,
+            &id,
+            new.tools.is_some(),
+            new.resources.is_some(),
+            now_ms,
+        );
+        let mut summary = known.unwrap_or_default();
+        match how {
+            ReleaseAs::Draft { .. } => summary.add_draft(&id, name, version, now_ms),
+            ReleaseAs::Version => summary.release(&id, &server, mcp::wants_latest(&given), now_ms),
+            ReleaseAs::Server => summary.release(&id, &server, true, now_ms),
+            ReleaseAs::Change { as_latest } => {
+                summary.release(&id, &server, as_latest, now_ms);
+                // Only an operator switches a server on again.
+                if as_latest && given.get(mcp::ENABLED) == Some(&Value::Bool(true)) {
+                    summary.0.insert(mcp::ENABLED.to_owned(), true.into());
+                }
+            }
+        }
+        let mut release = Release::of_ai(namespace, name);
+        let [tools, resources] =
+            [&new.tools, &new.resources].map(|part| part.as_ref().map(|it| it.get().to_owned()));
+        let contents = [tools, resources, Some(Value::Object(server.clone()).to_string())];
+        for ((group, data_id), content) in mcp::configs_of(&id, version).into_iter().zip(contents) {
+            let (key, expected) = (ConfigKey::new(namespace, group, &data_id), Expected::Anything);
+            let Some(content) = content else {
+                // A version that is released again may have had one before.
+                self.store.remove(&mut release, key, expected, caller);
+                continue;
+            };
+            let tags = mcp::TAG.to_owned();
+            self.store.publish(
+                &mut release,
+                Document {
+                    key,
+                    content,
+                    name,
+                    tags,
+                    expected,
+                },
+                caller,
+            )?;
+        }
+        let key = ConfigKey::new(namespace, mcp::VERSIONS, &mcp::summary_id(&id));
+        self.store
+            .publish(&mut release, summary_document(key, &summary, expected), caller)?;
+        Ok((server, release))
+    }
+
+    fn allow_references(&self, namespace: &NamespaceId, server: &Object, caller: &Caller) -> Result<()> {
+        let allow = |service: &_, action| self.store.allow_service(caller, service, action);
+        // A name that no service can have refers to nothing.
+        for service in mcp::references(server).iter().flat_map(key_of) {
+            // A program that only registers itself may lack the permission to read.
+            allow(&service, Action::Read)
+                .or_else(|denied| allow(&service, Action::Write).map_err(|_| denied))?;
+        }
+        self.direct(namespace, server).map(drop)
+    }
+
+    /// The id for a server whose name is new.
+    fn new_id(&self, namespace: &NamespaceId, name: &str, given: Option<&str>) -> Result<String> {
+        let is_used = |id: &str| self.index.with_id(namespace, id).is_some();
+        let made = mcp::new_id(namespace.as_str(), name);
+        match given {
+            // A server that had this name before and got another one keeps its id.
+            None if is_used(&made) => Ok(mcp::uuid(rand::random())),
+            None => Ok(made),
+            Some(id) if !mcp::is_uuid(id) => {
+                Err(Error::Invalid("serverSpecification.id is not a UUID".to_owned()))
+            }
+            Some(id) if is_used(id) => Err(Error::Invalid(
+                "serverSpecification.id belongs to another MCP server".to_owned(),
+            )),
+            Some(id) => Ok(id.to_owned()),
+        }
+    }
+
+    /// Deletes versions of a server, which `chosen` takes from its summary. The server goes with its last version.
+    ///
+    /// # Errors
+    /// There is no such server or version; otherwise as for any release.
+    pub async fn delete(
+        &self,
+        namespace: &NamespaceId,
+        name: &str,
+        chosen: impl Fn(&Summary) -> Result<Vec<String>> + Sync,
+        caller: &Caller,
+    ) -> Result<Released> {
+        self.store.allow_change(caller, namespace, name)?;
+        let chosen = &chosen;
+        let (versions, released) = while_others_change(|| async move {
+            let known = self.known(namespace, name)?;
+            let (mut release, mut summary) = (Release::of_ai(namespace, name), known.summary.clone());
+            let versions = chosen(&summary)?;
+            for version in &versions {
+                summary.state(version).ok_or_else(|| no_version(name, version))?;
+                summary.remove(version);
+                summary.forget_hidden(version);
+                for (group, data_id) in mcp::configs_of(known.id(), version).into_iter().rev() {
+                    let key = ConfigKey::new(namespace, group, &data_id);
+                    self.store.remove(&mut release, key, Expected::Anything, caller);
+                }
+            }
+            let (key, expected) = (known.entry.key.clone(), known.expected());
+            if summary.states().next().is_none() {
+                self.store.remove(&mut release, key, expected, caller);
+            } else {
+                self.store
+                    .publish(&mut release, summary_document(key, &summary, expected), caller)?;
+            }
+            Ok((versions, self.store.delete(release, caller).await?))
+        })
+        .await?;
+        self.end_now(namespace, name, &versions, caller).await;
+        Ok(released)
+    }
+
+    /// Changes what all versions of a server have in common. `change` also gets the id of the server.
+    ///
+    /// # Errors
+    /// There is no such server, or `change` refuses; otherwise as for any release.
+    pub async fn change<T>(
+        &self,
+        namespace: &NamespaceId,
+        name: &str,
+        change: impl Fn(&mut Summary, &str) -> Result<T> + Sync,
+        caller: &Caller,
+    ) -> Result<(T, Released)> {
+        self.store.allow_change(caller, namespace, name)?;
+        let change = &change;
+        while_others_change(|| async move {
+            let known = self.known(namespace, name)?;
+            let (mut release, mut summary) = (Release::of_ai(namespace, name), known.summary.clone());
+            let value = change(&mut summary, known.id())?;
+            if summary != known.summary {
+                let document = summary_document(known.entry.key.clone(), &summary, known.expected());
+                self.store.publish(&mut release, document, caller)?;
+            }
+            Ok((value, self.store.releases.make(caller, release).await?))
+        })
+        .await
+    }
+
+    /// Changes the state of a version. Without one it is the draft. Returns the version and the new summary.
+    ///
+    /// # Errors
+    /// There is no such version, or its state does not allow this; otherwise as [`McpServers::change`].
+    pub async fn turn(
+        &self,
+        namespace: &NamespaceId,
+        name: &str,
+        version: Option<&str>,
+        turn: Turn,
+        caller: &Caller,
+    ) -> Result<((String, Summary), Released)> {
+        let change = |summary: &mut Summary, id: &str| {
+            let version = version.or(summary.draft()).map(str::to_owned);
+            let version = version.ok_or_else(|| no_version(name, "that is a draft"))?;
+            let from = summary
+                .state(&version)
+                .ok_or_else(|| no_version(name, &version))?;
+            let to = turn.state(from).ok_or_else(|| {
+                let from = from.as_str();
+                Error::Invalid(format!(
+                    "version {version} of the MCP server {name} is {from}, which does not allow this"
+                ))
+            })?;
+            if from != to && to == State::Online {
+                let is_newer = summary
+                    .latest()
+                    .is_none_or(|latest| version::compare(&version, latest).is_gt());
+                summary.release(
+                    id,
+                    &self.stored(namespace, name, id, &version)?,
+                    is_newer,
+                    clock::wall_ms(),
+                );
+            } else if from != to {
+                summary.hide(&version, to, clock::wall_ms());
+                if let Some(latest) = summary.latest().map(str::to_owned) {
+                    summary.describe(&self.stored(namespace, name, id, &latest)?);
+                }
+            }
+            Ok((version, summary.clone()))
+        };
+        self.change(namespace, name, change, caller).await
+    }
+}
+
+fn summary_document(key: ConfigKey, summary: &Summary, expected: Expected) -> Document<'_> {
+    Document {
+        key,
+        content: summary.write(),
+        name: summary.name(),
+        tags: format!("{},mcpServerName={}", mcp::TAG, summary.name()),
+        expected,
+    }
+}
+
+/// Checks whether a release may do what it asks for. There is one draft at a time.
+fn check_known(
+    known: Option<&Summary>,
+    how: ReleaseAs,
+    namespace: &NamespaceId,
+    name: &str,
+    version: &str,
+) -> Result<()> {
+    let Some(summary) = known else {
+        let needs_one = matches!(
+            how,
+            ReleaseAs::Change { .. } | ReleaseAs::Draft { is_there: true }
+        );
+        return if needs_one {
+            Err(no_server(namespace, name))
+        } else {
+            Ok(())
+        };
+    };
+    match (how, summary.draft()) {
+        (ReleaseAs::Draft { is_there: true }, draft) if draft == Some(version) => Ok(()),
+        (ReleaseAs::Draft { is_there: true }, _) => {
+            Err(no_version(name, &format!("{version} that is a draft")))
+        }
+        (ReleaseAs::Draft { .. }, Some(draft)) => Err(refused(
+            AiRefusal::Exists,
+            format!("version {draft} of the MCP server {name} is still a draft: submit or delete it first"),
+        )),
+        (ReleaseAs::Draft { .. } | ReleaseAs::Version, _) if summary.state(version).is_some() => {
+            Err(refused(
+                AiRefusal::ServerVersionExists,
+                format!("the MCP server {name} has a version {version} already"),
+            ))
+        }
+        (ReleaseAs::Server, _) => Err(refused(
+            AiRefusal::Exists,
+            format!("there is an MCP server {name} already: change it instead of making it"),
+        )),
+        _ => Ok(()),
+    }
+}

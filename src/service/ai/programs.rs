@@ -1,0 +1,101 @@
+//! The addresses of the programs that send heartbeats over HTTP, by the id of the program.
+
+use std::collections::HashMap;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::service::naming::ServiceRegistry;
+use domain::model::{Endpoint, ServiceKey};
+use engine::clock;
+
+/// Metadata of an instance: the program that keeps it alive, and the server.
+pub(super) const CLIENT: &str = "__nacos.ai.client__";
+pub(super) const SERVER: &str = "__nacos.ai.mcp.name__";
+
+/// Interval at which the instances are read again.
+const READ_MS: u64 = 2_000;
+/// The same if a program is not known: it may have registered through another node just now.
+const READ_FOR_UNKNOWN_MS: u64 = 200;
+/// Reading may take this part of the time.
+const SHARE: u32 = 50;
+
+/// An address of a program.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Place {
+    pub(super) server: Box<str>,
+    pub(super) service: ServiceKey,
+    pub(super) endpoint: Endpoint,
+}
+
+/// The addresses of each program, as they were when they were read last.
+#[derive(Debug, Default)]
+pub(super) struct Programs(Mutex<Seen>);
+
+#[derive(Debug, Default)]
+struct Seen {
+    /// When the instances were read, and how long it took.
+    read: Option<(Instant, Duration)>,
+    places: HashMap<Box<str>, Vec<Place>>,
+}
+
+impl Programs {
+    pub(super) fn places(&self, registry: &ServiceRegistry, client: &str) -> Vec<Place> {
+        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let pause = if seen.places.contains_key(client) {
+            READ_MS
+        } else {
+            READ_FOR_UNKNOWN_MS
+        };
+        let begun = clock::now();
+        let is_due = seen.read.is_none_or(|(at, took)| {
+            begun.duration_since(at) >= Duration::from_millis(pause).max(took * SHARE)
+        });
+        if is_due {
+            seen.places = read(registry);
+            seen.read = Some((begun, clock::now().duration_since(begun)));
+        }
+        seen.places.get(client).cloned().unwrap_or_default()
+    }
+
+    /// Notes an address that was just registered here: its first heartbeat may come before the instances are read again.
+    pub(super) fn add(&self, client: &str, place: Place) {
+        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let places = seen.places.entry(client.into()).or_default();
+        if !places.contains(&place) {
+            places.push(place);
+        }
+    }
+
+    pub(super) fn remove(&self, client: &str, place: &Place) {
+        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(places) = seen.places.get_mut(client) {
+            places.retain(|known| known != place);
+        }
+    }
+
+    /// Forgets a program whose addresses are not as they were read.
+    pub(super) fn forget(&self, client: &str) {
+        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        seen.places.remove(client);
+    }
+}
+
+fn read(registry: &ServiceRegistry) -> HashMap<Box<str>, Vec<Place>> {
+    let mut places: HashMap<Box<str>, Vec<Place>> = HashMap::new();
+    registry.scan_all(|registry, service| {
+        for (endpoint, seen) in registry.instances(service) {
+            let metadata = &seen.instance.metadata;
+            if let (Some(client), Some(server)) = (metadata.get(CLIENT), metadata.get(SERVER)) {
+                let place = Place {
+                    server: server.into(),
+                    service: service.clone(),
+                    endpoint: endpoint.clone(),
+                };
+                places.entry(client.into()).or_default().push(place);
+            }
+        }
+    });
+    places
+}

@@ -1,0 +1,158 @@
+//! What all parts of the AI registry read and write, and the permissions for it.
+//!
+//! The permission for an MCP server or an agent covers the services that the registry makes for its versions. Any other
+//! service needs a permission of its own. A reference is checked each time it is followed, not only when it is released:
+//! anyone who may write the config of a server can put a reference there.
+
+use std::sync::Arc;
+
+use crate::service::ai::release::{Release, Released, Releases};
+use crate::service::caller::Caller;
+use crate::service::config::{Configs, Name, NewConfig};
+use crate::service::log::ReplicatedLog;
+use crate::service::naming::{ServiceName, ServiceRegistry};
+use domain::access::{Action, Resource};
+use domain::ai::mcp::{self, ServiceRef};
+use domain::config::batch::Expected;
+use domain::model::{ConfigKey, NamespaceId, ServiceKey, validate};
+use engine::error::{AiRefusal, Error, Result};
+
+/// Attempts to change something that others change at the same moment.
+const ATTEMPTS: usize = 5;
+
+/// The parts on which the AI registry is built.
+#[derive(Clone, Debug)]
+pub struct Store {
+    /// Holds MCP servers and agents.
+    pub configs: Arc<Configs>,
+    /// Holds their addresses.
+    pub registry: Arc<ServiceRegistry>,
+    /// Makes all changes.
+    pub releases: Arc<Releases>,
+    /// Tells the feature level, and whether this node leads.
+    pub log: ReplicatedLog,
+    /// Whether strangers may read what has the scope `PUBLIC`.
+    pub is_public: bool,
+}
+
+/// A config of the AI registry.
+pub(super) struct Document<'a> {
+    pub(super) key: ConfigKey,
+    pub(super) content: String,
+    /// Name of the server or agent.
+    pub(super) name: &'a str,
+    pub(super) tags: String,
+    pub(super) expected: Expected,
+}
+
+impl Store {
+    /// Checks the permission to read. It comes before any lookup, so that a private name looks like a missing one.
+    pub(super) fn allow_read(&self, caller: &Caller, namespace: &NamespaceId, name: &str) -> Result<()> {
+        self.releases
+            .allow(caller, Resource::ai(namespace, Some(name)), Action::Read)
+    }
+
+    /// As [`Store::allow_read`], for a change.
+    pub(super) fn allow_change(&self, caller: &Caller, namespace: &NamespaceId, name: &str) -> Result<()> {
+        self.releases
+            .allow(caller, Resource::ai(namespace, Some(name)), Action::Write)
+    }
+
+    /// Whether the caller may read something, which may have the scope `PUBLIC`.
+    pub fn shows(&self, caller: &Caller, namespace: &NamespaceId, name: &str, is_public: bool) -> bool {
+        (is_public && self.is_public) || self.allow_read(caller, namespace, name).is_ok()
+    }
+
+    /// Checks the permission for a service that an MCP server refers to.
+    pub(super) fn allow_service(&self, caller: &Caller, service: &ServiceKey, action: Action) -> Result<()> {
+        let namespace = service.namespace_id();
+        let server = mcp::owner_of(service).map(|name| Resource::ai(&namespace, Some(name)));
+        if server.is_some_and(|server| self.releases.allow(caller, server, action).is_ok()) {
+            return Ok(());
+        }
+        self.releases.allow(caller, Resource::service(service), action)
+    }
+
+    /// Adds the publish of a config to a release.
+    pub(super) fn publish(
+        &self,
+        release: &mut Release,
+        document: Document<'_>,
+        caller: &Caller,
+    ) -> Result<()> {
+        let new = NewConfig {
+            name: Name::of(&document.key),
+            content: Some(document.content.into()),
+            app_name: Some(document.name),
+            config_tags: Some(document.tags.into()),
+            kind: Some("json"),
+            is_copy: true,
+            ..NewConfig::default()
+        };
+        release
+            .part()
+            .publish(self.configs.prepare(new, caller)?, document.expected);
+        Ok(())
+    }
+
+    /// Adds the removal of a config to a release, if there is such a config.
+    pub(super) fn remove(&self, release: &mut Release, key: ConfigKey, expected: Expected, caller: &Caller) {
+        if self.configs.state.get(&key).is_some() {
+            release.part().remove(&self.configs, key, expected, caller);
+        }
+    }
+
+    /// Makes a release that deletes versions. They may be too many for one entry of the log, so the summary must be last.
+    pub(super) async fn delete(&self, release: Release, caller: &Caller) -> Result<Released> {
+        self.releases.make(caller, release).await
+    }
+}
+
+/// The namespace in a request.
+///
+/// # Errors
+/// It is not the id of a namespace.
+pub fn namespace(text: Option<&str>) -> Result<NamespaceId> {
+    let text = text.map(str::trim).unwrap_or_default();
+    validate::namespace_id(text).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
+    Ok(NamespaceId::new(text))
+}
+
+/// The key of a service that a specification refers to.
+pub(super) fn key_of(service: &ServiceRef) -> Result<ServiceKey> {
+    let name = ServiceName {
+        namespace: Some(&service.namespace),
+        group: Some(&service.group),
+        service: Some(&service.service),
+    };
+    name.key()
+}
+
+/// A refusal of the AI registry.
+pub(super) fn refused(refusal: AiRefusal, text: String) -> Error {
+    Error::Ai { refusal, text }
+}
+
+/// Checks a version that becomes a part of data ids.
+pub(super) fn check_version(version: &str) -> Result<()> {
+    let most = domain::ai::version::LENGTH_MAX;
+    if version.len() <= most && validate::data_id(version).is_ok() {
+        return Ok(());
+    }
+    Err(Error::Invalid(format!(
+        "the version {version:?} must have 1 to {most} letters, digits and the characters - _ . :"
+    )))
+}
+
+/// Repeats a change while others change the same thing in between.
+pub(super) async fn while_others_change<T, F: Future<Output = Result<T>>>(
+    attempt: impl Fn() -> F,
+) -> Result<T> {
+    for _ in 1..ATTEMPTS {
+        match attempt().await {
+            Err(Error::Conflict(_)) => {}
+            result => return result,
+        }
+    }
+    attempt().await
+}

@@ -1,0 +1,31 @@
+//! Prompts and skills of other registries, version by version.
+
+use super::{ImportOptions, Imported, Importer, Outcome, Step};
+use domain::ai::copy::VersionCopy;
+use domain::model::Md5;
+use engine::error::{AiRefusal, Error, Result};
+
+impl Importer {
+    pub(super) async fn import_resource(&self, it: VersionCopy, options: &ImportOptions) -> Result<Imported> {
+        let differences = self.resources.differences(&it, Some(Md5::of(&it.content)))?;
+        let differences = differences.map(|all| match all.is_empty() {
+            true => String::new(),
+            false => format!("it differs here: {}", all.join(", ")),
+        });
+        let outcome = match options.step(differences) {
+            Step::Stay(done) => return Ok(done),
+            Step::Write(outcome) => outcome,
+        };
+        if options.dry_run {
+            return Ok(outcome.into());
+        }
+        match self.resources.take(it, options.overwrites, &options.caller).await {
+            // Another draft is here.
+            Err(Error::Ai {
+                refusal: AiRefusal::Exists,
+                text,
+            }) => Ok(Imported::new(Outcome::Kept, text)),
+            taken => taken.map(|_| outcome.into()),
+        }
+    }
+}

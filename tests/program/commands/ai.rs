@@ -1,0 +1,270 @@
+//! Prompts, skills and MCP servers on the command line, and in the copies that it makes.
+
+use std::fs;
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use super::run::{refused, run, started};
+use support::process::Node;
+use support::wait::until_blocking;
+
+fn put_prompt(folder: &Path, text: &str, more: &[&str]) -> String {
+    fs::write(folder.join("prompt"), text).expect("a file");
+    run(folder, &[&["prompt", "put", "greeting", "prompt"], more].concat())
+}
+
+fn push_skill(folder: &Path, text: &str, more: &[&str]) -> String {
+    fs::create_dir_all(folder.join("tidy")).expect("a folder");
+    let main = format!("---\nname: tidy\ndescription: Tidies\n---\n{text}\n");
+    fs::write(folder.join("tidy/SKILL.md"), main).expect("a file");
+    run(folder, &[&["skill", "push", "tidy"], more].concat())
+}
+
+fn json_of(folder: &Path, arguments: &[&str]) -> Value {
+    serde_json::from_str(&run(folder, arguments)).expect("JSON")
+}
+
+fn ask(node: &Node, verb: &str, target: &str) -> Value {
+    let answer = node.ask(verb, &format!("/nacos/v3/admin/ai{target}"));
+    let mut body: Value = serde_json::from_str(&answer.body).expect("JSON");
+    assert_eq!(body["code"], 0, "{target}: {body}");
+    body["data"].take()
+}
+
+/// A prompt with a label and a version that is offline, and a public skill with two versions, in the namespace `test`.
+fn fill(folder: &Path, node: &Node) {
+    run(folder, &["namespace", "add", "test"]);
+    for text in ["one", "two", "three"] {
+        put_prompt(folder, text, &["-n", "test"]);
+    }
+    let prompt = "namespaceId=test&promptKey=greeting";
+    ask(node, "POST", &format!("/prompt/offline?{prompt}&version=0.0.3"));
+    ask(
+        node,
+        "PUT",
+        &format!("/prompt/labels?{prompt}&labels=%7B%22stable%22:%220.0.1%22%7D"),
+    );
+    ask(
+        node,
+        "POST",
+        &format!("/prompt/draft?{prompt}&template=four&bizTags=a,b&description=Greets"),
+    );
+    for text in ["Sort.", "Sort again."] {
+        push_skill(folder, text, &["-n", "test", "--public"]);
+    }
+}
+
+/// All that a copy must keep of what [`fill`] makes.
+fn kept(node: &Node) -> Value {
+    let prompt = ask(
+        node,
+        "GET",
+        "/prompt/governance?namespaceId=test&promptKey=greeting",
+    );
+    let skill = ask(node, "GET", "/skills?namespaceId=test&skillName=tidy");
+    let versions = |all: &Value| -> Vec<Value> {
+        let all = all.as_array().expect("versions").iter();
+        all.map(|it| json!([it["version"], it["status"], it["md5"]]))
+            .collect()
+    };
+    json!([
+        versions(&prompt["versionDetails"]),
+        [
+            &prompt["labels"],
+            &prompt["bizTags"],
+            &prompt["description"],
+            &skill["scope"]
+        ],
+        versions(&skill["versions"]),
+    ])
+}
+
+#[test]
+fn equal_contents_add_no_version_and_old_versions_can_go() {
+    let (folder, node) = started();
+    let folder = folder.path();
+    for text in ["one", "two", "three"] {
+        assert!(put_prompt(folder, text, &[]).starts_with("published"));
+        assert!(put_prompt(folder, text, &[]).contains("has this content already"));
+        assert!(push_skill(folder, text, &[]).starts_with("published"));
+        assert!(push_skill(folder, text, &[]).contains("has this content already"));
+    }
+    ask(&node, "POST", "/skills/offline?skillName=tidy&version=0.0.3");
+    assert!(push_skill(folder, "three", &[]).contains("stays offline"));
+    assert_eq!(run(folder, &["prompt", "get", "greeting"]), "three");
+
+    run(folder, &["prompt", "rm", "greeting", "--release", "0.0.3"]);
+    assert_eq!(run(folder, &["prompt", "get", "greeting"]), "two");
+    assert!(refused(folder, &["prompt", "rm", "greeting", "--release", "0.0.3"]).contains("not found"));
+    // The newest version is offline, so the one before it is the latest.
+    assert!(run(folder, &["skill", "rm", "tidy", "--keep", "1"]).starts_with("deleted 1 old"));
+    run(folder, &["skill", "get", "tidy", "got"]);
+    node.stop();
+}
+
+#[test]
+fn import_and_export_take_prompts_and_skills_along() {
+    let (folder, node) = started();
+    let folder = folder.path();
+    fill(folder, &node);
+    let [(importing, imported), (_exported, exported)] = [started(), started()];
+    let (source, target) = (
+        format!("http://{}", node.http()),
+        format!("http://{}", exported.http()),
+    );
+    for (folder, command, copy) in [
+        (importing.path(), ["import", "nacos", &source], &imported),
+        (folder, ["export", "nacos", &target], &exported),
+    ] {
+        let copy_with = |more: &[&str]| {
+            json_of(
+                folder,
+                &[&command[..], &["--json", "--without-users"], more].concat(),
+            )
+        };
+        assert_eq!(copy_with(&["--dry-run"])["counts"]["created"], 7, "{command:?}");
+        assert_eq!(copy_with(&[])["counts"]["created"], 7, "{command:?}");
+        assert_eq!(kept(copy), kept(&node), "{command:?}");
+        assert_eq!(copy_with(&[])["counts"]["equal"], 7, "{command:?}");
+        ask(
+            copy,
+            "POST",
+            "/prompt/offline?namespaceId=test&promptKey=greeting&version=0.0.2",
+        );
+        assert_eq!(copy_with(&[])["counts"]["kept"], 1, "{command:?}");
+        assert_eq!(
+            copy_with(&["--policy", "overwrite"])["counts"]["changed"],
+            1,
+            "{command:?}"
+        );
+        assert_eq!(kept(copy), kept(&node), "{command:?}");
+    }
+    let said = run(folder, &["export", "r-nacos", "all.data"]);
+    assert!(
+        said.contains("- prompt test/greeting") && said.contains("- skill test/tidy"),
+        "{said}"
+    );
+    let said = run(folder, &["export", "zip", "all.zip", "-n", "test"]);
+    assert!(said.contains("prompts") && said.contains("skills"), "{said}");
+    for node in [node, imported, exported] {
+        node.stop();
+    }
+}
+
+#[test]
+fn another_site_gets_the_published_versions() {
+    let (folder, node) = started();
+    fill(folder.path(), &node);
+    let (second, site) = started();
+    let second = second.path();
+    run(second, &["namespace", "add", "test"]);
+    fs::write(second.join("own"), "mine").expect("a file");
+    run(second, &["prompt", "put", "own", "own", "-n", "test"]);
+    run(
+        second,
+        &[
+            "follow",
+            "rnacos",
+            &format!("http://{}", node.http()),
+            "--namespaces",
+            "test",
+        ],
+    );
+    until_blocking("the status names what is only here", || {
+        run(second, &["follow", "status"]).contains("prompt test/own: it exists only here")
+    });
+    assert_eq!(run(second, &["prompt", "get", "greeting", "-n", "test"]), "two");
+    assert_eq!(
+        run(
+            second,
+            &["prompt", "get", "greeting", "-n", "test", "--label", "stable"]
+        ),
+        "one"
+    );
+    assert_eq!(kept(&site)[2], kept(&node)[2]);
+    site.stop();
+    node.stop();
+}
+
+#[test]
+fn promote_publishes_the_latest_versions_once() {
+    let (folder, node) = started();
+    let folder = folder.path();
+    fill(folder, &node);
+    let promote = ["config", "promote", "test", "prod", "--yes"];
+    let planned = run(folder, &[&promote[..], &["--dry-run"]].concat());
+    assert!(
+        planned.contains("+ prompt greeting 0.0.2") && planned.contains("+ skill tidy 0.0.2"),
+        "{planned}"
+    );
+    refused(folder, &["prompt", "get", "greeting", "-n", "prod"]);
+    run(folder, &promote);
+    assert_eq!(run(folder, &["prompt", "get", "greeting", "-n", "prod"]), "two");
+    assert!(run(folder, &["namespace", "ls"]).contains("prod"));
+    assert!(!run(folder, &promote).contains("greeting"));
+    // The target has gone ahead, so the version gets the next number there.
+    push_skill(folder, "A hotfix.", &["-n", "prod"]);
+    assert!(run(folder, &promote).contains("~ skill tidy"));
+    assert!(run(folder, &["skill", "ls", "-n", "prod"]).contains("0.0.4"));
+    assert!(!run(folder, &promote).contains("tidy"));
+    node.stop();
+}
+
+#[test]
+fn a_copy_of_an_mcp_server_refers_to_the_services_of_its_namespace() {
+    let (folder, node) = started();
+    let folder = folder.path();
+    for namespace in ["test", "promoted", "zipped", "put", "pushed"] {
+        run(folder, &["namespace", "add", namespace]);
+    }
+    let endpoints = [
+        (
+            "stock",
+            json!({"type": "REF", "data": {"namespaceId": "test", "groupName": "g", "serviceName": "app"}}),
+        ),
+        (
+            "maps",
+            json!({"type": "DIRECT", "data": {"address": "10.0.0.1", "port": 80}}),
+        ),
+    ];
+    for (name, endpoint) in endpoints {
+        let server = json!({"name": name, "protocol": "mcp-sse", "version": "1.0.0"});
+        let file = json!({"serverSpecification": server, "endpointSpecification": endpoint});
+        fs::write(folder.join("server"), file.to_string()).expect("a file");
+        run(folder, &["mcp", "put", "server", "-n", "test"]);
+        fs::write(
+            folder.join("server"),
+            run(folder, &["mcp", "get", name, "-n", "test"]),
+        )
+        .expect("a file");
+        run(folder, &["mcp", "put", "server", "-n", "put"]);
+    }
+    run(folder, &["config", "promote", "test", "promoted", "--yes"]);
+    run(folder, &["export", "zip", "all.zip", "-n", "test"]);
+    run(folder, &["import", "zip", "all.zip", "-n", "zipped"]);
+    run(folder, &["config", "pull", "tree", "-n", "test"]);
+    run(folder, &["config", "push", "tree", "-n", "pushed", "--yes"]);
+    for namespace in ["promoted", "zipped", "put", "pushed"] {
+        let get = |name| json_of(folder, &["mcp", "get", name, "-n", namespace]);
+        let stock = get("stock");
+        assert_eq!(
+            stock["remoteServerConfig"]["serviceRef"]["namespaceId"],
+            namespace
+        );
+        // Gateways read the config.
+        let data_id = format!("{}-1.0.0-mcp-server.json", stock["id"].as_str().expect("an id"));
+        let stored = json_of(
+            folder,
+            &["config", "get", &data_id, "-g", "mcp-server", "-n", namespace],
+        );
+        assert_eq!(
+            stored["remoteServerConfig"], stock["remoteServerConfig"],
+            "{namespace}"
+        );
+        until_blocking("the copy has its direct address", || {
+            get("maps")["backendEndpoints"][0]["address"] == "10.0.0.1"
+        });
+    }
+    node.stop();
+}

@@ -1,0 +1,234 @@
+//! Changes of the AI registry by each route, and what strangers learn of it.
+
+use form_urlencoded::Serializer;
+use serde_json::{Value, json};
+use support::accounts::{PASSWORD, administrator, guarded, token, user};
+use support::door::{Answer, Door};
+
+/// A server that requires logins, with a client of it.
+#[derive(Clone, Copy)]
+struct Asker<'a> {
+    door: &'a Door,
+    token: &'a str,
+}
+
+impl Asker<'_> {
+    /// `path` is below `/nacos/v3/admin/ai`, unless it begins with a slash.
+    async fn send(self, verb: &str, path: &str, fields: &[(&str, &str)]) -> Answer {
+        let base = if path.starts_with('/') {
+            ""
+        } else {
+            "/nacos/v3/admin/ai/"
+        };
+        let (query, token) = (
+            Serializer::new(String::new()).extend_pairs(fields).finish(),
+            self.token,
+        );
+        let request = format!(
+            "{verb} {base}{path}?{query} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\naccessToken: {token}\r\n\r\n"
+        );
+        self.door.raw(request).await
+    }
+
+    async fn data(self, verb: &str, path: &str, fields: &[(&str, &str)]) -> Value {
+        let answer = self.send(verb, path, fields).await;
+        assert_eq!(answer.status, 200, "{verb} {path}: {answer:?}");
+        serde_json::from_str::<Value>(&answer.body).expect("JSON")["data"].take()
+    }
+
+    async fn release(
+        self,
+        verb: &str,
+        path: &str,
+        version: &str,
+        address: &str,
+        more: &[(&str, &str)],
+    ) -> Answer {
+        let server = json!({"name": "pay", "protocol": "mcp-sse", "versionDetail": {"version": version, "is_latest": true}});
+        let endpoint = json!({"type": "DIRECT", "data": {"address": address, "port": 80}});
+        let (server, endpoint) = (server.to_string(), endpoint.to_string());
+        let fields = [
+            ("serverSpecification", &*server),
+            ("endpointSpecification", &endpoint),
+        ];
+        self.send(verb, path, &[&fields, more].concat()).await
+    }
+
+    /// The addresses in the service of a version.
+    async fn addresses(self, version: &str) -> Vec<String> {
+        let service = format!("mcp-endpoints@@pay::{version}");
+        let answer = self
+            .send("GET", "/nacos/v1/ns/instance/list", &[("serviceName", &service)])
+            .await;
+        let list: Value = serde_json::from_str(&answer.body).expect("JSON");
+        let hosts = list["hosts"].as_array().expect("hosts").iter();
+        hosts
+            .map(|host| host["ip"].as_str().expect("an address").to_owned())
+            .collect()
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_direct_address_changes_only_with_a_commit() {
+    let door = guarded().await;
+    let token = token(&door, "nacos").await;
+    let admin = Asker {
+        door: &door,
+        token: &token,
+    };
+    assert_eq!(
+        admin.release("POST", "mcp", "2", "10.0.0.2", &[]).await.status,
+        200
+    );
+    let rules = [
+        ("namespaceId", "public"),
+        ("rules", r#"[{"groupName":"mcp-server","approvals":1}]"#),
+    ];
+    admin
+        .data("PUT", "/nacos/v3/console/rnacos/approvals", &rules)
+        .await;
+    for version in ["2", "3"] {
+        assert_ne!(
+            admin.release("PUT", "mcp", version, "10.6.6.6", &[]).await.status,
+            200
+        );
+    }
+    assert_eq!(admin.addresses("2").await, ["10.0.0.2"]);
+    assert!(admin.addresses("3").await.is_empty());
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_an_operator_switches_a_server_on() {
+    let door = Door::open(&[]).await;
+    let anybody = Asker {
+        door: &door,
+        token: "",
+    };
+    let (client, named) = ("/nacos/v3/client/ai/mcp", ("mcpName", "pay"));
+    anybody.release("POST", client, "1", "10.0.0.1", &[]).await;
+    anybody
+        .data("PUT", "mcp/status", &[named, ("enabled", "false")])
+        .await;
+    anybody
+        .data("POST", "mcp/offline", &[named, ("version", "1")])
+        .await;
+    for (version, more) in [("2", &[("createDraft", "true")][..]), ("3", &[])] {
+        assert_eq!(
+            anybody
+                .release("POST", client, version, "10.0.0.1", more)
+                .await
+                .status,
+            200
+        );
+    }
+    assert_eq!(
+        anybody
+            .release("PUT", "mcp", "4", "10.0.0.1", &[("latest", "true")])
+            .await
+            .status,
+        200
+    );
+    anybody.data("POST", "mcp/submit", &[named]).await;
+    assert_eq!(anybody.data("GET", "mcp", &[named]).await["enabled"], false);
+    anybody
+        .data("PUT", "mcp/status", &[named, ("enabled", "true")])
+        .await;
+    assert_eq!(anybody.data("GET", "mcp", &[named]).await["enabled"], true);
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_that_was_copied_as_it_was_has_its_own_programs() {
+    let door = Door::open(&[]).await;
+    let anybody = Asker {
+        door: &door,
+        token: "",
+    };
+    let id = "3f2b8c1e-0000-4000-8000-000000000001";
+    let summary = json!({"id": id, "name": "pay", "versionDetails": [{"version": "1"}]});
+    let service = json!({"namespaceId": "test", "groupName": "mcp-endpoints", "serviceName": "pay::1"});
+    let version =
+        json!({"name": "pay", "protocol": "mcp-sse", "remoteServerConfig": {"serviceRef": service}});
+    for (group, end, content) in [
+        ("mcp-server", "1-mcp-server", version),
+        ("mcp-server-versions", "mcp-versions", summary),
+    ] {
+        let (data_id, content) = (format!("{id}-{end}.json"), content.to_string());
+        let config = [("group", group), ("dataId", &data_id), ("content", &content)];
+        assert_eq!(
+            anybody.send("POST", "/nacos/v1/cs/configs", &config).await.body,
+            "true"
+        );
+    }
+    let found = anybody.data("GET", "mcp", &[("mcpName", "pay")]).await;
+    assert_eq!(found["remoteServerConfig"]["serviceRef"]["namespaceId"], "public");
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_private_name_looks_like_a_missing_one() {
+    let settings = [
+        ("RNACOS_AI_PUBLIC", "true"),
+        ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
+        ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
+    ];
+    let door = Door::open(&settings).await;
+    let token = administrator(&door).await;
+    let admin = Asker {
+        door: &door,
+        token: &token,
+    };
+    let dana = user(&door, &token, "dana", "public:*:ai/other", "rw").await;
+    assert_eq!(
+        admin.release("POST", "mcp", "1", "10.0.0.1", &[]).await.status,
+        200
+    );
+    let card = json!({"skillMd": "---\nname: pay\ndescription: Pays\n---\n"}).to_string();
+    admin
+        .data(
+            "POST",
+            "skills/draft",
+            &[("skillCard", &card), ("publish", "true")],
+        )
+        .await;
+    admin
+        .data(
+            "POST",
+            "prompt/draft",
+            &[("promptKey", "pay"), ("template", "Pay"), ("publish", "true")],
+        )
+        .await;
+    for (verb, path) in [
+        ("GET", "/v0.1/servers/NAME/versions"),
+        ("GET", "/v0.1/servers/NAME/versions/latest"),
+        ("GET", "/registry/public/.well-known/agent-skills/NAME.zip"),
+        ("GET", "/registry/public/.well-known/agent-skills/NAME/SKILL.md"),
+        ("GET", "/nacos/v3/client/ai/skills"),
+        ("GET", "/nacos/v3/client/ai/prompt"),
+        ("GET", "mcp/versions"),
+        ("DELETE", "mcp/draft"),
+        ("POST", "mcp/submit"),
+        ("POST", "skills/draft"),
+        ("DELETE", "prompt/versions"),
+    ] {
+        for token in ["", &dana] {
+            let mut answers = Vec::new();
+            for name in ["pay", "nosuch"] {
+                let mut fields = ["name", "mcpName", "skillName", "promptKey"]
+                    .map(|it| (it, name))
+                    .to_vec();
+                fields.extend([("basedOnVersion", "0.0.1"), ("keep", "1")]);
+                let answer = Asker { door: &door, token }
+                    .send(verb, &path.replace("NAME", name), &fields)
+                    .await;
+                answers.push((answer.status, answer.body.replace(name, "NAME")));
+            }
+            assert!(
+                answers[0].0 >= 400 && answers[0] == answers[1],
+                "{path}: {answers:?}"
+            );
+        }
+    }
+    door.close().await;
+}
