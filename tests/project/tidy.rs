@@ -31,6 +31,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "ai",
             "follow",
             "migration",
+            "config",
             "client",
             "backup",
             "cluster",

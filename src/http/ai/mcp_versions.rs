@@ -163,11 +163,7 @@ fn offline(call: Call<'_>) -> Result<Answer> {
 
 /// There is no review here, so no version waits for one and could become a draft again.
 fn redraft(call: Call<'_>) -> Result<Answer> {
-    let ((namespace, name), version) = (server(&call)?, required(&call.params, "version")?);
-    call.services
-        .ai
-        .mcp
-        .summary(&namespace, &name, Audience::Operators, &call.caller())?;
+    let ((_, name), version) = (server(&call)?, required(&call.params, "version")?);
     Err(Error::Invalid(format!(
         "version {version} of the MCP server {name} is not under review: this server has no review"
     )))

@@ -59,7 +59,7 @@ impl McpServers {
         }
         let known = self.index.find(namespace, name);
         let known = known.filter(|known| self.is_in_registry(namespace, &known.summary.0, caller));
-        known.ok_or_else(|| Error::NotFound(format!("there is no server {name}")))
+        known.ok_or_else(|| no_server(namespace, name))
     }
 
     /// Whether [`Audience::Registry`] gets the server with this summary.

@@ -139,11 +139,23 @@ impl McpServers {
                 }
             }
         }
+        let mut release = self.plan_version(new, &server, caller)?;
+        let key = ConfigKey::new(namespace, mcp::VERSIONS, &mcp::summary_id(&id));
+        self.store
+            .publish(&mut release, summary_document(key, &summary, expected), caller)?;
+        Ok((server, release))
+    }
+
+    /// Begins a release with the configs of a version, whose specification is complete.
+    fn plan_version(&self, new: &McpRelease, server: &Object, caller: &Caller) -> Result<Release> {
+        let namespace = &new.namespace;
+        let [id, name, version] =
+            ["id", "name", "version"].map(|field| text(server, field).unwrap_or_default());
         let mut release = Release::of_ai(namespace, name);
         let [tools, resources] =
             [&new.tools, &new.resources].map(|part| part.as_ref().map(|it| it.get().to_owned()));
         let contents = [tools, resources, Some(Value::Object(server.clone()).to_string())];
-        for ((group, data_id), content) in mcp::configs_of(&id, version).into_iter().zip(contents) {
+        for ((group, data_id), content) in mcp::configs_of(id, version).into_iter().zip(contents) {
             let (key, expected) = (ConfigKey::new(namespace, group, &data_id), Expected::Anything);
             let Some(content) = content else {
                 // A version that is released again may have had one before.
@@ -163,10 +175,7 @@ impl McpServers {
                 caller,
             )?;
         }
-        let key = ConfigKey::new(namespace, mcp::VERSIONS, &mcp::summary_id(&id));
-        self.store
-            .publish(&mut release, summary_document(key, &summary, expected), caller)?;
-        Ok((server, release))
+        Ok(release)
     }
 
     fn allow_references(&self, namespace: &NamespaceId, server: &Object, caller: &Caller) -> Result<()> {

@@ -154,7 +154,9 @@ fn import_and_export_take_prompts_and_skills_along() {
 
 #[test]
 fn another_site_gets_the_published_versions() {
-    let (folder, node) = started();
+    let folder = tempfile::TempDir::new().expect("a folder");
+    let (node, _) = super::with_grpc(folder.path(), "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
+    run(folder.path(), &["health", "--wait", "30"]);
     fill(folder.path(), &node);
     let (second, site) = started();
     let second = second.path();
@@ -167,6 +169,10 @@ fn another_site_gets_the_published_versions() {
             "follow",
             "rnacos",
             &format!("http://{}", node.http()),
+            "--remote-user",
+            "nacos",
+            "--remote-password",
+            "long-enough-1",
             "--namespaces",
             "test",
         ],

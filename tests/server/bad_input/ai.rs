@@ -109,6 +109,7 @@ fn of_mcp() -> Routes {
     vec![
         ("GET", "/v3/admin/ai/mcp", with(server(), vec![unknown("")])),
         ("POST", "/v3/admin/ai/mcp", specifications(true)),
+        ("POST", "/v3/admin/ai/mcp/version", specifications(false)),
         ("PUT", "/v3/admin/ai/mcp", specifications(false)),
         ("DELETE", "/v3/admin/ai/mcp", with(server(), vec![unknown("")])),
         ("GET", "/v3/admin/ai/mcp/list", list),
@@ -289,6 +290,7 @@ fn of_prompts() -> Routes {
         ("DELETE", "/v3/admin/ai/prompt", vec![missing("", "promptKey")]),
         ("GET", "/v3/admin/ai/prompt/list", pages("")),
         ("GET", "/v3/admin/ai/prompt/versions", name("")),
+        ("DELETE", "/v3/admin/ai/prompt/versions", name("keep=1")),
         ("GET", "/v3/admin/ai/prompt/governance", name("")),
         ("GET", "/v3/admin/ai/prompt/metadata", name("")),
         ("GET", "/v3/admin/ai/prompt/detail", name("")),
@@ -316,6 +318,15 @@ fn of_skills() -> Routes {
     vec![
         ("GET", "/v3/admin/ai/skills", name("")),
         ("DELETE", "/v3/admin/ai/skills", vec![missing("", "skillName")]),
+        (
+            "DELETE",
+            "/v3/admin/ai/skills/versions",
+            vec![
+                case("skillName=a", 400, "either version, or keep"),
+                case("skillName=a&keep=x", 400, "either version, or keep"),
+                case("skillName=a&keep=1&version=1.0.0", 400, "either version, or keep"),
+            ],
+        ),
         ("GET", "/v3/admin/ai/skills/list", pages("")),
         ("GET", "/v3/admin/ai/skills/version", name("")),
         ("GET", "/v3/admin/ai/skills/version/download", name("")),
