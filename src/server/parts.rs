@@ -92,7 +92,11 @@ pub(super) fn services(from: &Foundation<'_>, company: CompanyLogins) -> Arc<Ser
             registry,
         },
         operation: operation(from, &shared),
-        proposals: Arc::new(Proposals::new(&shared, Arc::clone(&observers.schedules))),
+        proposals: Arc::new(Proposals::new(
+            &shared,
+            Arc::clone(&access),
+            Arc::clone(&observers.schedules),
+        )),
         configs,
         clients,
         access,
@@ -248,6 +252,7 @@ pub(super) async fn start(
     })));
     stopping.spawn_while_running(Arc::clone(&services.ai.mcp).keep_services());
     stopping.spawn_while_running(proposals::publish_due(Arc::clone(&services.proposals)));
+    stopping.spawn_while_running(proposals::clear_old(Arc::clone(&services.proposals)));
     start_webhooks(services, from);
     stopping.spawn_while_running(access::prepare(
         from.handle.clone(),

@@ -1,28 +1,25 @@
-//! Proposals: changes of configs that others look at before they are published (`domain::proposal`).
+//! Proposals: changes that others look at before they are published (`domain::proposal`). This file decides who may change
+//! them, and what is refused before it reaches the log.
 
-mod attributes;
 mod due;
+mod shown;
 
-use std::collections::BTreeMap;
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use bytes::Bytes;
-use serde::Serialize;
+use tokio::sync::Semaphore;
 
-pub use self::attributes::{AttributeChange, ProposedAttributes};
-pub use self::due::{Schedules, publish_due};
-use super::access::Identity;
+pub use self::due::{Schedules, clear_old, publish_due};
+use super::access::{Access, Area, Identity, Needs};
+use super::caller::Caller;
 use super::log::ReplicatedLog;
 use super::outcome::{unexpected, unreadable};
 use super::shared::Shared;
-use crate::service::caller::Caller;
-use domain::config::batch::{Expected, Step, StepChange};
-use domain::model::{ConfigKey, Md5, NamespaceId};
-use domain::proposal::{
-    Approvals, EMERGENCY, Edit, Phase, Proposal, ProposalRefusal, Proposed, ProposedRules, RULES_MAX, Rule,
-};
-use domain::state::{Command, LEVEL_3, Outcome, ProposalEdit, Reader};
+use super::syntax::Checks;
+use domain::access::Action;
+use domain::config::batch::{Expected, StepChange, StepRefusal};
+use domain::model::NamespaceId;
+use domain::proposal::{Edit, Proposal, ProposalRefusal, Proposed, ProposedRules, RULES_MAX, Time};
+use domain::state::{BATCH_STEPS_MAX, Command, LEVEL_3, LEVEL_4, Outcome, ProposalEdit, ReadError, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -32,322 +29,339 @@ const TEXT_MAX: usize = 4_096;
 const PATTERN_MAX: usize = 256;
 /// Maximum number of approvals that a rule asks for.
 const APPROVALS_MAX: u32 = 10;
-/// Time for which [`Proposals::programs`] looks back, ms.
-const LOOKED_BACK_MS: i64 = 30 * 86_400_000;
-/// Maximum number of audit rows that one question reads.
-const ROWS_MAX: usize = 200_000;
+/// Number of proposals whose texts are prepared at the same time. That parses configs and unpacks skills.
+const REVIEWS_AT_ONCE: usize = 2;
 
 /// The proposals of the cluster.
 #[derive(Debug)]
 pub struct Proposals {
     log: ReplicatedLog,
     state: Arc<Reader>,
+    access: Arc<Access>,
+    checks: Checks,
     schedules: Arc<Schedules>,
-}
-
-/// A text in a proposal, with the one that is published now.
-#[derive(Clone, Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct ProposedText {
-    /// `None`: the config is removed.
-    pub content: Option<String>,
-    /// Type of the config.
-    pub r#type: Option<&'static str>,
-    /// The published text; `None`: there is none.
-    pub live: Option<String>,
-    /// MD5 of the published text; empty if there is none.
-    pub live_md5: String,
-    /// The text that an outdated proposal was made from, if the history still has it.
-    pub base: Option<String>,
-    /// What else is published with the text.
-    pub attributes: Option<ProposedAttributes>,
-    /// The attributes that would differ from the published ones.
-    pub changed_attributes: Vec<AttributeChange>,
-    /// Whether somebody has changed the config since the proposal was made.
-    pub is_outdated: bool,
-}
-
-/// A proposal as it is shown.
-#[derive(Clone, Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct ShownProposal {
-    /// The proposal.
-    #[serde(flatten)]
-    pub proposal: Proposal,
-    /// How many others must approve; if it has ended, how many have.
-    pub needed: u32,
-    /// How many have. An approval of somebody who may not publish it any more does not count.
-    pub given: u32,
-    /// Whether enough of them have.
-    pub is_approved: bool,
-    /// Whether a config was changed since it was made. Then it cannot be published before it is made anew.
-    pub is_outdated: bool,
+    reviews: Arc<Semaphore>,
 }
 
 impl Proposals {
     /// Creates this part of the services.
-    pub fn new(shared: &Shared, schedules: Arc<Schedules>) -> Proposals {
+    pub fn new(shared: &Shared, access: Arc<Access>, schedules: Arc<Schedules>) -> Proposals {
         Proposals {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
+            access,
+            checks: Checks::new(shared),
             schedules,
+            reviews: Arc::new(Semaphore::new(REVIEWS_AT_ONCE)),
         }
     }
 
-    /// All proposals, the newest first. Blocks.
+    /// Carries out a change of a proposal, and returns its number. Whoever may read a config may propose to change it, comment,
+    /// and change or withdraw an own proposal. All else needs the permission to write, and rules need an administrator.
+    /// [`Time::is_guarded`] is set here.
     ///
     /// # Errors
-    /// The tables cannot be read.
-    pub fn all(&self) -> Result<Vec<ShownProposal>> {
-        let (rules, access, now_ms) = (self.state.approval_rules(), self.state.access(), clock::wall_ms());
-        let mut found = self.state.proposals().map_err(unreadable)?;
-        found.reverse();
-        let shown = found.into_iter().map(|proposal| {
-            let is_open = proposal.phase == Phase::Open;
-            let approvals = if is_open {
-                proposal.approvals_at(&rules, &access, now_ms)
-            } else {
-                // Rules and permissions may have changed since.
-                Approvals::of_ended(&proposal)
-            };
-            let is_changed = |one: &Proposed| self.live_md5(&one.key(), &one.gray_name) != one.old_md5;
-            let is_outdated = is_open && proposal.configs.iter().any(is_changed);
-            ShownProposal {
-                needed: approvals.needed,
-                given: approvals.given,
-                is_approved: approvals.are_enough(),
-                is_outdated,
-                proposal,
-            }
-        });
-        Ok(shown.collect())
+    /// It is refused, or some nodes do not know it yet; otherwise as for any write.
+    pub async fn edit(&self, caller: &Caller, mut edit: ProposalEdit) -> Result<u64> {
+        self.prepare(caller, &mut edit).await?;
+        self.commit(caller, edit).await
     }
 
-    /// What is published now.
-    fn live(&self, key: &ConfigKey, variant: Option<&str>) -> Option<(Md5, Bytes)> {
-        match variant {
-            None => {
-                let entry = self.state.get(key)?;
-                Some((entry.md5, entry.content.clone()))
-            }
-            Some(name) => {
-                let gray = self.state.gray(key, name)?;
-                Some((gray.md5, gray.content.clone()))
-            }
+    /// Refuses what [`Proposals::edit`] would refuse of opening or revising a proposal, without an effect.
+    ///
+    /// # Errors
+    /// Those of [`Proposals::edit`].
+    pub async fn check(&self, caller: &Caller, edit: &ProposalEdit) -> Result<()> {
+        self.prepare(caller, &mut edit.clone()).await
+    }
+
+    async fn prepare(&self, caller: &Caller, change: &mut ProposalEdit) -> Result<()> {
+        // A change that does not say what it was made from was made from what is published now.
+        for step in change
+            .steps
+            .iter_mut()
+            .filter(|step| step.expected == Expected::Anything)
+        {
+            let live = self.state.live(&Proposed::of_step(step));
+            step.expected = live.map_or(Expected::Nothing, |live| Expected::Content(live.md5));
         }
-    }
-
-    fn live_md5(&self, key: &ConfigKey, gray: &str) -> String {
-        let variant = Some(gray).filter(|name| !name.is_empty());
-        let md5 = self.live(key, variant).map(|(md5, _)| md5);
-        md5.map(|md5| md5.to_string()).unwrap_or_default()
-    }
-
-    /// A change that does not say what it was made from was made from what is published now.
-    fn pin(&self, step: &mut Step) {
-        if step.expected == Expected::Anything {
-            let live = self.live(step.key(), step.variant());
-            step.expected = live.map_or(Expected::Nothing, |(md5, _)| Expected::Content(md5));
+        check_form(change)?;
+        self.log.needs_level(LEVEL_3, "proposals need")?;
+        if change.resource.is_some() {
+            self.log
+                .needs_level(LEVEL_4, "proposals of prompts and skills need")?;
         }
-    }
-
-    /// A proposal by its number. Blocks.
-    ///
-    /// # Errors
-    /// There is none, or the tables cannot be read.
-    pub fn known(&self, id: u64) -> Result<Proposal> {
-        let found = self.state.proposal(id).map_err(unreadable)?;
-        found.ok_or_else(|| Error::NotFound(ProposalRefusal::Missing.to_string()))
-    }
-
-    /// Whether anyone but `user` has changed the texts or the time of a proposal since it was opened. True if the audit log
-    /// does not reach back that far. Blocks.
-    ///
-    /// # Errors
-    /// The tables cannot be read.
-    pub fn is_changed_by_others(&self, proposal: &Proposal, user: &str) -> Result<bool> {
-        if proposal.revision == proposal.id {
-            return Ok(false);
-        }
-        let (mut is_changed, mut rows) = (true, 0);
-        let read = self.state.audit(None, |_, record| {
-            rows += 1;
-            let is_about_it = proposal_in(&record.target) == Some(proposal.id);
-            match &*record.action {
-                "proposal.open" if is_about_it => is_changed = false,
-                "proposal.change" | "proposal.schedule" if is_about_it && record.user != user => {}
-                _ if rows < ROWS_MAX => return ControlFlow::Continue(()),
-                _ => {}
-            }
-            ControlFlow::Break(())
-        });
-        read.map_err(unreadable)?;
-        Ok(is_changed)
-    }
-
-    /// The texts of an open proposal, in the order of its configs. Blocks.
-    ///
-    /// # Errors
-    /// The tables cannot be read.
-    pub fn texts(&self, id: u64) -> Result<Vec<ProposedText>> {
-        let steps = self.state.proposal_texts(id).map_err(unreadable)?;
-        steps.iter().map(|step| self.text(step)).collect()
-    }
-
-    fn text(&self, step: &Step) -> Result<ProposedText> {
-        let key = step.key();
-        let publish = match &step.change {
-            StepChange::Publish(publish) => Some(publish),
-            StepChange::Remove(_) => None,
+        let known = match change.edit.of() {
+            (Some(id), _) => Some(self.known(id).await?),
+            (None, _) => None,
         };
-        let live = self.live(key, step.variant());
-        let live_md5 = live.as_ref().map(|(md5, _)| *md5);
-        let base = match step.expected {
-            Expected::Content(md5) if live_md5 != Some(md5) => {
-                self.state.history_text(key, md5).map_err(unreadable)?
-            }
-            _ => None,
+        let proposed = change.proposed();
+        self.permit_edit(caller, &change.edit, &proposed, known.as_ref())?;
+        self.check_owner(caller, &proposed)?;
+        let Some(known) = known else {
+            return self.prepare_new(caller, &mut change.edit, proposed).await;
         };
-        Ok(ProposedText {
-            content: publish.map(|publish| lossy_text(&publish.content)),
-            r#type: publish.map(|publish| publish.kind.as_str()),
-            is_outdated: match step.expected {
-                Expected::Anything => false,
-                Expected::Nothing => live_md5.is_some(),
-                Expected::Content(md5) => live_md5 != Some(md5),
-            },
-            live: live.map(|(_, content)| lossy_text(&content)),
-            live_md5: live_md5.map(|md5| md5.to_string()).unwrap_or_default(),
-            base: base.map(|content| lossy_text(&content)),
-            attributes: publish.map(|publish| ProposedAttributes::of(publish)),
-            changed_attributes: publish
-                .map_or_else(Vec::new, |publish| attributes::changes(&self.state, publish)),
-        })
+        if !matches!(change.edit, Edit::Comment { .. }) {
+            // The permissions were checked for the texts of this revision.
+            known.check(change.edit.of().1).map_err(refused)?;
+        }
+        match &mut change.edit {
+            Edit::Revise { .. } if known.rules.is_some() => {
+                Err(Error::Invalid("open another proposal for other rules".to_owned()))
+            }
+            Edit::Revise { .. } if known.has_resource() != change.resource.is_some() => Err(Error::Invalid(
+                "a proposal changes configs, or a prompt or a skill: withdraw it and open another one"
+                    .to_owned(),
+            )),
+            Edit::Revise { time: Some(time), .. } => {
+                self.prepare_time(caller, time, known.id, proposed).await
+            }
+            Edit::Schedule { time: Some(time), .. } => {
+                self.prepare_time(caller, time, known.id, known.configs).await
+            }
+            Edit::Publish { only_removes, .. } => {
+                *only_removes = self.check_publish(caller, &known).await?;
+                Ok(())
+            }
+            _ => Ok(()),
+        }
     }
 
-    /// The rules of a namespace.
-    pub fn rules(&self, namespace: &NamespaceId) -> Vec<Rule> {
-        self.state.approval_rules().of(namespace).to_vec()
+    fn permit_edit(
+        &self,
+        caller: &Caller,
+        edit: &Edit,
+        proposed: &[Proposed],
+        known: Option<&Proposal>,
+    ) -> Result<()> {
+        let (of_known, of_new) = match edit {
+            Edit::SetRules(_) | Edit::Open { rules: Some(_), .. } => {
+                return self.access.allow(caller, &Needs::Administrator);
+            }
+            Edit::Open { time: None, .. } | Edit::Comment { .. } => (Action::Read, Action::Read),
+            Edit::Revise { time: None, .. } | Edit::Withdraw { .. } => {
+                let directory = self.state.access();
+                let people = self.state.people(&directory, clock::wall_ms());
+                let is_own = known.is_some_and(|known| known.is_by(caller.user(), people));
+                (if is_own { Action::Read } else { Action::Write }, Action::Read)
+            }
+            _ => (Action::Write, Action::Write),
+        };
+        permit_all(&self.access, caller, proposed, of_new)?;
+        known.map_or(Ok(()), |known| permit(&self.access, caller, known, of_known))
     }
 
-    /// How many others must approve a change of a config.
-    pub fn needed(&self, key: &ConfigKey) -> u32 {
-        self.state.approval_rules().needed(key)
+    fn check_owner(&self, caller: &Caller, all: &[Proposed]) -> Result<()> {
+        all.iter()
+            .try_for_each(|one| self.log.check_owned_here(caller, &one.namespace()))
     }
 
-    /// Whether a client can change configs without an approval in an emergency.
-    pub fn may_act_in_emergencies(&self, who: &Identity) -> bool {
+    async fn prepare_new(&self, caller: &Caller, edit: &mut Edit, proposed: Vec<Proposed>) -> Result<()> {
+        if let Edit::SetRules(wanted)
+        | Edit::Open {
+            rules: Some(wanted), ..
+        } = edit
+        {
+            self.check_rules(wanted)?;
+            // `state` decides what a rule covers, and older nodes would drop the mark.
+            wanted
+                .rules
+                .iter_mut()
+                .for_each(|rule| rule.covers_resources = false);
+        }
+        let Edit::Open { time, .. } = edit else {
+            return Ok(());
+        };
         let directory = self.state.access();
-        matches!(who, Identity::User(name) if directory.has_role(name, EMERGENCY))
+        let account = self
+            .state
+            .people(&directory, clock::wall_ms())
+            .account(caller.user());
+        self.state
+            .ledger()
+            .check_room(caller.user(), account)
+            .map_err(|refusal| match refusal {
+                ProposalRefusal::TooMany => refused(ProposalRefusal::TooManyOpen),
+                refusal => refused(refusal),
+            })?;
+        match time {
+            Some(time) => self.prepare_time(caller, time, 0, proposed).await,
+            None => Ok(()),
+        }
     }
 
-    /// Who has changed configs of a namespace within 30 days without being a user: these programs fail under a rule. Names of
-    /// tokens, or addresses of clients without a login, with the numbers of their changes. Blocks.
-    ///
-    /// # Errors
-    /// The tables cannot be read.
-    pub fn programs(&self, namespace: &NamespaceId) -> Result<BTreeMap<String, u64>> {
-        let (directory, since_ms) = (self.state.access(), clock::wall_ms() - LOOKED_BACK_MS);
-        let (begin, mut found, mut looked_at) =
-            (format!("{}:", namespace.as_public_str()), BTreeMap::new(), 0);
-        let read = self.state.audit(None, |_, record| {
-            looked_at += 1;
-            if record.at_ms < since_ms || looked_at > ROWS_MAX {
-                return ControlFlow::Break(());
-            }
-            let is_config = record.action.starts_with("config.") && record.target.starts_with(&begin);
-            if is_config && directory.user(&record.user).is_none() {
-                let name = if record.user.is_empty() {
-                    record.address
-                } else {
-                    record.user
-                };
-                *found.entry(name).or_default() += 1;
-            }
-            ControlFlow::Continue(())
-        });
-        read.map_err(unreadable)?;
-        Ok(found)
+    /// Refuses a time for the proposal `id` that is known not to work.
+    async fn prepare_time(
+        &self,
+        caller: &Caller,
+        time: &mut Time,
+        id: u64,
+        proposed: Vec<Proposed>,
+    ) -> Result<()> {
+        if time.at_ms <= clock::wall_ms() {
+            return Err(Error::Invalid("this time is over".to_owned()));
+        }
+        if matches!(caller.who, Identity::Program(_)) {
+            return Err(Error::Invalid(
+                "the rights of this program cannot be checked later: let a user or an API token set the time"
+                    .to_owned(),
+            ));
+        }
+        let has_rights = matches!(caller.who, Identity::User(_) | Identity::Token(_));
+        time.is_guarded = has_rights && self.access.guards(Area::Access);
+        let timed = self.read(Reader::timed_proposals).await?;
+        match timed
+            .iter()
+            .find(|other| other.id != id && other.changes_any_of(&proposed))
+        {
+            Some(other) if other.has_resource() => Err(Error::Invalid(format!(
+                "proposal {} changes this prompt or skill at a given time: withdraw it, or wait until it is published",
+                other.id
+            ))),
+            Some(_) => self
+                .log
+                .needs_level(LEVEL_4, "two given times for one config need"),
+            None => Ok(()),
+        }
     }
 
-    /// Refuses to publish into read-only copies. Other commands name the configs that they change, so the log checks them.
-    async fn check_owner(&self, id: u64, caller: &Caller) -> Result<()> {
-        let state = Arc::clone(&self.state);
-        let known = tokio::task::spawn_blocking(move || state.proposal(id)).await;
-        let known = known.map_err(|error| Error::Internal(error.to_string()))?;
-        let configs = known.map_err(unreadable)?.map(|proposal| proposal.configs);
-        for config in configs.unwrap_or_default() {
-            self.log.check_owned_here(caller, &config.key().namespace_id())?;
+    /// Checks what may have changed since a proposal was opened, and `state` does not know. Returns whether it only removes.
+    async fn check_publish(&self, caller: &Caller, proposal: &Proposal) -> Result<bool> {
+        self.check_owner(caller, &proposal.configs)?;
+        if let Some(wanted) = &proposal.rules {
+            return self.check_rules(wanted).map(|()| false);
+        }
+        let id = proposal.id;
+        for step in self.read(move |state| state.proposal_texts(id)).await? {
+            if let StepChange::Publish(mut publish) = step.change {
+                let checked = self.checks.check_syntax(&mut publish, false).await;
+                checked.map_err(|error| match error {
+                    Error::Invalid(why) => Error::Invalid(format!(
+                        "{}/{}: {why}",
+                        publish.key.group(),
+                        publish.key.data_id()
+                    )),
+                    error => error,
+                })?;
+            }
+        }
+        Ok(proposal.configs.iter().all(|one| one.new_md5.is_empty()))
+    }
+
+    fn check_rules(&self, wanted: &ProposedRules) -> Result<()> {
+        let (namespace, rules) = (NamespaceId::new(&wanted.namespace_id), &wanted.rules);
+        // Rules can outlive their namespace, and must be removable then.
+        if self.state.namespace(&namespace).is_none()
+            && self.state.approval_rules().are_kept_by(&namespace, rules)
+        {
+            return Err(Error::NotFound(format!(
+                "there is no namespace with the id {namespace}: `rnacos namespace ls` shows the ids"
+            )));
+        }
+        if rules.len() > RULES_MAX {
+            return Err(Error::Invalid(format!("at most {RULES_MAX} rules at once")));
+        }
+        // Otherwise nobody could ever change the configs, or the rule.
+        if rules.iter().any(|rule| rule.approvals > APPROVALS_MAX) {
+            return Err(Error::Invalid(format!(
+                "at most {APPROVALS_MAX} others can be asked to approve"
+            )));
+        }
+        if rules
+            .iter()
+            .any(|rule| rule.group_name.len().max(rule.data_id.len()) > PATTERN_MAX)
+        {
+            return Err(Error::Invalid(format!("too long text, over {PATTERN_MAX}")));
         }
         Ok(())
     }
 
-    /// Carries out a change of a proposal. Returns its number.
-    ///
-    /// # Errors
-    /// It is refused, or some nodes do not know proposals yet; otherwise as for any write.
-    pub async fn edit(&self, caller: &Caller, edit: Edit, mut steps: Vec<Step>) -> Result<u64> {
-        steps.iter_mut().for_each(|step| self.pin(step));
-        self.log.needs_level(LEVEL_3, "proposals need")?;
-        if let Edit::Publish { id, .. } = edit {
-            self.check_owner(id, caller).await?;
-        }
-        let text: &str = match &edit {
-            Edit::Open { reason, .. } | Edit::Revise { reason, .. } => reason,
-            Edit::Reject { text, .. } | Edit::Comment { text, .. } => text,
-            _ => "",
-        };
-        if text.len() > TEXT_MAX {
-            return Err(Error::Invalid(format!("too long text, over {TEXT_MAX}")));
-        }
-        if let Edit::SetRules(wanted)
-        | Edit::Open {
-            rules: Some(wanted), ..
-        } = &edit
+    async fn commit(&self, caller: &Caller, edit: ProposalEdit) -> Result<u64> {
+        let reason = match self
+            .log
+            .propose(caller, Command::Proposal(Box::new(edit)))
+            .await?
         {
-            check_rules(wanted)?;
-        }
-        let command = Command::Proposal(Box::new(ProposalEdit { edit, steps }));
-        match self.log.propose(caller, command).await? {
-            Outcome::ProposalDone(id) => Ok(id),
-            Outcome::ProposalRefused(ProposalRefusal::Missing) => {
-                Err(Error::NotFound(ProposalRefusal::Missing.to_string()))
-            }
-            Outcome::ProposalRefused(refusal) => Err(Error::Conflict(refusal.to_string())),
-            Outcome::BatchRefused { reason, .. } => {
-                Err(Error::Conflict(format!("{reason}; nothing was published")))
-            }
-            other => Err(unexpected(other)),
-        }
+            Outcome::ProposalDone(id) => return Ok(id),
+            Outcome::ProposalRefused(refusal) => return Err(refused(refusal)),
+            Outcome::BatchRefused { reason, .. } => reason,
+            Outcome::ResourceRefused => StepRefusal::Unexpected,
+            other => return Err(unexpected(other)),
+        };
+        Err(Error::Conflict(format!("{reason}; nothing was published")))
+    }
+
+    async fn known(&self, id: u64) -> Result<Proposal> {
+        let found = self.read(move |state| state.proposal(id)).await?;
+        found.ok_or_else(|| refused(ProposalRefusal::Missing))
+    }
+
+    /// Reads the tables on a thread that may block.
+    async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Reader) -> std::result::Result<T, ReadError> + Send + 'static,
+    ) -> Result<T> {
+        let state = Arc::clone(&self.state);
+        let found = tokio::task::spawn_blocking(move || read(&state)).await;
+        found
+            .map_err(|error| Error::Internal(error.to_string()))?
+            .map_err(unreadable)
     }
 }
 
+/// Checks the permission for everything that a proposal changes.
+fn permit(access: &Access, caller: &Caller, proposal: &Proposal, action: Action) -> Result<()> {
+    match &proposal.rules {
+        Some(_) => access.allow(caller, &Needs::Administrator),
+        None => permit_all(access, caller, &proposal.configs, action),
+    }
+}
+
+fn permit_all(access: &Access, caller: &Caller, all: &[Proposed], action: Action) -> Result<()> {
+    all.iter().try_for_each(|one| {
+        one.as_permission(|target| access.allow(caller, &Needs::Resource(*target, action)))
+    })
+}
+
 /// Number of the proposal that the target of an audit row names after the first config.
-pub(super) fn proposal_in(target: &str) -> Option<u64> {
+fn proposal_in(target: &str) -> Option<u64> {
     let (_, behind) = target.rsplit_once(" proposal ")?;
     behind.split(' ').next()?.parse().ok()
 }
 
-fn lossy_text(content: &[u8]) -> String {
-    String::from_utf8_lossy(content).into_owned()
+fn refused(refusal: ProposalRefusal) -> Error {
+    match refusal {
+        ProposalRefusal::Missing => Error::NotFound(refusal.to_string()),
+        refusal => Error::Conflict(refusal.to_string()),
+    }
 }
 
-fn check_rules(wanted: &ProposedRules) -> Result<()> {
-    if wanted.rules.len() > RULES_MAX {
-        return Err(Error::Invalid(format!("at most {RULES_MAX} rules at once")));
+fn check_form(
+    ProposalEdit {
+        edit,
+        steps,
+        resource,
+    }: &ProposalEdit,
+) -> Result<()> {
+    let (text, takes_texts) = match edit {
+        Edit::Open { reason, rules, .. } => (reason.len(), rules.is_none()),
+        Edit::Revise { reason, .. } => (reason.len(), true),
+        Edit::Reject { text, .. } | Edit::Comment { text, .. } => (text.len(), false),
+        _ => (0, false),
+    };
+    if usize::from(!steps.is_empty()) + usize::from(resource.is_some()) != usize::from(takes_texts) {
+        return Err(Error::Invalid(
+            "a proposal has changes of configs, or rules for approvals".to_owned(),
+        ));
     }
-    // Otherwise nobody could ever change the configs, or the rule.
-    if wanted.rules.iter().any(|rule| rule.approvals > APPROVALS_MAX) {
-        return Err(Error::Invalid(format!(
-            "at most {APPROVALS_MAX} others can be asked to approve"
+    if steps.len() > BATCH_STEPS_MAX {
+        return Err(Error::TooLarge(format!(
+            "at most {BATCH_STEPS_MAX} configs can be changed together, not {}",
+            steps.len()
         )));
     }
-    let mut patterns = wanted
-        .rules
-        .iter()
-        .flat_map(|rule| [&rule.group_name, &rule.data_id]);
-    if patterns.any(|pattern| pattern.len() > PATTERN_MAX) {
-        return Err(Error::Invalid(format!("too long text, over {PATTERN_MAX}")));
+    if text > TEXT_MAX {
+        return Err(Error::Invalid(format!("too long text, over {TEXT_MAX}")));
     }
     Ok(())
 }

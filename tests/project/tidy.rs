@@ -203,7 +203,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("cluster", &["tls", "clock", "shutdown", "settings"]),
     ("syntax", &["config", "model"]),
     ("ai", &["model"]),
-    ("proposal", &["config", "access", "model"]),
+    ("proposal", &["ai", "config", "access", "syntax", "model"]),
     ("archive", &["model"]),
     ("config", &["access", "model"]),
     ("follow", &["naming", "model"]),
@@ -253,7 +253,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
     ("service::webhooks", &["access", "backup"]),
-    ("service::proposals", &["access"]),
+    ("service::proposals", &["access", "syntax"]),
     (
         "service::imports",
         &["access", "ai", "config", "follow", "namespace", "naming"],

@@ -31,6 +31,7 @@ mod metrics;
 mod naming_persistent;
 mod peer_tls;
 mod previews;
+mod proposals;
 mod refused_clients;
 mod scaling;
 mod syntax;

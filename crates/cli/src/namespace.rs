@@ -3,9 +3,10 @@
 use http::Method;
 use serde_json::{Value, json};
 
-use crate::arguments::naming::NamespaceCommand;
+use crate::arguments::naming::{MoreOfRules, NamespaceCommand};
 use crate::output::field;
 use crate::{CommandResult, Context, Failure, Output};
+use domain::proposal::AI_GROUPS;
 use engine::settings::Settings;
 
 pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> CommandResult {
@@ -40,11 +41,12 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
             count,
             of_group,
             of_name,
+            more,
             server,
         } => {
             let context = Context::open(server, settings)?;
             match count {
-                Some(count) => set_approvals(context, id, *count, of_group, of_name).await,
+                Some(count) => set_approvals(context, id, *count, (of_group, of_name), more).await,
                 None => approvals(context, id).await,
             }
         }
@@ -94,43 +96,105 @@ async fn approvals(mut context: Context, id: &str) -> CommandResult {
         "" => "*".to_owned(),
         pattern => pattern.to_owned(),
     };
-    let rules = found["rules"].as_array().into_iter().flatten();
+    let rules = found["rules"].as_array().into_iter().flatten().enumerate();
     let rows: Vec<_> = rules
-        .map(|rule| {
+        .map(|(at, rule)| {
             [
                 text(rule, "groupName"),
                 text(rule, "dataId"),
                 rule["approvals"].to_string(),
+                texts(&found["approvers"][at]).join(", "),
             ]
         })
         .collect();
-    Ok(Output::table(
-        context.json,
-        &found,
-        ["GROUP", "DATA ID", "APPROVALS"],
-        &rows,
-    ))
+    let head = ["GROUP", "DATA ID", "APPROVALS", "WHO COULD APPROVE"];
+    Ok(Output::table(context.json, &found, head, &rows))
+}
+
+fn texts(list: &Value) -> Vec<&str> {
+    list.as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_str)
+        .collect()
 }
 
 /// Sets the rule for a pattern. The others stay.
-async fn set_approvals(mut context: Context, id: &str, count: u32, group: &str, name: &str) -> CommandResult {
+async fn set_approvals(
+    mut context: Context,
+    id: &str,
+    count: u32,
+    (group, name): (&str, &str),
+    more: &MoreOfRules,
+) -> CommandResult {
     let params = [("namespaceId", id)];
     let found = context.client.own(Method::GET, APPROVALS, &params).await?;
     let mut rules = found["rules"].as_array().cloned().unwrap_or_default();
-    rules.retain(|rule| (&rule["groupName"], &rule["dataId"]) != (&json!(group), &json!(name)));
-    if count > 0 {
-        rules.push(json!({"groupName": group, "dataId": name, "approvals": count}));
+    for group in AI_GROUPS.iter().copied().filter(|_| more.with_ai).chain([group]) {
+        rules.retain(|rule| (&rule["groupName"], &rule["dataId"]) != (&json!(group), &json!(name)));
+        if count > 0 {
+            rules.push(json!({"groupName": group, "dataId": name, "approvals": count}));
+        }
     }
-    context.confirm_write(&format!("have {count} others approve changes in {id}"))?;
-    let rules = Value::from(rules).to_string();
-    let params = [("namespaceId", id), ("rules", &rules)];
+    let listed = Value::from(rules.clone()).to_string();
+    let mut params = vec![("namespaceId", id), ("rules", &listed)];
+    let meant = context.client.own(Method::GET, APPROVALS, &params).await?;
+    let outlook = match count {
+        0 => String::new(),
+        _ => outlook(&meant, rules.len() - 1, &format!("{id} {count}")),
+    };
+    context.confirm_write(&format!("have {count} others approve changes in {id}{outlook}"))?;
+    if let Some(reason) = &more.propose {
+        let body = json!({"reason": reason, "rules": {"namespaceId": id, "rules": rules}});
+        let made = context
+            .client
+            .own_json("/v3/console/rnacos/proposals", &[], body.to_string())
+            .await?;
+        let done = format!(
+            "proposed the rules of {id} with number {}{}",
+            made["id"],
+            warnings(&made)
+        );
+        return Ok(Output::done(context.json, done));
+    }
+    params.extend(
+        more.emergency
+            .as_deref()
+            .map(|reason| ("emergencyReason", reason)),
+    );
     context.client.own(Method::PUT, APPROVALS, &params).await?;
     let done = match count {
         0 => format!("changes in {id} need no approval"),
         1 => format!("one other must approve changes in {id}"),
         _ => format!("{count} others must approve changes in {id}"),
     };
-    Ok(Output::done(context.json, done))
+    Ok(Output::done(context.json, done + &outlook))
+}
+
+/// Who could approve the rule at this position, what no rule covers, and the warnings. Servers of version 0.3 tell none of it.
+fn outlook(meant: &Value, at: usize, arguments: &str) -> String {
+    let mut text = String::new();
+    let (approvers, left_open) = (texts(&meant["approvers"][at]), texts(&meant["leftOpen"]));
+    if !approvers.is_empty() {
+        text.push_str(&format!("\nthese users could approve: {}", approvers.join(", ")));
+    }
+    if !left_open.is_empty() {
+        text.push_str(&format!(
+            "\nno rule covers these groups: {}",
+            left_open.join(", ")
+        ));
+    }
+    if left_open.iter().any(|group| AI_GROUPS.contains(group)) {
+        text.push_str(&format!(
+            "\nto cover MCP servers, agents, prompts and skills: rnacos namespace approvals {arguments} --with-ai"
+        ));
+    }
+    text + &warnings(meant)
+}
+
+fn warnings(answer: &Value) -> String {
+    let lines = texts(&answer["warnings"]).into_iter();
+    lines.map(|warning| format!("\nwarning: {warning}")).collect()
 }
 
 /// Route for the syntax check of a namespace.

@@ -48,6 +48,8 @@ pub enum Verdict {
     Proven(Box<str>),
     /// They belong to no account.
     Refused,
+    /// The directory has just said that the account that had this name is gone or disabled.
+    Gone,
     /// The directory does not answer, and has never proven them.
     Silent,
 }
@@ -67,7 +69,7 @@ impl LdapLogins {
     }
 
     /// Finds out whose name and password they are. If the directory proves them now, `enter` gets the login and stores
-    /// what has changed. What it refuses is not remembered.
+    /// what has changed. What it refuses is not remembered. `id` is that of the account that had this name at an earlier login.
     ///
     /// # Errors
     /// That of `enter`.
@@ -78,6 +80,7 @@ impl LdapLogins {
         &self,
         user: &str,
         password: &str,
+        id: Option<&str>,
         enter: impl AsyncFnOnce(CompanyLogin) -> Result<(), E>,
     ) -> Result<Verdict, E> {
         // IMPORTANT: many directories take a login without a password as an anonymous one, and accept it for any name.
@@ -99,7 +102,7 @@ impl LdapLogins {
         if self.is_backing_off() {
             return Ok(self.without_answer(user, password));
         }
-        match self.directory.ask(user, password, deadline).await {
+        match self.directory.ask(user, password, id, deadline).await {
             Ok(DirectoryAnswer::Proven(login)) => {
                 self.has_answered();
                 let id: Box<str> = login.company.account.id.as_ref().into();
@@ -107,10 +110,11 @@ impl LdapLogins {
                 self.cache().insert_right(user, password, &id, clock::now());
                 Ok(Verdict::Proven(id))
             }
-            Ok(DirectoryAnswer::Refused) => {
+            Ok(refusal @ (DirectoryAnswer::Refused | DirectoryAnswer::Gone)) => {
                 self.has_answered();
                 self.cache().insert_wrong(user, password, clock::now());
-                Ok(Verdict::Refused)
+                let is_gone = id.is_some() && refusal == DirectoryAnswer::Gone;
+                Ok(if is_gone { Verdict::Gone } else { Verdict::Refused })
             }
             Err(NoAnswer::Busy) => Ok(self.without_answer(user, password)),
             Err(NoAnswer::Silent(why)) => {

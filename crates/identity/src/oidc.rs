@@ -304,6 +304,7 @@ impl OidcLogins {
                 roles: self.roles(&groups_of(groups)),
                 lacks_groups: is_missing,
                 login_ms: clock::wall_ms(),
+                has_left: false,
             },
         })
     }

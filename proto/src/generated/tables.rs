@@ -343,6 +343,9 @@ pub struct CompanyRow {
     /// Time of the newest login that has changed this row, ms since the epoch.
     #[prost(int64, tag = "4")]
     pub login_ms: i64,
+    /// The directory has since said that the account is gone or disabled. Level 4.
+    #[prost(bool, tag = "5")]
+    pub has_left: bool,
 }
 /// A setting of access control. Level 2.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -2,7 +2,7 @@
 //!
 //! A name with a password here is only checked here, so the directory never sees it. For other names the directory is
 //! asked. It says which account they belong to and which roles its groups give, and the user of that account logs in. The
-//! first login of an account makes its user. Later ones write to the log only if they change something, so people can log
+//! first login of an account makes its user. Later ones wait for the log only if they change something, so people can log
 //! in while the cluster has no majority.
 
 use std::collections::VecDeque;
@@ -19,13 +19,16 @@ use super::logins::LoginResult;
 use super::users::password_of;
 use super::{Access, Denied, Identity};
 use domain::access::{Account, CompanyLogin, DirectoryRefusal, Edit, LDAP};
-use domain::state::Outcome;
+use domain::state::{Command, LEVEL_4, Outcome};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::settings;
 
 /// Maximum number of accounts without a user that a node remembers; the oldest is forgotten.
 const STRANGERS_MAX: usize = 1_000;
+
+/// A login that tells nothing new is stored if the one that is stored is older than this, ms.
+const LOGIN_NOTED_EVERY_MS: i64 = 3_600_000;
 
 /// How a node asks the company who somebody is.
 #[derive(Debug, Default)]
@@ -144,13 +147,22 @@ impl Access {
         from: IpAddr,
     ) -> Option<std::result::Result<Arc<str>, Denied>> {
         let is_new = !ldap.knows(user, password);
+        let known = self
+            .directory()
+            .user(&user.to_lowercase())
+            .and_then(|user| user.company.clone());
+        let known = known.filter(|known| &*known.account.source == LDAP && !known.has_left);
+        let id = known.as_ref().map(|known| &*known.account.id);
         // The second time if the user of a remembered account was deleted here.
         for _ in 0..2 {
             let enter = async |login| self.enter(login, from).await.map(drop);
-            match ldap.check(user, password, enter).await {
+            match ldap.check(user, password, id, enter).await {
                 Err(denied) => return Some(Err(denied)),
                 Ok(Verdict::Silent) => return Some(Err(Denied::CompanySilent)),
-                Ok(Verdict::Refused) => {
+                Ok(verdict @ (Verdict::Refused | Verdict::Gone)) => {
+                    if let (Verdict::Gone, Some(known)) = (verdict, &known) {
+                        self.note_answer(&known.account, None);
+                    }
                     if is_new {
                         // As long as for a wrong password here. The time would tell which names have one.
                         self.passwords.verify(None, password).await;
@@ -193,7 +205,10 @@ impl Access {
                 return Err(Denied::Locked);
             }
             let known = user.and_then(|user| user.company.as_ref());
-            if known.is_some_and(|known| known.is_same(&login.company)) {
+            if let Some(known) = known.filter(|known| known.is_same(&login.company)) {
+                if login.company.login_ms.saturating_sub(known.login_ms) > LOGIN_NOTED_EVERY_MS {
+                    self.note_answer(account, Some(login.company.login_ms));
+                }
                 return Ok(Arc::clone(name));
             }
         } else if !directory.has_begun() {
@@ -225,6 +240,22 @@ impl Access {
                 Err(Denied::NotStored)
             }
         }
+    }
+
+    /// Stores the time of a login, or without one that the account is gone, for the later checks of proposals. The login does not
+    /// wait for it.
+    fn note_answer(&self, account: &Account, login_ms: Option<i64>) {
+        if self.state.feature_level() < LEVEL_4 {
+            return;
+        }
+        let (log, account) = (self.log.clone(), account.clone());
+        let command = Command::Access(Box::new(Edit::CompanyAnswer { account, login_ms }));
+        self.stopping.spawn_while_running(async move {
+            let deadline = clock::now() + log.write_timeout();
+            if let Err(error) = log.consensus().propose(command, deadline).await {
+                tracing::warn!(%error, "what the company has said of an account is stored at its next login");
+            }
+        });
     }
 
     fn refuse_name(&self, login: &CompanyLogin) -> Denied {

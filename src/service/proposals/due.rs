@@ -1,7 +1,6 @@
-//! Publishes proposals at their given time.
+//! What the leader does to proposals by itself: it publishes them at their given time, and clears away old ones.
 //!
-//! Every node waits for the earliest given time, and the leader publishes. Without a given time nothing runs. If two nodes
-//! believe that they lead, the state publishes once.
+//! Every node waits for the earliest given time. If two nodes believe that they lead, the state publishes once.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +12,8 @@ use super::Proposals;
 use crate::service::caller::Caller;
 use crate::service::failure_log::FailureLog;
 use domain::proposal::{Edit, Proposal};
-use domain::state::Event;
+use domain::state::{Event, LEVEL_4};
+use domain::syntax::without_quotes;
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -23,6 +23,8 @@ const CHECK_EVERY: Duration = Duration::from_secs(10);
 const AGAIN_AFTER: Duration = Duration::from_millis(500);
 /// A time that was missed by more than this is not made up for.
 const LATE_MAX_MS: i64 = 3_600_000;
+/// Interval of the checks for old proposals, ms.
+const CLEAR_EVERY_MS: u64 = 600_000;
 
 /// Wakes [`publish_due`] when a given time may have changed.
 #[derive(Debug, Default)]
@@ -47,11 +49,26 @@ pub async fn publish_due(proposals: Arc<Proposals>) {
     let publishing = FailureLog::new("publishing a proposal at its time");
     while proposals.leads_at_due_time().await {
         let state = Arc::clone(&proposals.state);
-        if let Some(all) = reading.check_blocking(move || state.proposals()).await {
+        if let Some(all) = reading.check_blocking(move || state.timed_proposals()).await {
             publishing.check(proposals.publish_all_due(all).await);
         }
         if remaining(proposals.state.next_due_ms(), clock::wall_ms()) == Some(Duration::ZERO) {
             sleep(AGAIN_AFTER).await;
+        }
+    }
+}
+
+/// Closes proposals that have stayed outdated, and removes the texts of those that ended long ago. Ends with its task.
+pub async fn clear_old(proposals: Arc<Proposals>) {
+    let (clearing, mut last_ms) = (FailureLog::new("clearing away old proposals"), 0);
+    loop {
+        sleep(CHECK_EVERY).await;
+        let now_ms = clock::wall_ms();
+        let may_clear =
+            proposals.log.consensus().status().leads() && proposals.state.feature_level() >= LEVEL_4;
+        if may_clear && now_ms.abs_diff(last_ms) >= CLEAR_EVERY_MS {
+            last_ms = now_ms;
+            clearing.check(proposals.clear_old_at(now_ms).await);
         }
     }
 }
@@ -85,14 +102,20 @@ impl Proposals {
         }
     }
 
-    /// The error is that of the last proposal that must be tried again.
-    async fn publish_all_due(&self, all: Vec<Proposal>) -> Result<()> {
-        let (now_ms, mut result) = (clock::wall_ms(), Ok(()));
-        for proposal in all {
-            let due_ms = proposal.schedule.as_ref().map(|schedule| schedule.time.at_ms);
-            if let Some(due_ms) = due_ms.filter(|due_ms| *due_ms <= now_ms) {
-                result = self.publish_now(&proposal, now_ms - due_ms).await.and(result);
+    /// The error is that of the last proposal that must be tried again. Later times for its configs wait for it.
+    async fn publish_all_due(&self, timed: Vec<Proposal>) -> Result<()> {
+        let (now_ms, mut result, mut waiting) = (clock::wall_ms(), Ok(()), Vec::new());
+        for proposal in timed {
+            let Some(due_ms) = proposal.due_ms().filter(|due_ms| *due_ms <= now_ms) else {
+                break;
+            };
+            if !proposal.changes_any_of(&waiting) {
+                match self.publish_now(&proposal, now_ms - due_ms).await {
+                    Ok(()) => continue,
+                    Err(error) => result = Err(error),
+                }
             }
+            waiting.extend(proposal.configs);
         }
         result
     }
@@ -100,7 +123,7 @@ impl Proposals {
     /// Publishes a proposal, or stores in it why that is refused. After an error its time is still set.
     async fn publish_now(&self, proposal: &Proposal, late_ms: i64) -> Result<()> {
         let (id, revision) = (proposal.id, proposal.revision);
-        let Err(error) = self.try_to_publish(id, revision, late_ms).await else {
+        let Err(error) = self.try_to_publish(proposal, late_ms).await else {
             tracing::info!(proposal = id, "published at its time");
             return Ok(());
         };
@@ -108,30 +131,53 @@ impl Proposals {
         if error.retryable() || matches!(error, Error::Indeterminate(_)) {
             return Err(error);
         }
-        let why = error.to_string();
-        match self
-            .edit(&Caller::default(), Edit::Fail { id, revision, why }, Vec::new())
-            .await
+        // The reason reaches the audit log and webhooks, which get no contents.
+        let why = without_quotes(&error.to_string()).to_owned();
+        if self
+            .unless_changed(Edit::Fail {
+                id,
+                revision,
+                why: why.clone(),
+            })
+            .await?
         {
-            Ok(_) => tracing::warn!(proposal = id, %error, "a proposal was not published at its time"),
-            // Somebody has changed or ended the proposal meanwhile, so the error is not about its present state.
-            Err(Error::Conflict(_) | Error::NotFound(_)) => {}
-            Err(error) => return Err(error),
+            tracing::warn!(
+                proposal = id,
+                error = why,
+                "a proposal was not published at its time"
+            );
         }
         Ok(())
     }
 
-    async fn try_to_publish(&self, id: u64, revision: u64, late_ms: i64) -> Result<u64> {
+    async fn try_to_publish(&self, proposal: &Proposal, late_ms: i64) -> Result<u64> {
         if late_ms > LATE_MAX_MS {
             let why = "the time was missed by more than an hour: publish it now, or set another time";
             return Err(Error::Invalid(why.to_owned()));
         }
+        let server = Caller::default();
         let publish = Edit::Publish {
-            id,
-            revision,
+            id: proposal.id,
+            revision: proposal.revision,
             is_due: true,
+            only_removes: self.check_publish(&server, proposal).await?,
         };
-        self.edit(&Caller::default(), publish, Vec::new()).await
+        self.commit(&server, publish.into()).await
+    }
+
+    async fn clear_old_at(&self, now_ms: i64) -> Result<()> {
+        for edit in self.read(move |state| state.old_proposals(now_ms)).await? {
+            self.unless_changed(edit).await?;
+        }
+        Ok(())
+    }
+
+    /// Makes a change as the server. False: somebody has changed or ended the proposal meanwhile.
+    async fn unless_changed(&self, edit: Edit) -> Result<bool> {
+        match self.commit(&Caller::default(), edit.into()).await {
+            Err(Error::Conflict(_) | Error::NotFound(_)) => Ok(false),
+            done => done.map(|_| true),
+        }
     }
 }
 

@@ -163,12 +163,14 @@ pub(crate) enum NamespaceCommand {
         id: String,
         /// How many others must approve.
         count: Option<u32>,
-        /// Only configs of this group; `*` matches any text.
+        /// Only configs of this group; `*` matches any text. `prompt` and `skill` stand for prompts and skills.
         #[arg(long, value_name = "GROUP", default_value = "", hide_default_value = true)]
         of_group: String,
         /// Only configs with this data ID; `*` matches any text.
         #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true)]
         of_name: String,
+        #[command(flatten)]
+        more: MoreOfRules,
         #[command(flatten)]
         server: Server,
     },
@@ -179,4 +181,18 @@ pub(crate) enum NamespaceCommand {
         #[command(flatten)]
         server: Server,
     },
+}
+
+/// What else a rule covers, and how it is set.
+#[derive(Clone, Debug, PartialEq, Eq, Args)]
+pub(crate) struct MoreOfRules {
+    /// Also set the rule for MCP servers, agents, prompts and skills.
+    #[arg(long, requires = "count", conflicts_with_all = ["of_group", "of_name"])]
+    pub(crate) with_ai: bool,
+    /// Propose the rule with this reason. Other administrators must approve a lower rule.
+    #[arg(long, value_name = "REASON", requires = "count")]
+    pub(crate) propose: Option<String>,
+    /// Lower the rule without approvals. Needs the role `ROLE_EMERGENCY`.
+    #[arg(long, value_name = "REASON", requires = "count", conflicts_with = "propose")]
+    pub(crate) emergency: Option<String>,
 }

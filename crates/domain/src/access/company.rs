@@ -38,8 +38,10 @@ pub struct CompanyUser {
     pub roles: Arc<[Arc<str>]>,
     /// The provider has not told the groups, so there are no roles.
     pub lacks_groups: bool,
-    /// Time of the newest login that has changed any of this, ms since the epoch; 0 before the first.
+    /// Time of the newest login that was stored, ms since the epoch; 0 before the first.
     pub login_ms: i64,
+    /// The directory has since said that the account is gone or disabled. From feature level 4 on.
+    pub has_left: bool,
 }
 
 /// A login with an account of the company.
@@ -55,6 +57,7 @@ impl CompanyUser {
     /// True if a login has told the same, and need not be stored.
     pub fn is_same(&self, other: &CompanyUser) -> bool {
         (&self.account, &self.roles, self.lacks_groups) == (&other.account, &other.roles, other.lacks_groups)
+            && self.has_left == other.has_left
     }
 }
 
@@ -121,6 +124,26 @@ impl Directory {
         Ok(vec![DirectoryChange::User(Arc::clone(name), Some(after))])
     }
 
+    /// Notes a login that has told nothing new, or without `login_ms` that the account is gone or disabled.
+    pub(super) fn company_answer(
+        &self,
+        account: &Account,
+        login_ms: Option<i64>,
+    ) -> Result<Vec<DirectoryChange>, DirectoryRefusal> {
+        let name = self.user_of_account(&account.source, &account.id);
+        let (name, before) = name
+            .and_then(|name| self.user_with_name(name))
+            .ok_or(DirectoryRefusal::NoUser)?;
+        let mut after = User::clone(before);
+        if let Some(company) = after.company.as_mut().map(Arc::make_mut) {
+            match login_ms {
+                Some(login_ms) => company.login_ms = company.login_ms.max(login_ms),
+                None => company.has_left = true,
+            }
+        }
+        Ok(vec![DirectoryChange::User(Arc::clone(name), Some(after))])
+    }
+
     /// Lets a user log in with an account of the company from now on, and no longer with a password.
     pub(super) fn link(
         &self,
@@ -138,6 +161,7 @@ impl Directory {
             roles: Arc::default(),
             lacks_groups: false,
             login_ms: 0,
+            has_left: false,
         };
         let after = User {
             password: PasswordHash::none(),

@@ -47,6 +47,11 @@ impl User {
             locked: false,
         }
     }
+
+    /// Whether the user is not locked, and the company has not said that the account is gone or disabled.
+    pub fn is_active(&self) -> bool {
+        !self.locked && self.company.as_ref().is_none_or(|company| !company.has_left)
+    }
 }
 
 /// A requested change.
@@ -138,6 +143,13 @@ pub enum Edit {
         user: Box<str>,
         /// The account.
         account: Account,
+    },
+    /// Notes what the company has said of an account whose roles stay as they are. Needs feature level 4.
+    CompanyAnswer {
+        /// The account.
+        account: Account,
+        /// Time of a login, ms since the epoch; `None`: the account is gone or disabled.
+        login_ms: Option<i64>,
     },
     /// Locks or unlocks a user.
     LockUser {
@@ -312,6 +324,7 @@ impl Directory {
                 self.secrets.without_ended(*now_s),
             ))]),
             Edit::CompanyLogin(login) => self.company_login(login, index),
+            Edit::CompanyAnswer { account, login_ms } => self.company_answer(account, *login_ms),
             Edit::Link { user, account } => self.link(user, account, index),
             Edit::LockUser { user, locked } => self.lock_user(user, *locked, index),
         }
@@ -488,6 +501,18 @@ impl Directory {
     /// The user with this name.
     pub fn user(&self, name: &str) -> Option<&Arc<User>> {
         self.users.get(name)
+    }
+
+    /// A number that tells a user or an API token from a deleted one of the same name; 0 if the name has no account.
+    pub fn account_id(&self, name: &str) -> u64 {
+        let of_token = || {
+            self.token_named(name)
+                .map(|token| token.created_ms.unsigned_abs())
+        };
+        self.user(name)
+            .map(|user| user.created)
+            .or_else(of_token)
+            .unwrap_or_default()
     }
 
     /// A user with the name as it is stored.

@@ -7,61 +7,32 @@
 //! A [`Rule`] names configs that only change through approved proposals. It holds for everybody, and whatever the way.
 
 mod approval;
+mod attributes;
+mod ledger;
+mod proposed;
+pub mod review;
 mod rules;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::access::Resource;
-use crate::model::{ConfigKey, NamespaceId};
-pub use approval::Approvals;
-pub use rules::{EMERGENCY, RULES_MAX, Rule, Rules};
+pub use approval::{Approvals, COMPANY_ROLES_MS, People};
+pub use attributes::{AttributeChange, ProposedAttributes};
+pub use ledger::{ENDED_MAX, KEPT_BYTES_MAX, KEPT_BYTES_OF_AUTHOR_MAX, Ledger, OPEN_MAX, OPEN_OF_AUTHOR_MAX};
+pub use proposed::{Live, Proposed};
+pub use rules::{AI_GROUPS, EMERGENCY, Outlook, RULES_MAX, Rule, Rules};
 
-/// Maximum number of proposals that are not published, rejected or withdrawn.
-pub const OPEN_MAX: usize = 1_000;
-/// Number of ended proposals that are kept. Their texts are dropped: the history has them.
-pub const ENDED_MAX: usize = 1_000;
 /// Maximum number of comments on a proposal.
 pub const COMMENTS_MAX: usize = 100;
 
-/// A config in a proposal.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct Proposed {
-    /// Namespace of the config; `public` for the default one.
-    pub namespace_id: String,
-    /// Group of the config.
-    pub group_name: String,
-    /// Data id of the config.
-    pub data_id: String,
-    /// Name of the variant; empty for the version that all others get.
-    pub gray_name: String,
-    /// MD5 of the text that it was made from; empty if there was none.
-    pub old_md5: String,
-    /// MD5 of the proposed text; empty for a removal.
-    pub new_md5: String,
-}
+/// Time after which an outdated proposal is closed, and an ended one gives up its texts, ms. The history keeps versions as long.
+pub const KEPT_MS: i64 = 30 * 86_400_000;
 
-impl Proposed {
-    /// The config.
-    pub fn key(&self) -> ConfigKey {
-        ConfigKey::new(
-            &NamespaceId::new(&self.namespace_id),
-            &self.group_name,
-            &self.data_id,
-        )
-    }
-}
-
-/// What `state` keeps of a proposal in memory.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Known {
-    /// It is open. With a time, it is published by itself then, ms since 1970.
-    Open(Option<i64>),
-    /// It has ended.
-    Ended,
+/// Fields of feature level 4 are left out while they are not set, so that rows of level 3 keep their bytes.
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 /// What has become of a proposal.
@@ -75,7 +46,7 @@ pub enum Phase {
     Published,
     /// Somebody who may publish it has decided against it.
     Rejected,
-    /// The author has withdrawn the proposal.
+    /// The author has withdrawn it, or the server has closed it because it stayed outdated.
     Withdrawn,
 }
 
@@ -110,6 +81,9 @@ pub struct Schedule {
     pub time: Time,
     /// Who has set it. This user must be allowed to publish then.
     pub user: String,
+    /// Id of that account. From feature level 4 on.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub account: Option<u64>,
 }
 
 /// A proposal without its texts.
@@ -126,7 +100,7 @@ pub struct Proposal {
     pub reason: String,
     /// When it was opened, ms since 1970.
     pub opened_ms: i64,
-    /// The configs that it changes.
+    /// The configs that it changes, or one prompt or skill.
     pub configs: Vec<Proposed>,
     /// The rules that it sets, if it changes no configs.
     pub rules: Option<ProposedRules>,
@@ -146,8 +120,17 @@ pub struct Proposal {
     pub ended_by: String,
     /// When, ms since 1970.
     pub ended_ms: i64,
-    /// Why it was not published at its time.
+    /// Why it was not published at its time, or why the server has closed it.
     pub error: String,
+    /// Ids of the accounts of its editors. From feature level 4 on, as are the following fields.
+    #[serde(skip_serializing_if = "is_default")]
+    pub accounts: BTreeMap<String, u64>,
+    /// When this revision was made, ms since 1970.
+    #[serde(skip_serializing_if = "is_default")]
+    pub revised_ms: i64,
+    /// Size of the texts that it keeps after its end, in bytes; 0 if it keeps none.
+    #[serde(skip_serializing_if = "is_default")]
+    pub kept_bytes: u64,
 }
 
 /// Rules that a proposal would set. One that lowers rules needs the approvals that they ask for.
@@ -227,6 +210,9 @@ pub enum Edit {
         revision: u64,
         /// Whether the server does it because the time has come. Then whoever has set the time must be allowed to.
         is_due: bool,
+        /// Whether it only removes, so that a nearly full disk accepts it. This is not written to the log.
+        #[serde(skip)]
+        only_removes: bool,
     },
     /// Notes why it was not published at its time, which it loses.
     Fail {
@@ -237,6 +223,18 @@ pub enum Edit {
         /// The reason.
         why: String,
     },
+    /// Ends a proposal that has stayed outdated. Needs feature level 4.
+    Close {
+        /// The proposal.
+        id: u64,
+        /// The revision of the proposal that this is meant for.
+        revision: u64,
+    },
+    /// Removes the texts of a proposal that has ended. Needs feature level 4.
+    DropTexts {
+        /// The proposal.
+        id: u64,
+    },
     /// Sets the rules of a namespace, unless that needs approvals.
     SetRules(ProposedRules),
 }
@@ -246,10 +244,14 @@ impl Edit {
     pub fn of(&self) -> (Option<u64>, Option<u64>) {
         match *self {
             Edit::Open { .. } | Edit::SetRules(_) => (None, None),
-            Edit::Reject { id, .. } | Edit::Withdraw { id } | Edit::Comment { id, .. } => (Some(id), None),
+            Edit::Reject { id, .. }
+            | Edit::Withdraw { id }
+            | Edit::Comment { id, .. }
+            | Edit::DropTexts { id } => (Some(id), None),
             Edit::Revise { id, revision, .. }
             | Edit::Schedule { id, revision, .. }
             | Edit::Approve { id, revision }
+            | Edit::Close { id, revision }
             | Edit::Publish { id, revision, .. }
             | Edit::Fail { id, revision, .. } => (Some(id), Some(revision)),
         }
@@ -261,6 +263,8 @@ impl Edit {
 pub struct Actor<'a> {
     /// Name of the user; empty without a login.
     pub name: &'a str,
+    /// Id of the account; `None` below feature level 4.
+    pub account: Option<u64>,
     /// Address of the client; empty for the server itself.
     pub address: &'a str,
     /// Whether it is a user who has logged in, and no token, program or server.
@@ -304,6 +308,16 @@ pub enum ProposalRefusal {
     /// A limit is reached.
     #[error("there are too many")]
     TooMany,
+    /// The author has [`OPEN_OF_AUTHOR_MAX`] open proposals.
+    #[error(
+        "you have {OPEN_OF_AUTHOR_MAX} open proposals: publish or withdraw some; `rnacos config proposals` lists them"
+    )]
+    TooManyOwn,
+    /// There are [`OPEN_MAX`] open proposals.
+    #[error(
+        "there are {OPEN_MAX} open proposals: publish, reject or withdraw some; `rnacos config proposals` lists them"
+    )]
+    TooManyOpen,
 }
 
 type Result<T> = std::result::Result<T, ProposalRefusal>;
@@ -312,7 +326,7 @@ impl fmt::Display for Proposal {
     /// The first config as in the rows of its own changes, then the number of the proposal.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.configs.first(), &self.rules) {
-            (Some(config), _) => write!(f, "{} proposal {}", Resource::config(&config.key()), self.id)?,
+            (Some(config), _) => config.as_permission(|target| write!(f, "{target} proposal {}", self.id))?,
             (None, Some(rules)) => write!(f, "{} proposal {}", rules.namespace_id, self.id)?,
             (None, None) => write!(f, "proposal {}", self.id)?,
         }
@@ -326,21 +340,35 @@ impl fmt::Display for Proposal {
 impl Proposal {
     /// Opens a proposal by the entry with this log index.
     pub fn open(id: u64, reason: String, configs: Vec<Proposed>, who: Actor<'_>) -> Proposal {
-        Proposal {
+        let mut proposal = Proposal {
             id,
             revision: id,
             author: who.name.to_owned(),
             reason,
             opened_ms: who.now_ms,
             configs,
-            editors: BTreeSet::from([who.name.to_owned()]),
             ..Proposal::default()
-        }
+        };
+        proposal.add_editor(who);
+        proposal
     }
 
-    /// The configs that it changes.
-    pub fn keys(&self) -> impl Iterator<Item = ConfigKey> + '_ {
-        self.configs.iter().map(Proposed::key)
+    /// When it is published by itself, ms since 1970.
+    pub fn due_ms(&self) -> Option<i64> {
+        self.schedule.as_ref().map(|schedule| schedule.time.at_ms)
+    }
+
+    /// Whether it changes a prompt or a skill.
+    pub fn has_resource(&self) -> bool {
+        self.configs.iter().any(|one| one.resource_revision.is_some())
+    }
+
+    /// Notes who has written a part of it.
+    pub fn add_editor(&mut self, who: Actor<'_>) {
+        self.editors.insert(who.name.to_owned());
+        if let Some(account) = who.account {
+            self.accounts.entry(who.name.to_owned()).or_insert(account);
+        }
     }
 
     /// Checks that it can still be changed and, with a revision, that this is its present one.
@@ -357,14 +385,6 @@ impl Proposal {
         }
     }
 
-    /// What is kept in memory.
-    pub fn known(&self) -> Known {
-        match self.phase {
-            Phase::Open => Known::Open(self.schedule.as_ref().map(|schedule| schedule.time.at_ms)),
-            Phase::Published | Phase::Rejected | Phase::Withdrawn => Known::Ended,
-        }
-    }
-
     /// Gives it a new revision, which nobody has approved, and a new time.
     pub fn revise(&mut self, index: u64, time: Option<Time>, who: Actor<'_>) {
         self.revision = index;
@@ -373,7 +393,11 @@ impl Proposal {
         self.schedule = time.map(|time| Schedule {
             time,
             user: who.name.to_owned(),
+            account: who.account,
         });
+        if who.account.is_some() {
+            self.revised_ms = who.now_ms;
+        }
     }
 
     /// Approves the present revision. `may_write`: the actor could publish it.
@@ -421,6 +445,12 @@ impl Proposal {
             at_ms: who.now_ms,
             text,
         });
+    }
+
+    /// Ends it because it has stayed outdated.
+    pub fn close(&mut self, who: Actor<'_>) {
+        self.end(Phase::Withdrawn, who);
+        "it was closed: it is outdated, and nobody has changed it for 30 days".clone_into(&mut self.error);
     }
 
     /// Ends it.

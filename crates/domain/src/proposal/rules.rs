@@ -1,9 +1,12 @@
-//! Which configs only change through approved proposals.
+//! Which configs, prompts and skills only change through approved proposals.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::is_default;
+use crate::access::{self, ADMINISTRATOR, Action, Directory, Resource};
+use crate::ai::resource::{Key, Kind};
 use crate::config::Pattern;
 use crate::model::{ConfigKey, NamespaceId};
 
@@ -13,8 +16,9 @@ pub const RULES_MAX: usize = 100;
 /// Who has this role can change configs without an approval, if the request says why.
 pub const EMERGENCY: &str = "ROLE_EMERGENCY";
 
-/// Groups to which programs write by themselves. A rule holds for one of them only if it names it.
-const OF_PROGRAMS: [&str; 7] = [
+/// Groups to which programs write by themselves, then those that stand for prompts and skills. A rule holds for one of them
+/// only if it names it.
+const NAMED_ONLY: [&str; 9] = [
     "mapping",
     "mcp-server-versions",
     "mcp-server",
@@ -22,7 +26,18 @@ const OF_PROGRAMS: [&str; 7] = [
     "mcp-resources",
     "agent",
     "agent-version",
+    "prompt",
+    "skill",
 ];
+
+/// The groups that rules must name to cover MCP servers, agents, prompts and skills.
+pub const AI_GROUPS: &[&str] = NAMED_ONLY.split_at(1).1;
+
+/// Configs of a group `prompt` or `skill` are configs like any other.
+const OF_PROGRAMS: &[&str] = NAMED_ONLY.split_at(7).0;
+
+/// Maximum number of names in a list of an [`Outlook`].
+const NAMES_MAX: usize = 100;
 
 /// A rule of a namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,9 +49,99 @@ pub struct Rule {
     pub data_id: String,
     /// How many others must approve.
     pub approvals: u32,
+    /// Whether it also covers the prompts or skills that its group names. `state` sets this from feature level 4 on, so an
+    /// older rule covers only the configs of such a group.
+    #[serde(skip_serializing_if = "is_default")]
+    pub covers_resources: bool,
+}
+
+/// What rules mean for the people of a namespace.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Outlook {
+    /// For each rule, the first users who could approve all that it covers.
+    pub approvers: Vec<Vec<String>>,
+    /// The first administrators. They approve lower rules.
+    pub administrators: Vec<String>,
+    /// Groups that no rule covers, because a rule must name them.
+    pub left_open: Vec<&'static str>,
+    /// Rules that too few people could satisfy.
+    pub warnings: Vec<String>,
+}
+
+/// The name that permissions know a prompt or a skill by.
+pub(super) fn ai_permission<'a>(namespace: &'a NamespaceId, name: &'a str) -> Resource<'a> {
+    Resource {
+        group: Some("DEFAULT_GROUP"),
+        name: Some(name),
+        ..Resource::all(access::Kind::Ai, namespace.as_str())
+    }
+}
+
+impl Outlook {
+    /// What these rules of a namespace mean with these users.
+    pub fn of(namespace: &NamespaceId, rules: &[Rule], directory: &Directory) -> Outlook {
+        let users = |may: &dyn Fn(&str) -> bool| -> Vec<String> {
+            let found = directory
+                .users()
+                .filter(|(name, user)| user.is_active() && may(name));
+            found.take(NAMES_MAX).map(|(name, _)| name.to_owned()).collect()
+        };
+        let mut outlook = Outlook {
+            administrators: users(&|name| directory.has_role(name, ADMINISTRATOR)),
+            ..Outlook::default()
+        };
+        for rule in rules {
+            let [group, name] = [&rule.group_name, &rule.data_id]
+                .map(|text| if text.is_empty() { "*" } else { text.as_str() });
+            let target = match rule.covers_resources {
+                true => ai_permission(namespace, name),
+                false => Resource {
+                    group: Some(group),
+                    name: Some(name),
+                    ..Resource::all(access::Kind::Config, namespace.as_str())
+                },
+            };
+            let found = users(&|user| directory.permits(directory.roles_of(user), &target, Action::Write));
+            let (count, needed) = (found.len(), rule.approvals as usize + 1);
+            if rule.approvals > 0 && count < needed {
+                let text = format!(
+                    "too few users could approve changes of {group}/{name}: {count} may write them, and the rule takes \
+                     {needed} with the author. Give more users the permission to write"
+                );
+                outlook.warnings.push(text);
+            }
+            outlook.approvers.push(found);
+        }
+        let strictest = rules.iter().map(|rule| rule.approvals).max().unwrap_or_default();
+        let (count, needed) = (outlook.administrators.len(), strictest as usize + 1);
+        if strictest > 0 && count < needed {
+            let text = format!(
+                "lowering these rules takes {needed} administrators, and the cluster has {count}. Add one first, or lower \
+                 them in an emergency, with the role {EMERGENCY}"
+            );
+            outlook.warnings.push(text);
+        }
+        let is_named = |group: &str| {
+            let covers =
+                |rule: &&Rule| rule.approvals > 0 && rule.covers_resources == Kind::parse(group).is_some();
+            rules.iter().filter(covers).any(|rule| rule.group_name == group)
+        };
+        outlook.left_open = NAMED_ONLY.into_iter().filter(|group| !is_named(group)).collect();
+        outlook
+    }
 }
 
 impl Rule {
+    /// The rule as it is stored, at feature level 4 or below it.
+    #[must_use]
+    pub fn stored(&self, is_level_4: bool) -> Rule {
+        Rule {
+            covers_resources: is_level_4 && Kind::parse(&self.group_name).is_some(),
+            ..self.clone()
+        }
+    }
+
     fn covers(&self, key: &ConfigKey) -> bool {
         let is_named = self.group_name == key.group() || !OF_PROGRAMS.contains(&key.group());
         is_named
@@ -76,6 +181,21 @@ impl Rules {
         }
         let rules = self.of(&NamespaceId::new(key.namespace())).iter();
         let needed = rules.filter(|rule| rule.covers(key)).map(|rule| rule.approvals);
+        needed.max().unwrap_or_default()
+    }
+
+    /// How many others must approve a change of this prompt or skill. Below feature level 4 this is always 0.
+    pub fn needed_for_resource(&self, key: &Key) -> u32 {
+        let covers = |rule: &&Rule| {
+            rule.covers_resources
+                && rule.group_name == key.kind.as_str()
+                && Pattern::blur(&rule.data_id).matches(&key.name)
+        };
+        let needed = self
+            .of(&key.namespace)
+            .iter()
+            .filter(covers)
+            .map(|rule| rule.approvals);
         needed.max().unwrap_or_default()
     }
 

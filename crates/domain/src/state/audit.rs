@@ -310,12 +310,12 @@ fn describe_proposal(edit: &ProposalEdit) -> Option<(Action, String)> {
         // The number is known when it is applied.
         ProposalEdit::Open { .. } => return Some((Action::ProposalOpen, String::new())),
         ProposalEdit::SetRules(wanted) => return Some((Action::ApprovalsSet, wanted.namespace_id.clone())),
-        ProposalEdit::Comment { .. } => return None,
+        ProposalEdit::Comment { .. } | ProposalEdit::DropTexts { .. } => return None,
         ProposalEdit::Revise { id, .. } => (Action::ProposalChange, id),
         ProposalEdit::Schedule { id, .. } => (Action::ProposalSchedule, id),
         ProposalEdit::Approve { id, .. } => (Action::ProposalApprove, id),
         ProposalEdit::Reject { id, .. } => (Action::ProposalReject, id),
-        ProposalEdit::Withdraw { id } => (Action::ProposalWithdraw, id),
+        ProposalEdit::Withdraw { id } | ProposalEdit::Close { id, .. } => (Action::ProposalWithdraw, id),
         ProposalEdit::Publish { id, .. } => (Action::ProposalPublish, id),
         ProposalEdit::Fail { id, .. } => (Action::ProposalFail, id),
     };
@@ -379,6 +379,9 @@ fn describe_edit(edit: &Edit, level: u32) -> Option<(Action, String)> {
         Edit::Link { user, account } => (Action::UserLink, format!("{user} ({})", account.source)),
         Edit::LockUser { user, locked: true } => (Action::UserLock, user.to_string()),
         Edit::LockUser { user, locked: false } => (Action::UserUnlock, user.to_string()),
-        Edit::KeepSecret(_) | Edit::ChangeSecrets(_) | Edit::ForgetSecrets(_) => return None,
+        Edit::KeepSecret(_)
+        | Edit::ChangeSecrets(_)
+        | Edit::ForgetSecrets(_)
+        | Edit::CompanyAnswer { .. } => return None,
     })
 }

@@ -6,6 +6,7 @@ mod earlier;
 mod follow;
 mod lock;
 mod naming;
+mod proposal;
 mod resource;
 
 use bytes::{BufMut, Bytes, BytesMut};
@@ -21,7 +22,10 @@ pub(super) use naming::{
     cluster_from_wire, cluster_to_wire, instance_from_wire, instance_to_wire, metadata_from_wire,
     metadata_to_wire, service_from_wire, service_to_wire,
 };
-pub(super) use resource::{resource_from_wire, resource_to_wire};
+pub use proposal::ProposalEdit;
+pub(super) use resource::{
+    from_wire as put_from_wire, resource_from_wire, resource_to_wire, to_wire as put_to_wire,
+};
 
 use crate::access::Edit;
 use crate::ai::resource::Put;
@@ -30,7 +34,6 @@ use crate::config::{Authorship, ConfigId, Expectation, GrayRule, Publish, Remova
 use crate::kinds::StoredKind;
 use crate::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use crate::namespace::NamespaceData;
-use crate::proposal;
 
 /// Version of the envelope: the first byte of every command.
 pub const ENVELOPE_VERSION: u8 = 1;
@@ -124,15 +127,6 @@ pub enum Command {
     },
 }
 
-/// A change of a proposal with its texts.
-#[derive(Clone, Debug, PartialEq)]
-pub struct ProposalEdit {
-    /// The change.
-    pub edit: proposal::Edit,
-    /// The changes of configs that are proposed; empty if they stay.
-    pub steps: Vec<Step>,
-}
-
 /// What the author of a command is, as far as approvals depend on it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Standing {
@@ -207,6 +201,8 @@ impl Command {
             }),
             low_watermark,
             level: match (author, self) {
+                (_, Command::Proposal(edit)) if edit.is_of_level_4() => LEVEL_4,
+                (_, Command::Access(edit)) if matches!(**edit, Edit::CompanyAnswer { .. }) => LEVEL_4,
                 (
                     _,
                     Command::Naming(NamingCommand::SwitchPut {
@@ -299,7 +295,11 @@ impl Command {
             | Command::Lock(_)
             | Command::Follow(_)
             | Command::Resource(_) => Vec::new(),
-            Command::Proposal(edit) => edit.steps.iter().map(|step| step.key().namespace_id()).collect(),
+            Command::Proposal(edit) => edit
+                .proposed()
+                .iter()
+                .map(crate::proposal::Proposed::namespace)
+                .collect(),
         }
     }
 
@@ -312,6 +312,7 @@ impl Command {
                 | Command::ConfigRemoveBatch { .. }
                 | Command::ConfigBatch(_)
                 | Command::NamespaceDelete(_)
+                | Command::Resource(_)
                 | Command::Proposal(_)
         )
     }
@@ -337,7 +338,7 @@ impl Command {
             Command::ConfigBatch(steps) => steps.iter().all(|step| {
                 matches!(step.change, StepChange::Remove(_)) && removes(K::of_group(step.key().group()))
             }),
-            Command::Proposal(_) => false,
+            Command::Proposal(edit) => edit.frees_space() && removes(K::Proposal),
             Command::OpenSession => true,
             Command::ConfigRemove(Removal { variant: Some(_), .. }) => removes(K::Variant),
             Command::ConfigRemove(removal) => removes(K::of_group(removal.key.group())),
@@ -375,11 +376,7 @@ impl Command {
             Command::ConfigRemove(removal) => Wire::ConfigRemove(removal_to_wire(removal)),
             Command::ConfigBatch(steps) => Wire::ConfigBatch(batch::to_wire(steps)),
             Command::Resource(put) => Wire::ResourcePut(resource::to_wire(put)),
-            Command::Proposal(edit) => Wire::ProposalEdit(wire::ProposalEdit {
-                // Cannot fail for texts and numbers.
-                edit: serde_json::to_string(&edit.edit).unwrap_or_default(),
-                changes: Some(batch::to_wire(&edit.steps)),
-            }),
+            Command::Proposal(edit) => Wire::ProposalEdit(proposal::to_wire(edit)),
             Command::ConfigRemoveBatch { configs, authorship } => {
                 let numbered = |(key, id): &(ConfigKey, ConfigId)| wire::Numbered {
                     key: Some(key_to_wire(key)),
@@ -444,11 +441,7 @@ impl Command {
             Wire::ConfigRemove(remove) => Command::ConfigRemove(removal_from_wire(remove)?),
             Wire::ConfigBatch(batch) => Command::ConfigBatch(batch::from_wire(batch)?),
             Wire::ResourcePut(put) => Command::Resource(Box::new(resource::from_wire(put)?)),
-            Wire::ProposalEdit(edit) => Command::Proposal(Box::new(ProposalEdit {
-                edit: serde_json::from_str(&edit.edit)
-                    .map_err(|_cause| CommandError::Malformed("the change of a proposal is not known"))?,
-                steps: batch::from_wire(edit.changes.unwrap_or_default())?,
-            })),
+            Wire::ProposalEdit(edit) => Command::Proposal(Box::new(proposal::from_wire(edit)?)),
             Wire::ConfigRemoveBatch(batch) => {
                 if batch.configs.len() > REMOVE_BATCH_MAX {
                     return Err(CommandError::Malformed("too many configs in a batch"));

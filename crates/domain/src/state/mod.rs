@@ -44,7 +44,6 @@ mod reader;
 mod rows;
 mod trail;
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -67,7 +66,7 @@ pub use rows::{DISPENSABLE, RowError};
 pub use trail::{MARK_EVERY, Point};
 
 use crate::model::NamespaceId;
-use crate::proposal::{Known, Rules};
+use crate::proposal::{Ledger, Rules};
 use audit::Audit;
 use dedup::Sessions;
 use heads::Orphans;
@@ -117,7 +116,7 @@ pub struct State {
     /// Configs that only change through approved proposals.
     rules: Rules,
     /// All proposals, by number.
-    proposals: BTreeMap<u64, Known>,
+    proposals: Ledger,
     /// Number of locks that are held or waited for.
     locks: usize,
     trim_from: apply::TrimCursor,
@@ -300,7 +299,7 @@ struct Loaded {
     digest: Digest,
     audit: Audit,
     rules: Rules,
-    proposals: BTreeMap<u64, Known>,
+    proposals: Ledger,
     locks: usize,
 }
 
@@ -330,14 +329,13 @@ impl Loaded {
         digest += Digest::of_level(level);
         digest += Loaded::digest_of_naming(tables)?;
         digest += Loaded::digest_of(rows::resource::RESOURCES, tables)?;
-        let (mut rules, mut proposals) = (Rules::default(), BTreeMap::new());
+        let (mut rules, mut proposals) = (Rules::default(), Ledger::default());
         for table in rows::proposal::TABLES {
             for row in tables.scan(table, &[]) {
                 let (key, row) = row?;
                 digest += Digest::of_row(table, &key, &row);
                 if table == rows::proposal::PROPOSALS {
-                    let proposal = rows::proposal::read_proposal(row)?;
-                    proposals.insert(proposal.id, proposal.known());
+                    proposals.note(&rows::proposal::read_proposal(row)?);
                 } else if table == rows::proposal::RULES {
                     let namespace = NamespaceId::new(&String::from_utf8_lossy(&key));
                     rules.set(namespace, rows::proposal::read_rules(&row)?);

@@ -230,7 +230,7 @@ const STEP_REFUSALS: [StepRefusal; 5] = [
     StepRefusal::Gray(GrayError::RuleVersion),
     StepRefusal::Gray(GrayError::RuleKind),
 ];
-const PROPOSAL_REFUSALS: [ProposalRefusal; 10] = [
+const PROPOSAL_REFUSALS: [ProposalRefusal; 12] = [
     ProposalRefusal::Missing,
     ProposalRefusal::Ended,
     ProposalRefusal::Superseded,
@@ -241,6 +241,8 @@ const PROPOSAL_REFUSALS: [ProposalRefusal; 10] = [
     ProposalRefusal::NotAllowed,
     ProposalRefusal::TooMany,
     ProposalRefusal::NoRight,
+    ProposalRefusal::TooManyOwn,
+    ProposalRefusal::TooManyOpen,
 ];
 const REFUSED: [InvalidCommand; 3] = [
     InvalidCommand::Malformed,

@@ -17,7 +17,7 @@ pub use trim::OldestHistory;
 use std::collections::HashMap;
 use std::fmt;
 use std::ops::Range;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
@@ -38,7 +38,7 @@ use crate::follow::Task;
 use crate::kinds::document::Documents;
 use crate::model::{ConfigKey, Md5, NamespaceId, Page, PageRequest};
 use crate::namespace::{Namespaces, Summary};
-use crate::proposal::Rules;
+use crate::proposal::{Ledger, Rules};
 
 /// The applied state, shared by any number of readers.
 ///
@@ -55,8 +55,8 @@ pub struct Reader {
     reloading: AtomicBool,
     /// Which configs only change through approved proposals.
     rules: ArcSwap<Rules>,
-    /// Time of the next proposal that is published by itself, ms since 1970; `i64::MAX` if there is none.
-    due_ms: AtomicI64,
+    /// Authors and times of all proposals.
+    ledger: ArcSwap<Ledger>,
     /// Locked for a few microseconds at a time.
     trail: Mutex<Trail>,
 }
@@ -105,7 +105,7 @@ impl Reader {
             level: AtomicU32::new(level),
             reloading: AtomicBool::new(false),
             rules: ArcSwap::default(),
-            due_ms: AtomicI64::new(i64::MAX),
+            ledger: ArcSwap::default(),
             trail: Mutex::new(trail),
         }
     }

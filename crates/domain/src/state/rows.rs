@@ -31,7 +31,7 @@
 //! | 40 prompts and skills | kind, 0, namespace, 0, name | a prompt or a skill with its versions |
 //! | 41 their contents | as above, 0, version | the content of a version |
 //! | 48 proposals | number | a proposal without its texts |
-//! | 49 proposed texts | number | the changes in an open proposal |
+//! | 49 proposed texts | number | the changes in a proposal |
 //! | 50 approval rules | namespace | which configs only change through approved proposals |
 //! | 51 logins | user | log index of the newest password or company account |
 //!

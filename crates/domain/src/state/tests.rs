@@ -15,6 +15,7 @@ mod limits;
 mod model;
 mod naming;
 mod proposals;
+mod proposals_at_level_4;
 mod released;
 mod resource;
 mod support;

@@ -58,6 +58,9 @@ const MEMBER_OF: &str = "memberOf";
 /// Codes of LDAP for a server that cannot answer now, or not over this connection.
 const NOT_NOW: [u32; 8] = [1, 2, 3, 8, 13, 51, 52, 80];
 
+/// How Active Directory says that an account is disabled or has expired, and how 389 Directory Server says the first.
+const DISABLED: [&str; 3] = ["data 533", "data 701", "Account inactivated"];
+
 /// What the directory says of a name and a password.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum DirectoryAnswer {
@@ -65,6 +68,8 @@ pub(super) enum DirectoryAnswer {
     Proven(CompanyLogin),
     /// They belong to no account.
     Refused,
+    /// The account that had this name is gone or disabled.
+    Gone,
 }
 
 /// Why there is no answer.
@@ -127,11 +132,12 @@ impl Directory {
         })
     }
 
-    /// Asks whose name and password they are.
+    /// Asks whose name and password they are. `id` is that of the account that had this name at an earlier login.
     pub(super) async fn ask(
         self: &Arc<Self>,
         user: &str,
         password: &str,
+        id: Option<&str>,
         deadline: Instant,
     ) -> Result<DirectoryAnswer, NoAnswer> {
         let permit = timeout_at(deadline, Arc::clone(&self.permits).acquire_owned()).await;
@@ -139,10 +145,11 @@ impl Directory {
             return Err(NoAnswer::Busy);
         };
         let (here, user, password) = (Arc::clone(self), user.to_owned(), password.to_owned());
+        let id = id.map(str::to_owned);
         // The LDAP library panics on some malformed answers. That must end nothing but this query.
         let query = AbortOnDropHandle::new(tokio::task::spawn(async move {
             let _permit = permit;
-            here.answer(&user, &password).await
+            here.answer(&user, &password, id.as_deref()).await
         }));
         match timeout_at(deadline, query).await {
             Ok(Ok(answer)) => answer.map_err(NoAnswer::Silent),
@@ -152,14 +159,14 @@ impl Directory {
     }
 
     /// Asks the servers in turn until one can be used.
-    async fn answer(&self, user: &str, password: &str) -> Outcome<DirectoryAnswer> {
+    async fn answer(&self, user: &str, password: &str, id: Option<&str>) -> Outcome<DirectoryAnswer> {
         let (count, first) = (self.settings.urls.len(), self.first.load(Ordering::Relaxed));
         let mut failures = Vec::new();
         for at in (0..count).map(|step| (first + step) % count) {
             let Some(url) = self.settings.urls.get(at) else {
                 continue;
             };
-            match self.answer_of(url, user, password).await {
+            match self.answer_of(url, user, password, id).await {
                 Ok(answer) => {
                     self.first.store(at, Ordering::Relaxed);
                     return Ok(answer);
@@ -170,26 +177,42 @@ impl Directory {
         Err(failures.join("; "))
     }
 
-    async fn answer_of(&self, url: &LdapUrl, user: &str, password: &str) -> Outcome<DirectoryAnswer> {
+    async fn answer_of(
+        &self,
+        url: &LdapUrl,
+        user: &str,
+        password: &str,
+        id: Option<&str>,
+    ) -> Outcome<DirectoryAnswer> {
         let mut connection = self.connect(url).await?;
         let found = match &self.settings.login {
             LdapLogin::Search { filter, .. } => {
                 self.bind_own(&mut connection).await?;
-                let filter = filter.replace("%s", &ldap_escape(user));
-                let found = self.find(&mut connection, &self.settings.user_base, Scope::Subtree, &filter);
+                let named = filter.replace("%s", &ldap_escape(user));
+                let found = self.find(&mut connection, &self.settings.user_base, Scope::Subtree, &named);
                 let Some(entry) = found.await? else {
-                    return Ok(DirectoryAnswer::Refused);
+                    return self.not_found(&mut connection, filter, id).await;
                 };
-                if !bind(&mut connection, &entry.0.dn, password).await? {
-                    return Ok(DirectoryAnswer::Refused);
+                if let Some(refusal) = bind(&mut connection, &entry.0.dn, password).await? {
+                    // The name may belong to another account by now.
+                    let is_known = entry
+                        .id_in(ENTRY_UUID)
+                        .or_else(|| entry.id_in(OBJECT_GUID))
+                        .as_deref()
+                        == id;
+                    return Ok(if is_known {
+                        refusal
+                    } else {
+                        DirectoryAnswer::Refused
+                    });
                 }
                 self.bind_own(&mut connection).await?;
                 entry
             }
             LdapLogin::Direct { dn, filter } => {
                 let dn = dn.replace("%s", &dn_escape(user));
-                if !bind(&mut connection, &dn, password).await? {
-                    return Ok(DirectoryAnswer::Refused);
+                if let Some(refusal) = bind(&mut connection, &dn, password).await? {
+                    return Ok(refusal);
                 }
                 // Only the entry that has bound counts. Below a base, another one could have the same name.
                 let filter = filter.as_deref().unwrap_or("(objectClass=*)");
@@ -202,6 +225,37 @@ impl Directory {
         };
         let groups = self.groups_of(&mut connection, &found).await?;
         self.login(&found, &groups)
+    }
+
+    /// The answer for a name that no entry has. Its account may only have been renamed, so it is looked up by its id.
+    async fn not_found(
+        &self,
+        connection: &mut Connection,
+        filter: &str,
+        id: Option<&str>,
+    ) -> Outcome<DirectoryAnswer> {
+        let Some(id) = id else {
+            return Ok(DirectoryAnswer::Refused);
+        };
+        let is_guid = id.len() == 32 && id.bytes().all(|digit| digit.is_ascii_hexdigit());
+        let mut by_id = format!("({ENTRY_UUID}={})", ldap_escape(id));
+        if is_guid {
+            let bytes = id
+                .as_bytes()
+                .chunks(2)
+                .map(|pair| format!("\\{}", String::from_utf8_lossy(pair)));
+            by_id = format!("(|{by_id}({OBJECT_GUID}={}))", bytes.collect::<String>());
+        }
+        // The filter of the settings may leave out disabled accounts.
+        let filter = format!("(&{by_id}{})", any_name(filter));
+        let search = connection
+            .ldap
+            .search(&self.settings.user_base, Scope::Subtree, &filter, vec!["1.1"]);
+        let ldap3::SearchResult(entries, result) = search.await.map_err(said)?;
+        Ok(match result.rc == 0 && entries.is_empty() {
+            true => DirectoryAnswer::Gone,
+            false => DirectoryAnswer::Refused,
+        })
     }
 
     async fn connect(&self, url: &LdapUrl) -> Outcome<Connection> {
@@ -374,6 +428,7 @@ impl Directory {
                 roles: roles.into_iter().map(Arc::from).collect(),
                 lacks_groups: false,
                 login_ms: clock::wall_ms(),
+                has_left: false,
             },
         }))
     }
@@ -421,13 +476,23 @@ fn groups(settings: &settings::Ldap) -> Result<HashMap<Box<str>, Dn>, SetUpError
     each.collect()
 }
 
-/// Proves a password. False if the directory refuses it.
-async fn bind(connection: &mut Connection, dn: &str, password: &str) -> Outcome<bool> {
+/// A filter for users that matches any name.
+fn any_name(filter: &str) -> String {
+    let filter = filter.replace("%s", "*");
+    match filter.starts_with('(') {
+        true => filter,
+        false => format!("({filter})"),
+    }
+}
+
+/// Proves a password. `None` if the directory accepts it.
+async fn bind(connection: &mut Connection, dn: &str, password: &str) -> Outcome<Option<DirectoryAnswer>> {
     let bound = connection.ldap.simple_bind(dn, password).await.map_err(said)?;
     match bound.rc {
-        0 => Ok(true),
+        0 => Ok(None),
         code if NOT_NOW.contains(&code) => Err(refusal(&bound)),
-        _ => Ok(false),
+        _ if DISABLED.iter().any(|text| bound.text.contains(text)) => Ok(Some(DirectoryAnswer::Gone)),
+        _ => Ok(Some(DirectoryAnswer::Refused)),
     }
 }
 

@@ -57,7 +57,7 @@ async fn ask(logins: &LdapLogins, user: &str, password: &str) -> (Verdict, Optio
         told = Some(login);
         Ok::<_, Infallible>(())
     };
-    let Ok(verdict) = logins.check(user, password, enter).await;
+    let Ok(verdict) = logins.check(user, password, None, enter).await;
     (verdict, told)
 }
 
@@ -278,7 +278,7 @@ async fn what_was_not_stored_is_not_remembered() {
     let directory = MockDirectory::with(&[person("ann", "1", &[])]).await;
     let logins = logins(&directory, &[]);
     let refused = logins
-        .check("ann", "password of 1", async |_| Err("no majority"))
+        .check("ann", "password of 1", None, async |_| Err("no majority"))
         .await;
     assert_eq!(refused, Err("no majority"));
     assert!(ask(&logins, "ann", "password of 1").await.1.is_some());

@@ -9,7 +9,7 @@ use domain::model::date_time;
 /// One revision of a proposal, as the server describes it.
 pub(super) struct Review {
     pub(super) proposal: Value,
-    /// One for each of its configs; none if the proposal has ended.
+    /// One for each of its configs; none if the proposal has ended and given up its texts.
     pub(super) texts: Value,
 }
 
@@ -23,6 +23,16 @@ impl Review {
         let proposal = &self.proposal;
         let (author, reason) = (line(proposal, "author"), line(proposal, "reason"));
         let mut text = format!("{author}: {reason} (revision {})\n", self.revision());
+        let has_ended = proposal["phase"].as_str().is_some_and(|phase| phase != "open");
+        if has_ended {
+            text.push_str(&format!("it was {}\n", line(proposal, "phase")));
+        }
+        let notes = items(&proposal["warnings"])
+            .chain([&proposal["error"]])
+            .filter_map(Value::as_str);
+        for note in notes.filter(|note| !note.is_empty()) {
+            text.push_str(&format!("warning: {}\n", escape(note)));
+        }
         if let Some(at_ms) = proposal["schedule"]["atMs"].as_i64() {
             let at = date_time(at_ms);
             text.push_str(&format!(
@@ -33,7 +43,7 @@ impl Review {
             text.push_str(&rules(proposal));
         }
         for (config, proposed) in items(&proposal["configs"]).zip(items(&self.texts)) {
-            text.push_str(&change(config, proposed));
+            text.push_str(&change(config, proposed, has_ended));
         }
         for comment in items(&proposal["comments"]) {
             text.push_str(&format!(
@@ -47,25 +57,38 @@ impl Review {
 }
 
 /// The change of one config or variant.
-fn change(config: &Value, proposed: &Value) -> String {
+fn change(config: &Value, proposed: &Value, has_ended: bool) -> String {
     let place = ["namespaceId", "groupName", "dataId"].map(|part| line(config, part));
     let mut text = format!("\n{}", place.join("/"));
     let variant = line(config, "grayName");
     if !variant.is_empty() {
         text.push_str(&format!(", variant {variant}"));
     }
-    if proposed["isOutdated"] == true {
+    if proposed["isOutdated"] == true && !has_ended {
         text.push_str(" (outdated)");
     }
     text.push('\n');
     let Some(content) = proposed["content"].as_str() else {
         return text + "it would be deleted\n";
     };
+    let from = |before: &Value| escape_lines(&difference(before.as_str().unwrap_or_default(), content));
+    if proposed["syntaxError"].is_string() {
+        text.push_str(&format!("warning: {}\n", line(proposed, "syntaxError")));
+    }
+    if has_ended && proposed["isOutdated"] == true {
+        // The config has moved on, so the difference is the one to the text that the proposal was made from.
+        return text + &from(&proposed["base"]);
+    }
     if proposed["live"].is_null() {
         text.push_str("it would be created\n");
     }
     text.push_str(&attributes(proposed));
-    text + &escape_lines(&difference(&field(proposed, "live"), content))
+    text.push_str(&from(&proposed["live"]));
+    if let Some(id) = proposed["earlier"]["id"].as_u64() {
+        text.push_str(&format!("\nafter proposal {id}, at its own time:\n"));
+        text.push_str(&from(&proposed["earlier"]["content"]));
+    }
+    text
 }
 
 fn attributes(proposed: &Value) -> String {

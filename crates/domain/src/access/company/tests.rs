@@ -39,6 +39,7 @@ fn login(user: &str, id: &str, roles: &[&str]) -> Edit {
             roles: roles.iter().map(|role| Arc::from(*role)).collect(),
             lacks_groups: false,
             login_ms: 5,
+            has_left: false,
         },
     })
 }

@@ -2,18 +2,18 @@
 
 use std::collections::BTreeSet;
 
+use bytes::Bytes;
 use raft::Index;
 
 use super::{ApplyFault, Pending};
 use crate::access::{Directory, Edit as AccessEdit};
 use crate::config::Authorship;
-use crate::config::batch::{Step, StepChange};
-use crate::model::{ConfigKey, NamespaceId};
+use crate::config::batch::{Expected, Step, StepRefusal};
+use crate::model::{Md5, NamespaceId};
 use crate::proposal::{
-    Actor, EMERGENCY, ENDED_MAX, Edit, Known, OPEN_MAX, Phase, Proposal, ProposalRefusal, Proposed,
-    ProposedRules, Schedule,
+    Actor, EMERGENCY, Edit, Live, People, Phase, Proposal, ProposalRefusal, Proposed, ProposedRules,
 };
-use crate::state::command::{Author, Command, ProposalEdit, Standing};
+use crate::state::command::{Author, Command, LEVEL_4, ProposalEdit, Standing};
 use crate::state::outcome::Outcome;
 use crate::state::rows::proposal as rows;
 use crate::state::{State, audit};
@@ -74,6 +74,7 @@ impl State {
                 configs.iter().any(|(key, _)| rules.needed(key) > 0)
             }
             Command::ConfigBatch(steps) => steps.iter().any(|step| rules.needed(step.key()) > 0),
+            Command::Resource(put) => rules.needed_for_resource(&put.key) > 0,
             Command::NamespaceDelete(id) => rules.guards(id),
             Command::Proposal(edit) => match &edit.edit {
                 Edit::SetRules(wanted) => {
@@ -93,61 +94,112 @@ impl State {
         }
     }
 
+    /// The same for the checks of a proposal.
+    fn ask_people<Answer>(
+        &self,
+        pending: &Pending,
+        now_ms: i64,
+        question: impl FnOnce(People<'_>) -> Answer,
+    ) -> Answer {
+        let has_ids = self.level >= LEVEL_4;
+        self.ask(pending, |directory| {
+            question(People {
+                directory,
+                now_ms,
+                has_ids,
+            })
+        })
+    }
+
     pub(super) fn edit_proposal(
         &mut self,
         pending: &mut Pending,
-        ProposalEdit { edit, steps }: ProposalEdit,
+        edit: ProposalEdit,
         author: &Author,
         index: Index,
     ) -> Result<Outcome, ApplyFault> {
-        let created = self.ask(pending, |directory| {
-            directory.user(&author.user).map(|user| user.created)
+        let (created, account) = self.ask_people(pending, author.now_ms, |people| {
+            let user = people.directory.user(&author.user);
+            (user.map(|user| user.created), people.account(&author.user))
         });
         let login = pending.read(rows::LOGINS, author.user.clone().into_bytes())?;
         let who = Actor {
             name: &author.user,
+            account,
             address: &author.address,
             is_person: author.standing == Standing::Person && created.is_some(),
             since: created.max(login.map(rows::read_index)).unwrap_or_default(),
             now_ms: author.now_ms,
         };
-        match edit {
-            Edit::Open { reason, rules, time } => {
-                let configs = steps.iter().map(proposed).collect();
-                let mut proposal = Proposal::open(index.0, reason, configs, who);
-                if let Some(wanted) = &rules {
-                    let present = self.rules.of(&NamespaceId::new(&wanted.namespace_id));
-                    proposal.old_rules = present.to_vec();
-                }
-                proposal.rules = rules;
-                proposal.revise(index.0, time, who);
-                self.open_proposal(pending, &proposal, &steps)
+        let mut configs = edit.proposed();
+        if self.level >= LEVEL_4 && edit.resource.is_none() {
+            for one in &mut configs {
+                one.old_attributes = self.attributes_md5(pending, one);
             }
-            Edit::SetRules(wanted) => self.set_rules(pending, &wanted),
-            edit => self.change_proposal(pending, edit, steps, who, index),
         }
+        let ProposalEdit {
+            edit,
+            steps,
+            resource,
+        } = edit;
+        let texts = rows::texts(&steps, resource.as_deref());
+        let Edit::Open { reason, rules, time } = edit else {
+            return match edit {
+                Edit::SetRules(wanted) => self.set_rules(pending, &wanted),
+                edit => self.change_proposal(pending, edit, (configs, texts), who, index),
+            };
+        };
+        if let Err(refusal) = self.proposals.check_room(who.name, account) {
+            return Ok(Outcome::ProposalRefused(refusal));
+        }
+        let mut proposal = Proposal::open(index.0, reason, configs, who);
+        if let Some(wanted) = &rules {
+            let present = self.rules.of(&NamespaceId::new(&wanted.namespace_id));
+            proposal.old_rules = present.to_vec();
+        }
+        proposal.rules = rules;
+        proposal.revise(index.0, time, who);
+        pending.write(rows::TEXTS, rows::key(proposal.id), Some(texts))?;
+        self.write_proposal(pending, &proposal)?;
+        Ok(Outcome::ProposalDone(proposal.id))
+    }
+
+    /// The version of a config that a change concerns, including changes made by this range.
+    fn live(&self, pending: &Pending, proposed: &Proposed) -> Option<Live> {
+        Live::of(&self.current(pending, &proposed.key()), &proposed.gray_name)
+    }
+
+    fn attributes_md5(&self, pending: &Pending, proposed: &Proposed) -> String {
+        let live = self.live(pending, proposed);
+        live.map(|live| live.attributes_md5()).unwrap_or_default()
     }
 
     fn change_proposal(
         &mut self,
         pending: &mut Pending,
         edit: Edit,
-        steps: Vec<Step>,
+        (configs, texts): (Vec<Proposed>, Bytes),
         who: Actor<'_>,
         index: Index,
     ) -> Result<Outcome, ApplyFault> {
         let id = edit.of().0.unwrap_or_default();
-        let Some(row) = pending.read(rows::PROPOSALS, rows::key(id))? else {
+        let Some(mut proposal) = read_proposal(pending, id)? else {
             return Ok(Outcome::ProposalRefused(ProposalRefusal::Missing));
         };
-        let mut proposal = rows::read_proposal(row)?;
+        let (due_ms, was_open) = (proposal.due_ms(), proposal.phase == Phase::Open);
+        let has_texts = !configs.is_empty();
         let changed = match edit {
             Edit::Publish { revision, is_due, .. } => {
-                return self.publish_proposal(pending, proposal, revision, is_due, who, index);
+                match self.publish_proposal(pending, &mut proposal, revision, is_due, who, index)? {
+                    Some(refused) => return Ok(refused),
+                    None => Ok(()),
+                }
             }
-            Edit::Revise { .. } if steps.is_empty() || proposal.rules.is_some() => {
-                Err(ProposalRefusal::Superseded)
+            Edit::DropTexts { .. } if !was_open => {
+                self.drop_texts(pending, id)?;
+                return Ok(Outcome::ProposalDone(id));
             }
+            Edit::Revise { .. } if !has_texts || proposal.rules.is_some() => Err(ProposalRefusal::Superseded),
             Edit::Revise {
                 revision,
                 reason,
@@ -155,13 +207,13 @@ impl State {
                 ..
             } => proposal.check(Some(revision)).map(|()| {
                 proposal.reason = reason;
-                proposal.configs = steps.iter().map(proposed).collect();
-                proposal.editors.insert(who.name.to_owned());
+                proposal.configs = configs;
+                proposal.add_editor(who);
                 proposal.revise(index.0, time, who);
             }),
             Edit::Approve { revision, .. } => {
-                let may_write = self.ask(pending, |directory| {
-                    proposal.may_be_published_by(who.name, directory, who.now_ms)
+                let may_write = self.ask_people(pending, who.now_ms, |people| {
+                    proposal.may_be_published_by(who.name, people)
                 });
                 proposal
                     .check(Some(revision))
@@ -172,130 +224,207 @@ impl State {
         if let Err(refusal) = changed {
             return Ok(Outcome::ProposalRefused(refusal));
         }
-        if !steps.is_empty() {
-            pending.write(rows::TEXTS, rows::key(id), Some(rows::texts(&steps)))?;
+        if has_texts {
+            pending.write(rows::TEXTS, rows::key(id), Some(texts))?;
         }
-        self.keep_proposal(pending, &proposal)?;
+        self.keep_proposal(pending, &mut proposal, was_open)?;
+        if let Some(due_ms) = due_ms.filter(|_| self.level >= LEVEL_4 && proposal.schedule.is_none()) {
+            self.hand_over(pending, &proposal, due_ms)?;
+        }
         Ok(Outcome::ProposalDone(id))
     }
 
-    fn open_proposal(
-        &mut self,
-        pending: &mut Pending,
-        proposal: &Proposal,
-        steps: &[Step],
-    ) -> Result<Outcome, ApplyFault> {
-        let open = self.proposals.values().filter(|known| **known != Known::Ended);
-        if open.count() >= OPEN_MAX {
-            return Ok(Outcome::ProposalRefused(ProposalRefusal::TooMany));
-        }
-        pending.write(rows::TEXTS, rows::key(proposal.id), Some(rows::texts(steps)))?;
-        self.keep_proposal(pending, proposal)?;
-        Ok(Outcome::ProposalDone(proposal.id))
+    fn write_proposal(&mut self, pending: &mut Pending, proposal: &Proposal) -> Result<(), ApplyFault> {
+        pending.write(
+            rows::PROPOSALS,
+            rows::key(proposal.id),
+            Some(rows::proposal(proposal)),
+        )?;
+        self.proposals.note(proposal);
+        pending.has_proposed = true;
+        Ok(())
     }
 
-    /// Stores a proposal. Of those that have ended, the texts are dropped, and the oldest ones are removed.
-    fn keep_proposal(&mut self, pending: &mut Pending, proposal: &Proposal) -> Result<(), ApplyFault> {
-        let key = rows::key(proposal.id);
-        pending.write(rows::PROPOSALS, key.clone(), Some(rows::proposal(proposal)))?;
-        self.proposals.insert(proposal.id, proposal.known());
-        pending.has_proposed = true;
+    /// Stores a proposal. If it has ended, older ones make room for it. Below feature level 4 it loses its texts then.
+    fn keep_proposal(
+        &mut self,
+        pending: &mut Pending,
+        proposal: &mut Proposal,
+        was_open: bool,
+    ) -> Result<(), ApplyFault> {
+        let (key, is_level_4) = (rows::key(proposal.id), self.level >= LEVEL_4);
         if proposal.phase == Phase::Open {
-            return Ok(());
+            return self.write_proposal(pending, proposal);
         }
-        pending.write(rows::TEXTS, key, None)?;
-        // The one that has just ended stays, even if it is the oldest: its author wants to read why.
-        let mut others = self
-            .proposals
-            .iter()
-            .filter(|(id, known)| **known == Known::Ended && **id != proposal.id);
-        let oldest = others.next().map(|(id, _)| *id);
-        if let Some(oldest) = oldest.filter(|_| others.count() + 1 >= ENDED_MAX) {
-            self.proposals.remove(&oldest);
-            pending.write(rows::PROPOSALS, rows::key(oldest), None)?;
+        if is_level_4 && was_open {
+            let texts = pending.read(rows::TEXTS, key.clone())?;
+            proposal.kept_bytes = texts.map_or(0, |texts| texts.len() as u64);
+        }
+        self.write_proposal(pending, proposal)?;
+        if proposal.kept_bytes == 0 {
+            pending.write(rows::TEXTS, key, None)?;
+        }
+        if let Some(surplus) = self.proposals.surplus(proposal.id, is_level_4) {
+            if is_level_4 {
+                pending.write(rows::TEXTS, rows::key(surplus), None)?;
+            }
+            self.proposals.remove(surplus);
+            pending.write(rows::PROPOSALS, rows::key(surplus), None)?;
+        }
+        while let Some(surplus) = self.proposals.surplus_texts(proposal.id) {
+            self.drop_texts(pending, surplus)?;
         }
         Ok(())
     }
 
+    fn drop_texts(&mut self, pending: &mut Pending, id: u64) -> Result<(), ApplyFault> {
+        pending.write(rows::TEXTS, rows::key(id), None)?;
+        let Some(mut proposal) = read_proposal(pending, id)? else {
+            self.proposals.remove(id);
+            return Ok(());
+        };
+        proposal.kept_bytes = 0;
+        self.write_proposal(pending, &proposal)
+    }
+
+    /// Called when a proposal has lost its time. Proposals that change the same configs at a later time are made from its texts
+    /// from now on. So they can be published if it was, and are outdated otherwise. One that was written before it existed
+    /// does not fail with it.
+    fn hand_over(
+        &mut self,
+        pending: &mut Pending,
+        earlier: &Proposal,
+        due_ms: i64,
+    ) -> Result<(), ApplyFault> {
+        let timetable = self.proposals.timetable().into_iter();
+        for (_, id) in timetable.filter(|later| *later > (due_ms, earlier.id)) {
+            let Some(mut later) = read_proposal(pending, id)? else {
+                continue;
+            };
+            let (is_published, mut is_changed) = (earlier.phase == Phase::Published, false);
+            if !is_published && later.revision < earlier.id {
+                continue;
+            }
+            for before in &earlier.configs {
+                for one in later.configs.iter_mut().filter(|one| one.continues(before)) {
+                    one.old_md5.clone_from(&before.new_md5);
+                    if is_published {
+                        one.old_attributes = self.attributes_md5(pending, before);
+                    }
+                    (one.after, is_changed) = (earlier.id, true);
+                }
+            }
+            if is_changed {
+                self.write_proposal(pending, &later)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Carries out and ends a proposal, or returns why nothing was changed.
     fn publish_proposal(
         &mut self,
         pending: &mut Pending,
-        mut proposal: Proposal,
+        proposal: &mut Proposal,
         revision: u64,
         is_due: bool,
         who: Actor<'_>,
         index: Index,
-    ) -> Result<Outcome, ApplyFault> {
-        let texts = pending.read(rows::TEXTS, rows::key(proposal.id))?;
-        let mut steps = texts.map(rows::read_texts).transpose()?.unwrap_or_default();
-        let schedule = proposal.schedule.clone().filter(|_| is_due);
-        let checked = proposal.check(Some(revision)).and_then(|()| {
-            // A time that was taken back has no schedule.
-            if is_due && schedule.is_none() {
-                return Err(ProposalRefusal::Superseded);
-            }
-            if let Some(wanted) = &proposal.rules
-                && self.rules.of(&NamespaceId::new(&wanted.namespace_id)) != proposal.old_rules
-            {
-                return Err(ProposalRefusal::Superseded);
-            }
-            self.check_approvals(pending, &proposal, schedule.as_ref(), who.now_ms)
-        });
-        if let Err(refusal) = checked {
-            return Ok(Outcome::ProposalRefused(refusal));
+    ) -> Result<Option<Outcome>, ApplyFault> {
+        let checked = proposal.check(Some(revision));
+        if let Err(refusal) = checked.and_then(|()| self.check_publish(pending, proposal, is_due, who.now_ms))
+        {
+            return Ok(Some(Outcome::ProposalRefused(refusal)));
         }
+        let schedule = proposal.schedule.clone().filter(|_| is_due);
         let by = schedule.map_or_else(|| who.name.to_owned(), |schedule| schedule.user);
         let who = Actor { name: &by, ..who };
+        let texts = pending
+            .read(rows::TEXTS, rows::key(proposal.id))?
+            .unwrap_or_default();
         let outcome = match &proposal.rules {
             Some(wanted) => self.set_rules(pending, wanted)?,
-            None => {
-                steps.iter_mut().for_each(|step| sign(step, &proposal, who));
-                self.change_together(pending, &steps, index)?
+            None if proposal.has_resource() => {
+                let author = Author {
+                    now_ms: who.now_ms,
+                    user: by.clone(),
+                    address: who.address.to_owned(),
+                    ..Author::default()
+                };
+                let put = Command::Resource(Box::new(rows::read_resource(texts)?));
+                self.execute_audited(pending, put, Some(author), Approval::Needless, index)?
             }
+            None => self.publish_steps(pending, proposal, rows::read_texts(texts)?, who, index)?,
         };
-        if matches!(outcome, Outcome::BatchRefused { .. }) {
-            return Ok(outcome);
+        if matches!(outcome, Outcome::BatchRefused { .. } | Outcome::ResourceRefused) {
+            return Ok(Some(outcome));
         }
         proposal.end(Phase::Published, who);
-        self.keep_proposal(pending, &proposal)?;
-        Ok(Outcome::ProposalDone(proposal.id))
+        Ok(None)
+    }
+
+    fn publish_steps(
+        &mut self,
+        pending: &mut Pending,
+        proposal: &Proposal,
+        mut steps: Vec<Step>,
+        who: Actor<'_>,
+        index: Index,
+    ) -> Result<Outcome, ApplyFault> {
+        for (position, (step, proposed)) in (0..).zip(steps.iter_mut().zip(&proposal.configs)) {
+            if !proposed.has_attributes_of(self.live(pending, proposed).as_ref()) {
+                let reason = StepRefusal::Unexpected;
+                return Ok(Outcome::BatchRefused { position, reason });
+            }
+            if proposed.after != 0 {
+                step.expected = Md5::from_hex(&proposed.old_md5).map_or(Expected::Nothing, Expected::Content);
+            }
+            sign(step, proposal, who);
+        }
+        self.change_together(pending, &steps, index)
     }
 
     /// Checks that enough others have approved, who still may, and that whoever has set the time may publish now.
-    fn check_approvals(
+    fn check_publish(
         &self,
         pending: &Pending,
         proposal: &Proposal,
-        schedule: Option<&Schedule>,
+        is_due: bool,
         now_ms: i64,
     ) -> Result<(), ProposalRefusal> {
-        let approvals = self.ask(pending, |directory| {
-            proposal.approvals_at(&self.rules, directory, now_ms)
-        });
-        if !approvals.are_enough() {
-            return Err(ProposalRefusal::NotApproved);
-        }
-        let may_publish = |user: &str| {
-            self.ask(pending, |directory| {
-                proposal.may_be_published_by(user, directory, now_ms)
-            })
+        let are_rules_changed = |wanted: &ProposedRules| {
+            self.rules.of(&NamespaceId::new(&wanted.namespace_id)) != proposal.old_rules
         };
-        match schedule {
-            Some(schedule) if schedule.time.is_guarded && !may_publish(&schedule.user) => {
-                Err(ProposalRefusal::NotAllowed)
-            }
-            _ => Ok(()),
+        // A time that was taken back has no schedule.
+        if is_due && proposal.schedule.is_none() || proposal.rules.as_ref().is_some_and(are_rules_changed) {
+            return Err(ProposalRefusal::Superseded);
         }
+        self.ask_people(pending, now_ms, |people| {
+            if !proposal.approvals_at(&self.rules, people).are_enough() {
+                return Err(ProposalRefusal::NotApproved);
+            }
+            match is_due && !proposal.may_be_published_in_time(people) {
+                true => Err(ProposalRefusal::NotAllowed),
+                false => Ok(()),
+            }
+        })
     }
 
     fn set_rules(&mut self, pending: &mut Pending, wanted: &ProposedRules) -> Result<Outcome, ApplyFault> {
         let namespace = NamespaceId::new(&wanted.namespace_id);
-        let row = (!wanted.rules.is_empty()).then(|| rows::rules(&wanted.rules));
+        let stored = wanted.rules.iter().map(|rule| rule.stored(self.level >= LEVEL_4));
+        let stored: Vec<_> = stored.collect();
+        let row = (!stored.is_empty()).then(|| rows::rules(&stored));
         pending.write(rows::RULES, namespace.as_str().as_bytes().to_vec(), row)?;
-        self.rules.set(namespace, wanted.rules.clone());
+        self.rules.set(namespace, stored);
         pending.has_proposed = true;
         Ok(Outcome::ProposalDone(0))
     }
+}
+
+fn read_proposal(pending: &mut Pending, id: u64) -> Result<Option<Proposal>, ApplyFault> {
+    let row = pending.read(rows::PROPOSALS, rows::key(id))?;
+    Ok(row.map(rows::read_proposal).transpose()?)
 }
 
 /// The reason of a change that nobody has approved.
@@ -321,8 +450,7 @@ pub(super) fn name_proposal(
     id: u64,
     record: &mut audit::Record,
 ) -> Result<(), ApplyFault> {
-    if let Some(row) = pending.read(rows::PROPOSALS, rows::key(id))? {
-        let proposal = rows::read_proposal(row)?;
+    if let Some(proposal) = read_proposal(pending, id)? {
         record.target = proposal.to_string();
         record.reason = match (proposal.phase, proposal.comments.last()) {
             (Phase::Rejected, Some(comment)) => comment.text.clone(),
@@ -354,6 +482,12 @@ fn change(proposal: &mut Proposal, edit: Edit, who: Actor<'_>, index: Index) -> 
             proposal.schedule = None;
             proposal.error = why;
         }
+        Edit::Close { revision, .. } => {
+            proposal.check(Some(revision))?;
+            proposal.close(who);
+        }
+        // It has not ended.
+        Edit::DropTexts { .. } => return Err(ProposalRefusal::Superseded),
         // Handled by the caller.
         Edit::Open { .. }
         | Edit::Revise { .. }
@@ -362,25 +496,6 @@ fn change(proposal: &mut Proposal, edit: Edit, who: Actor<'_>, index: Index) -> 
         | Edit::SetRules(_) => {}
     }
     Ok(())
-}
-
-fn proposed(step: &Step) -> Proposed {
-    let key: &ConfigKey = step.key();
-    let new_md5 = match &step.change {
-        StepChange::Publish(publish) => publish.md5.to_string(),
-        StepChange::Remove(_) => String::new(),
-    };
-    Proposed {
-        namespace_id: key.public_namespace().to_owned(),
-        group_name: key.group().to_owned(),
-        data_id: key.data_id().to_owned(),
-        gray_name: step.variant().unwrap_or_default().to_owned(),
-        old_md5: match step.expected {
-            crate::config::batch::Expected::Content(md5) => md5.to_string(),
-            _ => String::new(),
-        },
-        new_md5,
-    }
 }
 
 /// Gives a step the time and the author of its publishing, the reason of the proposal, and who has proposed and approved it.

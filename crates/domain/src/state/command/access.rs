@@ -26,7 +26,9 @@ pub(super) fn is_of_level_3(edit: &Edit) -> bool {
 /// The kind that an edit takes away from somebody. Locking a user counts as deleting the user.
 pub(super) fn taken_away(edit: &Edit) -> Option<StoredKind> {
     match edit {
-        Edit::DeleteUser(_) | Edit::LockUser { locked: true, .. } => Some(StoredKind::User),
+        Edit::DeleteUser(_)
+        | Edit::LockUser { locked: true, .. }
+        | Edit::CompanyAnswer { login_ms: None, .. } => Some(StoredKind::User),
         Edit::Unbind { .. } | Edit::DeleteRole(_) => Some(StoredKind::Role),
         Edit::Revoke { .. } => Some(StoredKind::Permission),
         Edit::RevokeToken(_) => Some(StoredKind::Token),
@@ -82,12 +84,10 @@ pub(super) fn to_wire(edit: &Edit) -> wire::AccessEdit {
         Edit::RevokeToken(name) => Wire::RevokeToken(name.to_string()),
         Edit::ChangeSecrets(change) => Wire::ChangeSecrets(secrets_to_wire(change)),
         Edit::ForgetSecrets(now_s) => Wire::ForgetSecrets(*now_s),
-        Edit::CompanyLogin(login) => Wire::CompanyLogin(wire::CompanyLogin {
-            account: Some(account_to_wire(&login.company.account)),
-            user: login.user.to_string(),
-            roles: login.company.roles.iter().map(ToString::to_string).collect(),
-            lacks_groups: login.company.lacks_groups,
-            now_ms: login.company.login_ms,
+        Edit::CompanyLogin(login) => Wire::CompanyLogin(login_to_wire(login)),
+        Edit::CompanyAnswer { account, login_ms } => Wire::CompanyAnswer(wire::CompanyAnswer {
+            account: Some(account_to_wire(account)),
+            login_ms: *login_ms,
         }),
         Edit::Link { user, account } => Wire::Link(wire::CompanyLink {
             user: user.to_string(),
@@ -99,6 +99,16 @@ pub(super) fn to_wire(edit: &Edit) -> wire::AccessEdit {
         }),
     };
     wire::AccessEdit { edit: Some(edit) }
+}
+
+fn login_to_wire(login: &CompanyLogin) -> wire::CompanyLogin {
+    wire::CompanyLogin {
+        account: Some(account_to_wire(&login.company.account)),
+        user: login.user.to_string(),
+        roles: login.company.roles.iter().map(ToString::to_string).collect(),
+        lacks_groups: login.company.lacks_groups,
+        now_ms: login.company.login_ms,
+    }
 }
 
 fn api_token_to_wire(name: &str, token: &ApiToken) -> wire::ApiToken {
@@ -155,6 +165,7 @@ fn company_login(login: wire::CompanyLogin) -> Result<CompanyLogin, CommandError
             roles: roles.collect::<Result<_, CommandError>>()?,
             lacks_groups: login.lacks_groups,
             login_ms: login.now_ms,
+            has_left: false,
         },
     })
 }
@@ -210,6 +221,10 @@ pub(super) fn from_wire(edit: wire::AccessEdit) -> Result<Edit, CommandError> {
         }),
         Wire::ForgetSecrets(now_s) => Edit::ForgetSecrets(now_s),
         Wire::CompanyLogin(login) => Edit::CompanyLogin(company_login(login)?),
+        Wire::CompanyAnswer(answer) => Edit::CompanyAnswer {
+            account: account_from_wire(answer.account)?,
+            login_ms: answer.login_ms,
+        },
         Wire::Link(link) => Edit::Link {
             user: name(link.user)?,
             account: account_from_wire(link.account)?,
@@ -328,6 +343,7 @@ mod tests {
                     roles: [role.into()].into(),
                     lacks_groups: true,
                     login_ms: 12,
+                    has_left: false,
                 },
             }),
             Edit::Link {

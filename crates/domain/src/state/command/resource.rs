@@ -9,7 +9,7 @@ use crate::ai::resource::{Key, Kind, Put, Resource, State, Stored, VERSIONS_MAX}
 /// Maximum length in bytes of a name or a version.
 const NAME_BYTES_MAX: usize = 1_024;
 
-pub(super) fn to_wire(put: &Put) -> wire::ResourcePut {
+pub(in crate::state) fn to_wire(put: &Put) -> wire::ResourcePut {
     let contents = put.contents.iter();
     wire::ResourcePut {
         kind: put.key.kind.as_str().into(),
@@ -26,7 +26,7 @@ pub(super) fn to_wire(put: &Put) -> wire::ResourcePut {
     }
 }
 
-pub(super) fn from_wire(put: wire::ResourcePut) -> Result<Put, CommandError> {
+pub(in crate::state) fn from_wire(put: wire::ResourcePut) -> Result<Put, CommandError> {
     if put.contents.len() > VERSIONS_MAX {
         return Err(CommandError::Malformed("too many contents of a resource"));
     }

@@ -1,13 +1,20 @@
 //! Reading proposals and their rules.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
 
 use super::{ReadError, Reader};
-use crate::config::batch::Step;
-use crate::proposal::{Known, Proposal, Rules};
-use crate::state::rows::proposal as rows;
+use crate::access::Directory;
+use crate::ai::resource::{Key, Resource};
+use crate::config::Publish;
+use crate::config::batch::{Step, StepChange, Stored};
+use crate::model::{Md5, NamespaceId};
+use crate::proposal::review::{Earlier, ProposedText, ShownProposal, Warning, lossy_text, resource_text};
+use crate::proposal::{Approvals, Edit, KEPT_MS, Ledger, Live, People, Phase, Proposal, Proposed, Rules};
+use crate::state::LEVEL_4;
+use crate::state::rows::{proposal as rows, resource};
 
 impl Reader {
     /// All proposals, oldest first.
@@ -31,7 +38,7 @@ impl Reader {
         self.whole(row.map(rows::read_proposal).transpose()?)
     }
 
-    /// The changes in an open proposal.
+    /// The changes of configs in a proposal; none if it has given up its texts.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -40,20 +47,268 @@ impl Reader {
         self.whole(row.map(rows::read_texts).transpose()?.unwrap_or_default())
     }
 
-    /// Shows which approvals are asked for, and when the next proposal is published by itself.
-    pub(in crate::state) fn set_guarded(&self, rules: &Rules, proposals: &BTreeMap<u64, Known>) {
-        let due = proposals.values().filter_map(|known| match known {
-            Known::Open(due_ms) => *due_ms,
-            Known::Ended => None,
+    /// These users at this time, as the feature level of the cluster checks them.
+    pub fn people<'a>(&self, directory: &'a Directory, now_ms: i64) -> People<'a> {
+        People {
+            directory,
+            now_ms,
+            has_ids: self.feature_level() >= LEVEL_4,
+        }
+    }
+
+    /// The proposals that have a time, in the order in which they are published.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn timed_proposals(&self) -> Result<Vec<Proposal>, ReadError> {
+        let timetable = self.ledger().timetable().into_iter();
+        timetable
+            .filter_map(|(_, id)| self.proposal(id).transpose())
+            .collect()
+    }
+
+    /// Proposals with their approvals at this time, and whether they are outdated.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn show_proposals(
+        &self,
+        proposals: Vec<Proposal>,
+        now_ms: i64,
+    ) -> Result<Vec<ShownProposal>, ReadError> {
+        let (rules, directory, timed) = (self.approval_rules(), self.access(), self.timed_proposals()?);
+        let show = |proposal: Proposal| -> Result<ShownProposal, ReadError> {
+            // Rules and permissions may have changed since the end.
+            let (mut approvals, mut is_outdated) = (Approvals::of_ended(&proposal), false);
+            if proposal.phase == Phase::Open {
+                approvals = proposal.approvals_at(&rules, self.people(&directory, now_ms));
+                for one in &proposal.configs {
+                    is_outdated = is_outdated || self.is_outdated(&proposal, one, &timed)?;
+                }
+                is_outdated |= proposal.rules.as_ref().is_some_and(|wanted| {
+                    rules.of(&NamespaceId::new(&wanted.namespace_id)) != proposal.old_rules
+                });
+            }
+            Ok(ShownProposal {
+                needed: approvals.needed,
+                given: approvals.given,
+                is_approved: approvals.are_enough(),
+                is_outdated,
+                proposal,
+            })
+        };
+        proposals.into_iter().map(show).collect()
+    }
+
+    /// The changes that close proposals which have stayed outdated, and that remove the texts of those which ended long ago.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn old_proposals(&self, now_ms: i64) -> Result<Vec<Edit>, ReadError> {
+        let mut old = self.proposals()?;
+        old.retain(|one| one.opened_ms.max(one.revised_ms).max(one.ended_ms) < now_ms - KEPT_MS);
+        let edits = self.show_proposals(old, now_ms)?.into_iter().filter_map(|shown| {
+            let Proposal {
+                id,
+                revision,
+                kept_bytes,
+                ..
+            } = shown.proposal;
+            match shown.is_outdated {
+                true => Some(Edit::Close { id, revision }),
+                false => (kept_bytes > 0).then_some(Edit::DropTexts { id }),
+            }
         });
-        self.due_ms
-            .store(due.min().unwrap_or(i64::MAX), Ordering::Release);
+        Ok(edits.collect())
+    }
+
+    /// The version of a config that a change concerns.
+    pub fn live(&self, proposed: &Proposed) -> Option<Live> {
+        let key = proposed.key();
+        let (formal, grays) = (self.get(&key), self.grays(&key));
+        Live::of(&Stored { formal, grays }, &proposed.gray_name)
+    }
+
+    /// Whether somebody has changed what a change was made from, or will not publish it.
+    fn is_outdated(
+        &self,
+        proposal: &Proposal,
+        one: &Proposed,
+        timed: &[Proposal],
+    ) -> Result<bool, ReadError> {
+        if let Some(key) = one.resource() {
+            let revision = self.live_resource(&key)?.map_or(0, |resource| resource.revision);
+            return Ok(one.resource_revision != Some(revision));
+        }
+        let live = self.live(one);
+        let is_awaited = |(_, before): (u64, &Proposed)| before.is_made_from(live.as_ref());
+        Ok(!one.is_made_from(live.as_ref()) && !self.earlier(proposal, one, timed).any(is_awaited))
+    }
+
+    /// The changes at earlier times that a change goes on from, with the numbers of their proposals. The earliest comes first.
+    fn earlier<'a>(
+        &self,
+        proposal: &'a Proposal,
+        one: &'a Proposed,
+        timed: &'a [Proposal],
+    ) -> impl Iterator<Item = (u64, &'a Proposed)> + use<'a> {
+        let is_level_4 = self.feature_level() >= LEVEL_4;
+        let before = timed
+            .iter()
+            .filter(move |other| is_level_4 && other.is_before(proposal));
+        let changes = before.flat_map(|other| other.configs.iter().map(move |change| (other.id, change)));
+        changes.filter(move |(_, change)| one.continues(change))
+    }
+
+    fn live_resource(&self, key: &Key) -> Result<Option<Resource>, ReadError> {
+        let row = self.tables.get(resource::RESOURCES, &resource::key(key))?;
+        self.whole(row.map(resource::read_resource).transpose()?)
+    }
+
+    /// The texts of a proposal in the order of its configs, with those that are published now.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn review(&self, proposal: &Proposal) -> Result<Vec<ProposedText>, ReadError> {
+        let Some(row) = self.tables.get(rows::TEXTS, &rows::key(proposal.id))? else {
+            return self.whole(Vec::new());
+        };
+        if proposal.has_resource() {
+            return self.review_resource(row, proposal).map(Vec::from_iter);
+        }
+        let (steps, timed) = (rows::read_texts(row)?, self.timed_proposals()?);
+        let mut texts = Vec::new();
+        for (step, one) in steps.iter().zip(&proposal.configs) {
+            // Permissions were checked for the configs of `proposal`, and it may have been revised since.
+            if !Proposed::of_step(step).has_target_of(one) {
+                break;
+            }
+            let live = self.live(one);
+            let mut text = ProposedText::of_config(one, published(step), live.as_ref());
+            text.is_outdated = self.is_outdated(proposal, one, &timed)?;
+            if let Some(md5) = Md5::from_hex(&one.old_md5) {
+                let base = match live.filter(|live| live.md5 == md5) {
+                    // Only the attributes may have changed.
+                    Some(live) => Some(live.content).filter(|_| text.is_outdated),
+                    None => self.history_text(step.key(), md5)?,
+                };
+                text.base = base.map(|content| lossy_text(&content));
+            }
+            if let Some((id, _)) = self.earlier(proposal, one, &timed).last() {
+                let steps = self.proposal_texts(id)?;
+                let same = steps
+                    .iter()
+                    .rfind(|other| Proposed::of_step(other).has_target_of(one));
+                let content = same
+                    .and_then(published)
+                    .map(|publish| lossy_text(&publish.content));
+                text.earlier = Some(Earlier { id, content });
+            }
+            texts.push(text);
+        }
+        self.whole(texts)
+    }
+
+    fn review_resource(&self, row: Bytes, proposal: &Proposal) -> Result<Option<ProposedText>, ReadError> {
+        let put = rows::read_resource(row)?;
+        if !proposal
+            .configs
+            .iter()
+            .all(|one| Proposed::of_resource(&put).has_target_of(one))
+        {
+            return Ok(None);
+        }
+        let (kind, live) = (put.key.kind, self.live_resource(&put.key)?);
+        let stored = |version: &str| self.resource_content(&put.key, version);
+        let proposed = |version: &str| match put.contents.iter().rfind(|(name, _)| **name == *version) {
+            Some((_, content)) => Ok(content.clone()),
+            None => stored(version),
+        };
+        let (before, after) = (live.as_ref(), put.resource.as_ref());
+        Ok(Some(ProposedText {
+            content: after
+                .map(|after| resource_text(kind, after, before, proposed))
+                .transpose()?,
+            live: before
+                .map(|before| resource_text(kind, before, after, stored))
+                .transpose()?,
+            is_outdated: before.map_or(0, |before| before.revision) != put.expected,
+            ..ProposedText::default()
+        }))
+    }
+
+    /// What stands in the way of a proposal, each with the way out.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn proposal_warnings(&self, shown: &ShownProposal, now_ms: i64) -> Result<Vec<String>, ReadError> {
+        let (proposal, directory) = (&shown.proposal, self.access());
+        if proposal.phase != Phase::Open {
+            return Ok(Vec::new());
+        }
+        let mut warnings = Vec::new();
+        if shown.is_outdated {
+            warnings.push(Warning::Outdated);
+        }
+        if self.waits_for_nobody(shown, now_ms)? {
+            warnings.push(Warning::Nobody);
+        }
+        if let Some(due_ms) = proposal.due_ms() {
+            let then = self.people(&directory, due_ms);
+            let given = proposal.approvals_at(&self.approval_rules(), then).given;
+            if !proposal.may_be_published_in_time(then) || given < shown.given.min(shown.needed) {
+                warnings.push(Warning::RightsEnd);
+            }
+            let timed = self.timed_proposals()?;
+            let earlier = proposal
+                .configs
+                .iter()
+                .filter_map(|one| self.earlier(proposal, one, &timed).last());
+            let ids: BTreeSet<_> = earlier.map(|(id, _)| id).collect();
+            warnings.extend(ids.into_iter().map(Warning::After));
+        }
+        Ok(warnings.iter().map(Warning::to_string).collect())
+    }
+
+    /// Whether so few users could approve an open proposal that it cannot get enough approvals.
+    fn waits_for_nobody(&self, shown: &ShownProposal, now_ms: i64) -> Result<bool, ReadError> {
+        let (proposal, directory) = (&shown.proposal, self.access());
+        let (people, mut missing) = (self.people(&directory, now_ms), shown.needed);
+        for (name, user) in directory.users() {
+            if missing == 0 {
+                break;
+            }
+            if user.created > proposal.id
+                || proposal.editors.contains(name)
+                || !proposal.may_be_published_by(name, people)
+            {
+                continue;
+            }
+            let since = self
+                .tables
+                .get(rows::LOGINS, name.as_bytes())?
+                .map(rows::read_index);
+            missing -= u32::from(
+                since.is_none_or(|since| since <= proposal.id) || proposal.approvals.contains(name),
+            );
+        }
+        self.whole(missing > 0)
+    }
+
+    /// Shows which approvals are asked for, and which proposals there are.
+    pub(in crate::state) fn set_guarded(&self, rules: &Rules, proposals: &Ledger) {
+        self.ledger.store(Arc::new(proposals.clone()));
         self.rules.store(Arc::new(rules.clone()));
+    }
+
+    /// Authors and times of all proposals, from memory.
+    pub fn ledger(&self) -> Arc<Ledger> {
+        self.ledger.load_full()
     }
 
     /// When the next proposal is published by itself, ms since 1970; `None`: no time is set.
     pub fn next_due_ms(&self) -> Option<i64> {
-        Some(self.due_ms.load(Ordering::Acquire)).filter(|due_ms| *due_ms < i64::MAX)
+        self.ledger().timetable().first().map(|(due_ms, _)| *due_ms)
     }
 
     /// Which configs only change through approved proposals, from memory.
@@ -64,5 +319,13 @@ impl Reader {
     /// Whether any rule asks for approvals.
     pub fn has_approval_rules(&self) -> bool {
         self.rules.load().is_guarding()
+    }
+}
+
+/// What a step publishes; `None` for a removal.
+fn published(step: &Step) -> Option<&Publish> {
+    match &step.change {
+        StepChange::Publish(publish) => Some(publish),
+        StepChange::Remove(_) => None,
     }
 }

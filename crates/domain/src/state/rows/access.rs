@@ -90,6 +90,7 @@ fn user_row(user: &User) -> Bytes {
         roles: company.roles.iter().map(ToString::to_string).collect(),
         lacks_groups: company.lacks_groups,
         login_ms: company.login_ms,
+        has_left: company.has_left,
     });
     let row = wire::UserRow {
         password: user.password.expose().into(),
@@ -109,6 +110,7 @@ fn read_user(row: Bytes) -> Result<User, RowError> {
             roles: company.roles.into_iter().map(Arc::from).collect(),
             lacks_groups: company.lacks_groups,
             login_ms: company.login_ms,
+            has_left: company.has_left,
         })),
         None => None,
     };

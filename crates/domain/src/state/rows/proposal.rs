@@ -6,9 +6,10 @@ use proto::command as wire;
 use storage::Table;
 
 use super::{RowError, row_error};
+use crate::ai::resource::Put;
 use crate::config::batch::Step;
 use crate::proposal::{Proposal, Rule};
-use crate::state::command::{batch_from_wire, batch_to_wire};
+use crate::state::command::{batch_from_wire, batch_to_wire, put_from_wire, put_to_wire};
 
 pub(in crate::state) use crate::kinds::tables::{LOGINS, PROPOSALS, RULES, TEXTS};
 
@@ -30,8 +31,22 @@ pub(in crate::state) fn read_proposal(row: Bytes) -> Result<Proposal, RowError> 
     serde_json::from_slice(&row).map_err(row_error(IN_PROPOSALS))
 }
 
-pub(in crate::state) fn texts(steps: &[Step]) -> Bytes {
-    batch_to_wire(steps).encode_to_vec().into()
+pub(in crate::state) fn texts(steps: &[Step], resource: Option<&Put>) -> Bytes {
+    let Some(put) = resource else {
+        return batch_to_wire(steps).encode_to_vec().into();
+    };
+    // A `ConfigBatch` has no field with this number, so the row reads as a batch without steps.
+    let row = wire::ProposalEdit {
+        resource: Some(put_to_wire(put)),
+        ..wire::ProposalEdit::default()
+    };
+    row.encode_to_vec().into()
+}
+
+/// The texts of a proposal that changes a prompt or a skill.
+pub(in crate::state) fn read_resource(row: Bytes) -> Result<Put, RowError> {
+    let row = wire::ProposalEdit::decode(row).map_err(row_error(IN_PROPOSALS))?;
+    put_from_wire(row.resource.unwrap_or_default()).map_err(row_error(IN_PROPOSALS))
 }
 
 pub(in crate::state) fn read_texts(row: Bytes) -> Result<Vec<Step>, RowError> {

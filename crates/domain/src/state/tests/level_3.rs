@@ -146,6 +146,7 @@ fn proposal(random: &mut Random, node: &Node) -> ProposalEdit {
             id,
             revision,
             is_due: random.once_in(4),
+            only_removes: false,
         },
         14 => Edit::Fail {
             id,
@@ -158,7 +159,7 @@ fn proposal(random: &mut Random, node: &Node) -> ProposalEdit {
         Edit::Open { rules: None, .. } | Edit::Revise { .. } => steps(random),
         _ => Vec::new(),
     };
-    ProposalEdit { edit, steps }
+    ProposalEdit { steps, ..edit.into() }
 }
 
 /// Adds a version to a prompt or a skill, or removes it with all versions.

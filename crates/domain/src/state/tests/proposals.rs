@@ -14,14 +14,14 @@ use crate::state::{Author, Command, FEATURE_LEVEL_MAX, Outcome, ProposalEdit, St
 /// Users with the role `dev`, which may write everything in the default namespace. `eve` may act in emergencies.
 const USERS: [&str; 4] = ["ann", "bob", "cat", "eve"];
 
-fn by(node: &mut Node, log: &mut Log, author: &Author, command: &Command) -> Outcome {
+pub(super) fn by(node: &mut Node, log: &mut Log, author: &Author, command: &Command) -> Outcome {
     log.session.counter += 1;
     let payload = command.encode_by(Some(author), log.session, log.low_watermark);
     let entry = log.entry(EntryKind::Command, payload);
     node.state_mut().apply(&[entry]).expect("applies").applied[0].outcome
 }
 
-fn person(name: &str) -> Author {
+pub(super) fn person(name: &str) -> Author {
     Author {
         now_ms: 9,
         user: name.to_owned(),
@@ -30,21 +30,21 @@ fn person(name: &str) -> Author {
     }
 }
 
-fn access(node: &mut Node, log: &mut Log, edit: AccessEdit) {
+pub(super) fn access(node: &mut Node, log: &mut Log, edit: AccessEdit) {
     let outcome = run(node, log, Command::Access(Box::new(edit)));
     assert_eq!(outcome, Outcome::AccessDone);
 }
 
-fn edit(node: &mut Node, log: &mut Log, author: &Author, edit: Edit, steps: Vec<Step>) -> Outcome {
+pub(super) fn edit(node: &mut Node, log: &mut Log, author: &Author, edit: Edit, steps: Vec<Step>) -> Outcome {
     by(
         node,
         log,
         author,
-        &Command::Proposal(Box::new(ProposalEdit { edit, steps })),
+        &Command::Proposal(Box::new(ProposalEdit { steps, ..edit.into() })),
     )
 }
 
-fn rules(approvals: u32) -> ProposedRules {
+pub(super) fn rules(approvals: u32) -> ProposedRules {
     ProposedRules {
         namespace_id: "public".to_owned(),
         rules: vec![Rule {
@@ -55,10 +55,14 @@ fn rules(approvals: u32) -> ProposedRules {
 }
 
 /// A cluster in which changes of the config `a` need one approval.
-fn guarded() -> (Node, Log) {
+pub(super) fn guarded() -> (Node, Log) {
+    guarded_at(FEATURE_LEVEL_MAX)
+}
+
+pub(super) fn guarded_at(level: u32) -> (Node, Log) {
     let (mut node, mut log) = Node::with_session();
     let (one, two) = (&mut node, &mut log);
-    let _raised = run(one, two, Command::RaiseFeatureLevel(FEATURE_LEVEL_MAX));
+    let _raised = run(one, two, Command::RaiseFeatureLevel(level));
     for user in USERS {
         let password = PasswordHash::stored("$2a$10$secret");
         access(
@@ -88,7 +92,7 @@ fn guarded() -> (Node, Log) {
     );
     let grant = AccessEdit::Grant {
         role: "dev".into(),
-        resource: "*:*:config/*".into(),
+        resource: "*:*:*".into(),
         actions: Actions::parse("rw").expect("actions"),
         is_mapped: false,
     };
@@ -99,11 +103,11 @@ fn guarded() -> (Node, Log) {
     (node, log)
 }
 
-fn publish(content: &str) -> Publish {
+pub(super) fn publish(content: &str) -> Publish {
     Publish::new(key("a"), content.to_owned(), authorship(1))
 }
 
-fn text(node: &Node) -> String {
+pub(super) fn text(node: &Node) -> String {
     let entry = node.reader().get(&key("a")).expect("the config");
     String::from_utf8(entry.content.to_vec()).expect("a text")
 }
@@ -120,10 +124,7 @@ fn ways(node: &Node) -> Vec<(&'static str, Command)> {
         authorship: authorship(1),
     };
     let id: ConfigId = node.reader().get(&key("a")).expect("the config").id;
-    let lowered = ProposalEdit {
-        edit: Edit::SetRules(rules(0)),
-        steps: Vec::new(),
-    };
+    let lowered = ProposalEdit::from(Edit::SetRules(rules(0)));
     vec![
         ("publish", Command::ConfigPut(Box::new(publish("x")))),
         (
@@ -189,7 +190,7 @@ fn nobody_gets_past_a_rule_but_in_an_emergency() {
     assert_eq!(text(&node), "two");
 }
 
-fn opened(node: &mut Node, log: &mut Log, author: &str, content: &str) -> u64 {
+pub(super) fn opened(node: &mut Node, log: &mut Log, author: &str, content: &str) -> u64 {
     let step = Step::publish(
         publish(content),
         Expected::Content(Md5::of(text(node).as_bytes())),
@@ -214,6 +215,7 @@ fn a_proposal_is_published_once_after_somebody_else_has_approved() {
         id,
         revision: id,
         is_due,
+        only_removes: false,
     };
     let approve = || Edit::Approve { id, revision: id };
     let refused = Outcome::ProposalRefused;
@@ -279,6 +281,7 @@ fn an_approval_falls_with_each_change_and_an_outdated_proposal_stays() {
         id,
         revision,
         is_due: false,
+        only_removes: false,
     };
     assert_eq!(
         edit(one, two, &person("ann"), publish(first, first), vec![]),
@@ -364,6 +367,7 @@ fn a_given_time_needs_approvals_and_the_rights_of_who_has_set_it() {
         id,
         revision,
         is_due: true,
+        only_removes: false,
     };
     let server = Author::default();
     assert_eq!(
@@ -426,6 +430,7 @@ fn a_rule_is_lowered_by_an_approved_proposal() {
         id,
         revision: id,
         is_due: false,
+        only_removes: false,
     };
     assert_eq!(
         edit(one, two, &person("ann"), publish(), vec![]),
@@ -444,10 +449,11 @@ fn a_rule_is_lowered_by_an_approved_proposal() {
 }
 
 /// What pages show of a proposal: how many must approve, and how many have.
-fn approvals_of(node: &Node, id: u64) -> (u32, u32) {
+pub(super) fn approvals_of(node: &Node, id: u64) -> (u32, u32) {
     let reader = node.reader();
     let proposal = reader.proposal(id).expect("reads").expect("a proposal");
-    let Approvals { needed, given } = proposal.approvals_at(&reader.approval_rules(), &reader.access(), 9);
+    let Approvals { needed, given } =
+        proposal.approvals_at(&reader.approval_rules(), reader.people(&reader.access(), 9));
     (needed, given)
 }
 
@@ -459,6 +465,7 @@ fn pages_show_the_approvals_that_publishing_asks_for() {
         id,
         revision: id,
         is_due: false,
+        only_removes: false,
     };
     // Whoever only adds to the rules needs no approval.
     let open = Edit::Open {

@@ -2,9 +2,12 @@
 
 use serde::Serialize;
 
-use domain::config::{GrayRule, Publish, Variant};
-use domain::model::Attributes;
-use domain::state::Reader;
+use super::Live;
+use crate::config::{GrayRule, Publish, Variant};
+use crate::model::Attributes;
+
+/// The attributes of a config and the rule of a variant, by the names that a publish has.
+pub(super) type Values = [(&'static str, String); 11];
 
 /// The attributes that a proposal gives a config, by the names that a publish has. A missing application or missing tags
 /// stay as they are. Other attributes that are missing are removed.
@@ -33,10 +36,7 @@ pub struct ProposedAttributes {
 
 impl ProposedAttributes {
     pub(super) fn of(publish: &Publish) -> ProposedAttributes {
-        let rule = match &publish.variant {
-            Variant::Formal => None,
-            Variant::Gray { rule, .. } => Some(rule),
-        };
+        let rule = rule_of(publish);
         ProposedAttributes {
             app_name: publish.app_name.clone(),
             config_tags: publish.tags.as_ref().map(|tags| tags.join(",")),
@@ -64,23 +64,15 @@ pub struct AttributeChange {
 }
 
 /// The attributes that a publish would change now, including the rule of a variant.
-pub(super) fn changes(state: &Reader, publish: &Publish) -> Vec<AttributeChange> {
-    let (live, live_rule, rule) = match &publish.variant {
-        Variant::Formal => {
-            let entry = state.get(&publish.key);
-            (entry.map(|entry| entry.attributes.clone()), None, None)
-        }
-        Variant::Gray { name, rule } => {
-            let gray = state.gray(&publish.key, name);
-            let (attributes, live_rule) = gray
-                .map(|gray| (gray.attributes.clone(), gray.rule.clone()))
-                .unzip();
-            (attributes, live_rule, Some(rule))
-        }
-    };
-    let before = live.as_deref().map(|live| values(live, live_rule.as_ref()));
-    let mut before = before.into_iter().flatten().map(|(_, value)| value);
-    let after = values(&publish.attributes(live.as_deref()), rule);
+pub(super) fn changes(live: Option<&Live>, publish: &Publish) -> Vec<AttributeChange> {
+    let mut before = live
+        .into_iter()
+        .flat_map(|live| &live.values)
+        .map(|(_, value)| value.clone());
+    let after = values(
+        &publish.attributes(live.map(|live| &live.attributes)),
+        rule_of(publish),
+    );
     let all = after.into_iter().map(|(name, proposed)| AttributeChange {
         name,
         live: before.next().unwrap_or_default(),
@@ -89,7 +81,14 @@ pub(super) fn changes(state: &Reader, publish: &Publish) -> Vec<AttributeChange>
     all.filter(|change| change.live != change.proposed).collect()
 }
 
-fn values(attributes: &Attributes, rule: Option<&GrayRule>) -> [(&'static str, String); 11] {
+fn rule_of(publish: &Publish) -> Option<&GrayRule> {
+    match &publish.variant {
+        Variant::Formal => None,
+        Variant::Gray { rule, .. } => Some(rule),
+    }
+}
+
+pub(super) fn values(attributes: &Attributes, rule: Option<&GrayRule>) -> Values {
     // Without `..`, so that a new attribute cannot be forgotten.
     let Attributes {
         kind,

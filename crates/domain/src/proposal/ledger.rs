@@ -1,0 +1,168 @@
+//! What is kept in memory of all proposals, and their limits.
+//!
+//! The limits are part of the log format, as are those in `state/mod.rs`. Those for each author hold from feature level 4 on.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::{Phase, Proposal, ProposalRefusal};
+
+/// Maximum number of proposals that are not published, rejected or withdrawn.
+pub const OPEN_MAX: usize = 1_000;
+/// Maximum number of open proposals of one author.
+pub const OPEN_OF_AUTHOR_MAX: usize = 50;
+/// Number of ended proposals that are kept.
+pub const ENDED_MAX: usize = 1_000;
+/// Maximum size of the texts that ended proposals keep, in bytes.
+pub const KEPT_BYTES_MAX: u64 = 256 << 20;
+/// The same for the proposals of one author.
+pub const KEPT_BYTES_OF_AUTHOR_MAX: u64 = 32 << 20;
+
+/// Name and account id. The id is 0 without an account, and for proposals from before feature level 4.
+type Author = (Arc<str>, u64);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Known {
+    author: Author,
+    is_open: bool,
+    due_ms: Option<i64>,
+    kept_bytes: u64,
+}
+
+/// All proposals by number, without their details.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Ledger(BTreeMap<u64, Known>);
+
+impl Ledger {
+    /// Notes the present state of a proposal.
+    pub fn note(&mut self, proposal: &Proposal) {
+        let account = proposal.accounts.get(&proposal.author).copied();
+        let known = Known {
+            author: (proposal.author.as_str().into(), account.unwrap_or_default()),
+            is_open: proposal.phase == Phase::Open,
+            due_ms: proposal.due_ms(),
+            kept_bytes: proposal.kept_bytes,
+        };
+        self.0.insert(proposal.id, known);
+    }
+
+    /// Forgets a proposal.
+    pub fn remove(&mut self, id: u64) {
+        self.0.remove(&id);
+    }
+
+    /// Times and numbers of the proposals that have a time, in the order in which they are published.
+    pub fn timetable(&self) -> Vec<(i64, u64)> {
+        let timed = self.0.iter().filter_map(|(id, known)| Some((known.due_ms?, *id)));
+        let mut timed: Vec<_> = timed.collect();
+        timed.sort_unstable();
+        timed
+    }
+
+    /// Checks that an author can open another proposal. `account` is `None` below feature level 4.
+    ///
+    /// # Errors
+    /// A limit is reached.
+    pub fn check_room(&self, name: &str, account: Option<u64>) -> Result<(), ProposalRefusal> {
+        let open = self.counts(|known| known.is_open);
+        let Some(account) = account else {
+            let has_room = open.values().sum::<usize>() < OPEN_MAX;
+            return has_room.then_some(()).ok_or(ProposalRefusal::TooMany);
+        };
+        let own = open.get(&(Arc::from(name), account));
+        if own.is_some_and(|own| *own >= OPEN_OF_AUTHOR_MAX) {
+            return Err(ProposalRefusal::TooManyOwn);
+        }
+        // What one author has opened before there was a limit for each does not block the others.
+        let counted = open.values().map(|count| OPEN_OF_AUTHOR_MAX.min(*count));
+        let has_room = counted.sum::<usize>() < OPEN_MAX;
+        has_room.then_some(()).ok_or(ProposalRefusal::TooManyOpen)
+    }
+
+    /// The ended proposal that must go, now that `newest` has ended. That one stays: its author wants to read why. With
+    /// `by_author` it is the oldest one of the author who has the most, so that nobody can push out those of others.
+    pub fn surplus(&self, newest: u64, by_author: bool) -> Option<u64> {
+        let others = || {
+            self.0
+                .iter()
+                .filter(|(id, known)| !known.is_open && **id != newest)
+        };
+        if others().count() < ENDED_MAX {
+            return None;
+        }
+        let counts = self.counts(|known| !known.is_open);
+        let count = |known: &Known| counts.get(&known.author).filter(|_| by_author).copied();
+        let most = others().map(|(_, known)| count(known)).max()?;
+        others()
+            .find(|(_, known)| count(known) == most)
+            .map(|(id, _)| *id)
+    }
+
+    /// The next proposal that must give up its texts, now that `newest` has ended. Its own go last.
+    pub fn surplus_texts(&self, newest: u64) -> Option<u64> {
+        let author = &self.0.get(&newest)?.author;
+        let oldest_beyond = |bytes_max: u64, of: Option<&Author>| {
+            let keeps = |known: &Known| known.kept_bytes > 0 && of.is_none_or(|of| *of == known.author);
+            let kept = || self.0.iter().filter(|(_, known)| keeps(known));
+            let bytes: u64 = kept().map(|(_, known)| known.kept_bytes).sum();
+            let oldest = kept().map(|(id, _)| *id).min_by_key(|id| (*id == newest, *id));
+            oldest.filter(|_| bytes > bytes_max)
+        };
+        oldest_beyond(KEPT_BYTES_OF_AUTHOR_MAX, Some(author)).or_else(|| oldest_beyond(KEPT_BYTES_MAX, None))
+    }
+
+    fn counts(&self, is_counted: impl Fn(&Known) -> bool) -> BTreeMap<Author, usize> {
+        let mut counts = BTreeMap::new();
+        for known in self.0.values().filter(|known| is_counted(known)) {
+            *counts.entry(known.author.clone()).or_default() += 1;
+        }
+        counts
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn note(ledger: &mut Ledger, id: u64, author: &str, phase: Phase, kept_bytes: u64) {
+        ledger.note(&Proposal {
+            id,
+            author: author.to_owned(),
+            phase,
+            kept_bytes,
+            ..Proposal::default()
+        });
+    }
+
+    #[test]
+    fn one_author_cannot_use_up_what_all_share() {
+        let (mut open, mut ended) = (Ledger::default(), Ledger::default());
+        note(&mut ended, 0, "ann", Phase::Rejected, 0);
+        for id in 1..=1_000 {
+            note(&mut open, id, "job", Phase::Open, 0);
+            note(&mut ended, id, "job", Phase::Withdrawn, 0);
+        }
+        assert_eq!(open.check_room("ann", None), Err(ProposalRefusal::TooMany));
+        assert_eq!(open.check_room("ann", Some(7)), Ok(()));
+        assert_eq!(open.check_room("job", Some(0)), Err(ProposalRefusal::TooManyOwn));
+        for id in 1..=1_000 {
+            note(&mut open, id, &format!("job {}", id % 20), Phase::Open, 0);
+        }
+        assert_eq!(open.check_room("ann", Some(7)), Err(ProposalRefusal::TooManyOpen));
+        assert_eq!(ended.surplus(1_000, false), Some(0));
+        assert_eq!(ended.surplus(1_000, true), Some(1));
+    }
+
+    #[test]
+    fn kept_texts_have_a_limit_for_each_author_and_for_all() {
+        let mut ledger = Ledger::default();
+        for id in 1..=8 {
+            note(&mut ledger, id, &id.to_string(), Phase::Rejected, 32 << 20);
+        }
+        assert_eq!(ledger.surplus_texts(8), None);
+        note(&mut ledger, 0, "8", Phase::Rejected, 1);
+        assert_eq!(ledger.surplus_texts(0), Some(8));
+        note(&mut ledger, 0, "ann", Phase::Rejected, 1);
+        assert_eq!(ledger.surplus_texts(0), Some(1));
+    }
+}

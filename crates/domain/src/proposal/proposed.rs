@@ -1,0 +1,197 @@
+//! What a proposal changes, and what each change was made from.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::attributes::{self, Values};
+use super::{Proposal, Rules, is_default};
+use crate::access::Resource;
+use crate::ai::resource::{Key, Kind, Put};
+use crate::config::batch::{Expected, Step, StepChange, Stored};
+use crate::model::{Attributes, ConfigKey, Md5, NamespaceId};
+
+/// A config in a proposal, or a prompt or a skill.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Proposed {
+    /// Namespace of the config; `public` for the default one.
+    pub namespace_id: String,
+    /// Group of the config, or `prompt` or `skill`.
+    pub group_name: String,
+    /// Data id of the config, or the name of the prompt or skill.
+    pub data_id: String,
+    /// Name of the variant; empty for the version that all others get.
+    pub gray_name: String,
+    /// MD5 of the text that it was made from; empty if there was none.
+    pub old_md5: String,
+    /// MD5 of the proposed text; empty for a removal.
+    pub new_md5: String,
+    /// MD5 of the attributes that it was made from; empty if they are not guarded. From feature level 4 on.
+    #[serde(skip_serializing_if = "is_default")]
+    pub old_attributes: String,
+    /// The proposal with an earlier time whose text has become the one that this is made from; 0 for none.
+    #[serde(skip_serializing_if = "is_default")]
+    pub after: u64,
+    /// Set for a prompt or a skill: the revision that the change was made from.
+    #[serde(skip_serializing_if = "is_default")]
+    pub resource_revision: Option<u64>,
+}
+
+/// A version of a config as it is published now.
+#[derive(Clone, Debug)]
+pub struct Live {
+    /// MD5 of the text.
+    pub md5: Md5,
+    /// The text.
+    pub content: Bytes,
+    /// Its attributes.
+    pub attributes: Attributes,
+    /// Its attributes and the rule of a variant, by name.
+    pub(super) values: Values,
+}
+
+impl Live {
+    /// The variant with this name, or the formal version for an empty name.
+    pub fn of(stored: &Stored, gray_name: &str) -> Option<Live> {
+        let live = |md5, content: &Bytes, all: &Attributes, rule| Live {
+            md5,
+            content: content.clone(),
+            attributes: all.clone(),
+            values: attributes::values(all, rule),
+        };
+        if gray_name.is_empty() {
+            let entry = stored.formal.as_ref()?;
+            return Some(live(entry.md5, &entry.content, &entry.attributes, None));
+        }
+        let gray = stored.grays.by_name(gray_name)?;
+        Some(live(gray.md5, &gray.content, &gray.attributes, Some(&gray.rule)))
+    }
+
+    /// MD5 of the attributes. Rows contain it, so its definition is part of the log format.
+    pub fn attributes_md5(&self) -> String {
+        let fields = self
+            .values
+            .iter()
+            .map(|(_, value)| format!("{}:{value}", value.len()));
+        Md5::of(fields.collect::<String>().as_bytes()).to_string()
+    }
+}
+
+impl Proposed {
+    /// The change of a config.
+    pub fn of_step(step: &Step) -> Proposed {
+        let key = step.key();
+        Proposed {
+            namespace_id: key.public_namespace().to_owned(),
+            group_name: key.group().to_owned(),
+            data_id: key.data_id().to_owned(),
+            gray_name: step.variant().unwrap_or_default().to_owned(),
+            old_md5: match step.expected {
+                Expected::Content(md5) => md5.to_string(),
+                Expected::Anything | Expected::Nothing => String::new(),
+            },
+            new_md5: match &step.change {
+                StepChange::Publish(publish) => publish.md5.to_string(),
+                StepChange::Remove(_) => String::new(),
+            },
+            ..Proposed::default()
+        }
+    }
+
+    /// The change of a prompt or a skill. Its new MD5 is made of those of its versions.
+    pub fn of_resource(put: &Put) -> Proposed {
+        let new_md5 = put.resource.as_ref().map(|resource| {
+            let versions = resource.versions.iter().map(|version| version.md5.to_string());
+            Md5::of(versions.collect::<String>().as_bytes()).to_string()
+        });
+        Proposed {
+            namespace_id: put.key.namespace.as_public_str().to_owned(),
+            group_name: put.key.kind.as_str().to_owned(),
+            data_id: put.key.name.to_string(),
+            new_md5: new_md5.unwrap_or_default(),
+            resource_revision: Some(put.expected),
+            ..Proposed::default()
+        }
+    }
+
+    /// The config.
+    pub fn key(&self) -> ConfigKey {
+        ConfigKey::new(&self.namespace(), &self.group_name, &self.data_id)
+    }
+
+    /// Its namespace.
+    pub fn namespace(&self) -> NamespaceId {
+        NamespaceId::new(&self.namespace_id)
+    }
+
+    /// The prompt or the skill, if it is one.
+    pub fn resource(&self) -> Option<Key> {
+        let kind = self.resource_revision.and(Kind::parse(&self.group_name))?;
+        Some(Key {
+            kind,
+            namespace: self.namespace(),
+            name: self.data_id.as_str().into(),
+        })
+    }
+
+    /// Calls `ask` with the name that permissions know it by.
+    pub fn as_permission<Answer>(&self, ask: impl FnOnce(&Resource<'_>) -> Answer) -> Answer {
+        match self.resource() {
+            Some(key) => ask(&super::rules::ai_permission(&key.namespace, &key.name)),
+            None => ask(&Resource::config(&self.key())),
+        }
+    }
+
+    /// How many others must approve it.
+    pub(super) fn needed(&self, rules: &Rules) -> u32 {
+        match self.resource() {
+            Some(key) => rules.needed_for_resource(&key),
+            None => rules.needed(&self.key()),
+        }
+    }
+
+    /// Whether both change the same version of a config, or the same prompt or skill.
+    pub fn has_target_of(&self, other: &Proposed) -> bool {
+        self.data_id == other.data_id
+            && self.group_name == other.group_name
+            && self.namespace_id == other.namespace_id
+            && self.gray_name == other.gray_name
+            && self.resource_revision.is_some() == other.resource_revision.is_some()
+    }
+
+    /// Whether the config still has the attributes that the change was made from.
+    pub fn has_attributes_of(&self, live: Option<&Live>) -> bool {
+        self.old_attributes.is_empty() || live.is_none_or(|live| live.attributes_md5() == self.old_attributes)
+    }
+
+    /// Whether the config still has the text and the attributes that the change was made from.
+    pub fn is_made_from(&self, live: Option<&Live>) -> bool {
+        live.map(|live| live.md5) == Md5::from_hex(&self.old_md5) && self.has_attributes_of(live)
+    }
+
+    /// Whether this change goes on from the result of an earlier one: both were made from the same version, or this one from
+    /// the text of the other.
+    pub fn continues(&self, earlier: &Proposed) -> bool {
+        let attributes = [&self.old_attributes, &earlier.old_attributes];
+        let is_alike = attributes[0] == attributes[1] || attributes.iter().any(|md5| md5.is_empty());
+        self.resource_revision.is_none()
+            && self.has_target_of(earlier)
+            && is_alike
+            && [&earlier.old_md5, &earlier.new_md5].contains(&&self.old_md5)
+    }
+}
+
+impl Proposal {
+    /// Whether it changes something that one of these changes does.
+    pub fn changes_any_of(&self, others: &[Proposed]) -> bool {
+        self.configs
+            .iter()
+            .any(|own| others.iter().any(|other| own.has_target_of(other)))
+    }
+
+    /// Whether both have a time, and this one is published first.
+    pub fn is_before(&self, other: &Proposal) -> bool {
+        let times = self.due_ms().zip(other.due_ms());
+        times.is_some_and(|(own, others)| (own, self.id) < (others, other.id))
+    }
+}

@@ -1,0 +1,83 @@
+//! Changes of proposals, and their encoding in the log.
+
+use proto::command as wire;
+
+use super::{CommandError, batch, resource};
+use crate::ai::resource::Put;
+use crate::config::batch::{Step, StepChange};
+use crate::proposal::{Edit, Proposed};
+
+/// A change of a proposal with its texts.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ProposalEdit {
+    /// The change.
+    pub edit: Edit,
+    /// The changes of configs that are proposed; empty if they stay.
+    pub steps: Vec<Step>,
+    /// The change of a prompt or a skill that is proposed instead. Needs feature level 4.
+    pub resource: Option<Box<Put>>,
+}
+
+impl From<Edit> for ProposalEdit {
+    /// A change without texts.
+    fn from(edit: Edit) -> ProposalEdit {
+        ProposalEdit {
+            edit,
+            steps: Vec::new(),
+            resource: None,
+        }
+    }
+}
+
+impl ProposalEdit {
+    /// What its texts change.
+    pub fn proposed(&self) -> Vec<Proposed> {
+        match &self.resource {
+            Some(put) => vec![Proposed::of_resource(put)],
+            None => self.steps.iter().map(Proposed::of_step).collect(),
+        }
+    }
+
+    pub(super) fn is_of_level_4(&self) -> bool {
+        self.resource.is_some() || matches!(self.edit, Edit::Close { .. } | Edit::DropTexts { .. })
+    }
+
+    /// Whether a nearly full disk accepts it: it ends a proposal or takes a time back, or is a step towards a removal. An
+    /// approval does not tell what it is for, and adds only a name.
+    pub(super) fn frees_space(&self) -> bool {
+        let is_removal = |step: &Step| matches!(step.change, StepChange::Remove(_));
+        match &self.edit {
+            Edit::Open { .. } | Edit::Revise { .. } => match &self.resource {
+                Some(put) => put.resource.is_none(),
+                None => !self.steps.is_empty() && self.steps.iter().all(is_removal),
+            },
+            Edit::Publish { only_removes, .. } => *only_removes,
+            Edit::Schedule { time, .. } => time.is_none(),
+            Edit::Approve { .. }
+            | Edit::Reject { .. }
+            | Edit::Withdraw { .. }
+            | Edit::Fail { .. }
+            | Edit::Close { .. }
+            | Edit::DropTexts { .. } => true,
+            Edit::Comment { .. } | Edit::SetRules(_) => false,
+        }
+    }
+}
+
+pub(super) fn to_wire(edit: &ProposalEdit) -> wire::ProposalEdit {
+    wire::ProposalEdit {
+        // Cannot fail for texts and numbers.
+        edit: serde_json::to_string(&edit.edit).unwrap_or_default(),
+        changes: Some(batch::to_wire(&edit.steps)),
+        resource: edit.resource.as_deref().map(resource::to_wire),
+    }
+}
+
+pub(super) fn from_wire(edit: wire::ProposalEdit) -> Result<ProposalEdit, CommandError> {
+    Ok(ProposalEdit {
+        edit: serde_json::from_str(&edit.edit)
+            .map_err(|_cause| CommandError::Malformed("the change of a proposal is not known"))?,
+        steps: batch::from_wire(edit.changes.unwrap_or_default())?,
+        resource: edit.resource.map(resource::from_wire).transpose()?.map(Box::new),
+    })
+}

@@ -1,0 +1,196 @@
+//! What a caller sees of proposals and rules.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::{Proposals, permit, proposal_in};
+use crate::service::access::{Identity, Needs};
+use crate::service::caller::Caller;
+use domain::access::Action;
+use domain::model::{ConfigKey, NamespaceId};
+use domain::proposal::review::{ProposedText, ShownProposal};
+use domain::proposal::{EMERGENCY, Outlook, Proposal, ProposedRules, Rule};
+use domain::state::{LEVEL_4, ReadError, Reader};
+use engine::clock;
+use engine::error::Result;
+
+/// Time for which [`programs`] looks back, ms.
+const LOOKED_BACK_MS: i64 = 30 * 86_400_000;
+/// Maximum number of audit rows that one question reads.
+const ROWS_MAX: usize = 200_000;
+
+type Read<T> = std::result::Result<T, ReadError>;
+
+/// A proposal in a list.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Listed {
+    #[serde(flatten)]
+    shown: ShownProposal,
+    /// Whether the caller may write all that the proposal changes.
+    can_publish: bool,
+    /// Whether anyone but the caller has changed it since it was opened. Only in the answer for one proposal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    is_changed_by_others: Option<bool>,
+    /// What stands in its way. Only in the answer for one proposal.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
+}
+
+/// The rules of a namespace. All but `rules` is only filled for administrators.
+#[derive(Debug, Default, Serialize)]
+pub struct ShownRules {
+    rules: Vec<Rule>,
+    programs: BTreeMap<String, u64>,
+    #[serde(flatten)]
+    outlook: Option<Outlook>,
+}
+
+impl Proposals {
+    /// The proposals that the caller may read, the newest first, or only the one with the number `id`.
+    ///
+    /// # Errors
+    /// The tables cannot be read.
+    pub async fn list(&self, caller: &Caller, id: Option<u64>) -> Result<Vec<Listed>> {
+        let (access, caller) = (Arc::clone(&self.access), caller.clone());
+        self.read(move |state| {
+            let mut found = match id {
+                Some(id) => Vec::from_iter(state.proposal(id)?),
+                None => state.proposals()?,
+            };
+            found.retain(|proposal| permit(&access, &caller, proposal, Action::Read).is_ok());
+            let now_ms = clock::wall_ms();
+            let all = state.show_proposals(found, now_ms)?.into_iter().rev();
+            let listed = all.map(|shown| {
+                let is_changed = id.map(|_| is_changed_by_others(state, &shown.proposal, caller.user()));
+                let warnings = id.map(|_| state.proposal_warnings(&shown, now_ms));
+                Ok(Listed {
+                    is_changed_by_others: is_changed.transpose()?,
+                    warnings: warnings.transpose()?.unwrap_or_default(),
+                    can_publish: permit(&access, &caller, &shown.proposal, Action::Write).is_ok(),
+                    shown,
+                })
+            });
+            listed.collect()
+        })
+        .await
+    }
+
+    /// What stands in the way of a proposal that was just opened or changed. If that cannot be read, the text says so.
+    pub async fn warnings(&self, id: u64) -> Vec<String> {
+        let found = self.read(move |state| {
+            let now_ms = clock::wall_ms();
+            let shown = state.show_proposals(Vec::from_iter(state.proposal(id)?), now_ms)?;
+            shown
+                .first()
+                .map_or(Ok(Vec::new()), |shown| state.proposal_warnings(shown, now_ms))
+        });
+        found.await.unwrap_or_else(|error| vec![error.to_string()])
+    }
+
+    /// The texts of a proposal, in the order of its configs.
+    ///
+    /// # Errors
+    /// There is none, the caller may not read it, or the tables cannot be read.
+    pub async fn texts(&self, caller: &Caller, id: u64) -> Result<Vec<ProposedText>> {
+        let turn = Arc::clone(&self.reviews).acquire_owned().await;
+        let proposal = self.known(id).await?;
+        permit(&self.access, caller, &proposal, Action::Read)?;
+        self.read(move |state| {
+            let _turn = turn;
+            state.review(&proposal)
+        })
+        .await
+    }
+
+    /// The rules of a namespace. Administrators also see what they mean, or what the `wanted` ones would mean.
+    ///
+    /// # Errors
+    /// The wanted rules would be refused, or the tables cannot be read.
+    pub async fn rules(
+        &self,
+        caller: &Caller,
+        namespace: NamespaceId,
+        wanted: Option<ProposedRules>,
+    ) -> Result<ShownRules> {
+        let rules = self.state.approval_rules().of(&namespace).to_vec();
+        if self.access.allow(caller, &Needs::Administrator).is_err() {
+            return Ok(ShownRules {
+                rules,
+                ..ShownRules::default()
+            });
+        }
+        let mut meant = rules.clone();
+        if let Some(wanted) = wanted {
+            self.check_rules(&wanted)?;
+            let is_level_4 = self.state.feature_level() >= LEVEL_4;
+            meant = wanted.rules.iter().map(|rule| rule.stored(is_level_4)).collect();
+        }
+        self.read(move |state| {
+            Ok(ShownRules {
+                rules,
+                programs: programs(state, &namespace)?,
+                outlook: Some(Outlook::of(&namespace, &meant, &state.access())),
+            })
+        })
+        .await
+    }
+
+    /// How many others must approve a change of a config.
+    pub fn needed(&self, key: &ConfigKey) -> u32 {
+        self.state.approval_rules().needed(key)
+    }
+
+    /// Whether a client can change configs without an approval in an emergency.
+    pub fn may_act_in_emergencies(&self, who: &Identity) -> bool {
+        matches!(who, Identity::User(name) if self.state.access().has_role(name, EMERGENCY))
+    }
+}
+
+/// Whether anyone but `user` has changed the texts or the time of a proposal since it was opened. True if the audit log does
+/// not reach back that far, or if the account is newer than the proposal: its name may have been somebody else's.
+fn is_changed_by_others(state: &Reader, proposal: &Proposal, user: &str) -> Read<bool> {
+    let is_newer = state
+        .access()
+        .user(user)
+        .is_some_and(|user| user.created > proposal.id);
+    if proposal.revision == proposal.id || is_newer {
+        return Ok(proposal.revision != proposal.id);
+    }
+    let (mut is_changed, mut rows) = (true, 0);
+    state.audit(None, |_, record| {
+        rows += 1;
+        let is_about_it = proposal_in(&record.target) == Some(proposal.id);
+        match &*record.action {
+            "proposal.open" if is_about_it => is_changed = false,
+            "proposal.change" | "proposal.schedule" if is_about_it && record.user != user => {}
+            _ if rows < ROWS_MAX => return ControlFlow::Continue(()),
+            _ => {}
+        }
+        ControlFlow::Break(())
+    })?;
+    Ok(is_changed)
+}
+
+/// Who has changed configs of a namespace within 30 days without being a user: these programs fail under a rule. Names of
+/// tokens, or addresses of clients without a login, with the numbers of their changes.
+fn programs(state: &Reader, namespace: &NamespaceId) -> Read<BTreeMap<String, u64>> {
+    let (directory, since_ms) = (state.access(), clock::wall_ms() - LOOKED_BACK_MS);
+    let (begin, mut found, mut rows) = (format!("{}:", namespace.as_public_str()), BTreeMap::new(), 0);
+    state.audit(None, |_, record| {
+        rows += 1;
+        if record.at_ms < since_ms || rows > ROWS_MAX {
+            return ControlFlow::Break(());
+        }
+        let is_config = record.action.starts_with("config.") && record.target.starts_with(&begin);
+        if is_config && directory.user(&record.user).is_none() {
+            let name = Some(record.user).filter(|user| !user.is_empty());
+            *found.entry(name.unwrap_or(record.address)).or_default() += 1;
+        }
+        ControlFlow::Continue(())
+    })?;
+    Ok(found)
+}

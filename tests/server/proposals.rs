@@ -1,0 +1,212 @@
+//! Proposals and their rules, as people use them over HTTP.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use crate::company::{person, server_with, token_of};
+use engine::clock;
+use support::accounts::{token, user};
+use support::directory::MockDirectory;
+use support::door::Door;
+
+const PROPOSALS: &str = "/v3/console/rnacos/proposals";
+const RULES: &str = "/v3/console/rnacos/approvals";
+const ONE_APPROVAL: &str = "rules=%5B%7B%22approvals%22%3A1%7D%5D";
+
+struct Client<'a>(&'a Door, String);
+
+impl Client<'_> {
+    /// The data of the answer, or the whole body of a refusal.
+    async fn ask(&self, verb: &str, target: &str, body: &str) -> Result<Value, String> {
+        let request = format!(
+            "{verb} /nacos{target} HTTP/1.1\r\nhost: x\r\naccessToken: {}\r\ncontent-type: application/json\r\n\
+             content-length: {}\r\n\r\n{body}",
+            self.1,
+            body.len()
+        );
+        let answer = self.0.raw(request).await;
+        match answer.status {
+            200 => Ok(serde_json::from_str::<Value>(&answer.body).expect("JSON")["data"].take()),
+            _ => Err(answer.body),
+        }
+    }
+
+    async fn done(&self, verb: &str, target: &str) -> Value {
+        self.ask(verb, target, "").await.expect(target)
+    }
+
+    /// Proposes a text for `a.yaml`, to be published after some milliseconds.
+    async fn propose(&self, content: &str, after_ms: Option<i64>) -> Result<Value, String> {
+        let change = json!({"groupName": "g", "dataId": "a.yaml", "content": content});
+        let body = json!({"changes": [change], "atMs": after_ms.map(|ms| clock::wall_ms() + ms)});
+        self.ask("POST", PROPOSALS, &body.to_string()).await
+    }
+
+    async fn decide(&self, action: &str, id: &Value) -> Result<Value, String> {
+        self.ask(
+            "PUT",
+            &format!("{PROPOSALS}?id={id}&revision={id}&action={action}"),
+            "",
+        )
+        .await
+    }
+
+    /// Waits until a proposal is as wanted.
+    async fn until(&self, id: &Value, is_wanted: impl Fn(&Value) -> bool) {
+        let look = async {
+            while !is_wanted(&self.done("GET", &format!("{PROPOSALS}?id={id}")).await[0]) {
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(30), look)
+            .await
+            .expect("in time");
+    }
+}
+
+async fn administrator(door: &Door) -> Client<'_> {
+    Client(door, token(door, "nacos").await)
+}
+
+fn says(answer: Result<Value, String>, part: &str) {
+    assert!(
+        answer.as_ref().is_err_and(|body| body.contains(part)),
+        "{part}: {answer:?}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn whoever_sets_a_rule_sees_what_it_means() {
+    let directory = MockDirectory::with(&[]).await;
+    let door = server_with(&directory, &[]).await;
+    let admin = administrator(&door).await;
+    let missing = admin
+        .ask("PUT", &format!("{RULES}?namespaceId=prod&{ONE_APPROVAL}"), "")
+        .await;
+    says(missing, "there is no namespace with the id prod");
+
+    let rule = format!("{RULES}?namespaceId=public&{ONE_APPROVAL}");
+    let meant = admin.done("GET", &rule).await;
+    assert_eq!(
+        (&meant["rules"], &meant["approvers"]),
+        (&json!([]), &json!([["nacos"]]))
+    );
+    assert_eq!(meant["warnings"].as_array().map(Vec::len), Some(2), "{meant}");
+    assert!(meant["leftOpen"].to_string().contains("\"prompt\""), "{meant}");
+    admin.done("PUT", &rule).await;
+    let made = admin.propose("a: 1", None).await.expect("a proposal");
+    assert!(
+        made["warnings"].to_string().contains("too few users can approve"),
+        "{made}"
+    );
+
+    let writer = Client(&door, user(&door, &admin.1, "will", "public:*:*", "rw").await);
+    assert_eq!(
+        admin.done("GET", &rule).await["approvers"],
+        json!([["nacos", "will"]])
+    );
+    assert!(writer.done("GET", &rule).await["approvers"].is_null());
+    let lower = json!({"rules": {"namespaceId": "public", "rules": []}}).to_string();
+    says(
+        writer.ask("POST", PROPOSALS, &lower).await,
+        "authorization failed",
+    );
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reader_has_a_limit_and_keeps_the_text_that_was_refused() {
+    let directory = MockDirectory::with(&[]).await;
+    let door = server_with(&directory, &[]).await;
+    let admin = administrator(&door).await;
+    let reader = Client(&door, user(&door, &admin.1, "rita", "public:*:*", "r").await);
+    let stranger = Client(&door, user(&door, &admin.1, "sam", "dev:*:*", "rw").await);
+    let mut id = Value::Null;
+    for _ in 0..50 {
+        id = reader.propose("pool: [10", None).await.expect("a proposal")["id"].take();
+    }
+    says(reader.propose("a: 1", None).await, "publish or withdraw some");
+    let others = admin.propose("a: 1", None).await.expect("others still can");
+    says(
+        reader.decide("withdraw", &others["id"]).await,
+        "authorization failed",
+    );
+
+    admin
+        .done("PUT", "/v3/console/rnacos/syntax?namespaceId=public&mode=refuse")
+        .await;
+    says(admin.decide("publish", &id).await, "g/a.yaml: ");
+    admin.decide("reject", &id).await.expect("it is rejected");
+    let texts = format!("{PROPOSALS}/texts?id={id}");
+    let kept = reader.done("GET", &texts).await;
+    assert!(
+        kept[0]["content"] == "pool: [10" && kept[0]["syntaxError"].is_string(),
+        "{kept}"
+    );
+    says(stranger.ask("GET", &texts, "").await, "authorization failed");
+    assert_eq!(stranger.done("GET", PROPOSALS).await, json!([]));
+    reader.propose("a: 1", None).await.expect("there is room again");
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_given_times_for_one_config_both_happen_or_the_second_is_refused() {
+    let directory = MockDirectory::with(&[]).await;
+    let door = server_with(&directory, &[]).await;
+    let admin = administrator(&door).await;
+    let off = admin.propose("sale: off", Some(3_500)).await.expect("a time");
+    let on = admin
+        .propose("sale: on", Some(2_000))
+        .await
+        .expect("an earlier time");
+    for made in [on, off] {
+        admin.until(&made["id"], |one| one["phase"] == "published").await;
+    }
+    door.close().await;
+
+    let door = server_with(&directory, &[("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
+    let admin = administrator(&door).await;
+    admin.propose("sale: on", Some(600_000)).await.expect("a time");
+    says(
+        admin.propose("sale: off", Some(900_000)).await,
+        "need feature level 4",
+    );
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_an_account_that_is_gone_loses_its_approval() {
+    let people = ["ann", "bob", "cat"].map(|name| person(name, "right", "ops"));
+    let directory = MockDirectory::with(&people).await;
+    let door = server_with(&directory, &[]).await;
+    let admin = administrator(&door).await;
+    let mut approvers = Vec::new();
+    for name in ["ann", "bob", "cat"] {
+        approvers.push(Client(&door, token_of(&door, name, "right").await));
+    }
+    let id = admin.propose("a: 1", None).await.expect("a proposal")["id"].take();
+    for approver in &approvers {
+        approver.decide("approve", &id).await.expect("an approval");
+    }
+    // Ann has another name now, Bob types a wrong password, and Cat has left.
+    directory.change(|entries| {
+        entries.retain(|entry| !entry.dn.starts_with("uid=cat"));
+        let values = entries.iter_mut().flat_map(|entry| &mut entry.attributes);
+        values
+            .filter(|(name, value)| name == "uid" && value == "ann")
+            .for_each(|(_, value)| value.push('a'));
+    });
+    for name in ["ann", "bob", "cat"] {
+        let answer = door
+            .post("/nacos/v1/auth/login", &format!("username={name}&password=other"))
+            .await;
+        assert_eq!(answer.status, 403, "{answer:?}");
+    }
+    admin.until(&id, |one| one["given"] == 2).await;
+    says(approvers[2].decide("approve", &id).await, "you may not publish");
+    for approver in &approvers[..2] {
+        approver.decide("approve", &id).await.expect("it still counts");
+    }
+    door.close().await;
+}
