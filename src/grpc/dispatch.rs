@@ -18,6 +18,7 @@ use super::gateway::Gateway;
 use super::rights::Rights;
 use crate::api_code;
 use crate::service::access::{Area, Identity};
+use crate::service::caller::Asked;
 use crate::service::clients::busiest::Counted;
 use crate::service::{Caller, Services};
 use domain::access::{Kind, Visible};
@@ -70,6 +71,23 @@ impl Call {
             ip: self.client.setup.client_ip.to_string(),
             ..Caller::default()
         }
+    }
+
+    /// The same for requests with resources that only the service knows. Their refusals are recorded there.
+    pub fn observed_caller(&self) -> Caller {
+        let mut caller = self.caller();
+        // The access check has recorded clients without a login.
+        let is_recorded =
+            caller.who != Identity::Nobody && self.gateway.access().is_some_and(|access| access.observes());
+        caller.asked = is_recorded.then(|| {
+            Arc::new(Asked {
+                client: self.client.setup.version.to_string(),
+                application: self.client.setup.app_name.to_string(),
+                method: "gRPC",
+                request: self.payload.type_name().to_owned(),
+            })
+        });
+        caller
     }
 
     /// Restriction for lists of this kind in a namespace, according to the caller's permissions.

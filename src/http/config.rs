@@ -14,6 +14,7 @@ mod metadata;
 mod proposals;
 mod publishing;
 mod reading;
+mod releases;
 mod removal;
 mod syntax;
 mod together;
@@ -34,6 +35,7 @@ pub(super) static ROWS: &[&[Route]] = &[
     listener::ROWS,
     metadata::ROWS,
     proposals::ROWS,
+    releases::ROWS,
     removal::ROWS,
     syntax::ROWS,
     together::ROWS,

@@ -20,6 +20,7 @@ pub(super) use crate::service::access::Rights;
 use crate::service::access::observed::Refusable;
 use crate::service::access::{self as service, Area, Credentials, Denied, Identity, Needs};
 use crate::service::caller::{Asked, Caller};
+use crate::service::routing::Routing;
 use domain::access::{Action, Kind, Resource, Visible};
 use domain::model::NamespaceId;
 use engine::error::Result;
@@ -324,7 +325,10 @@ impl Call<'_> {
             ip: self.request.client_ip(),
             area,
             asked: asked.map(Arc::new),
-            emergency: self.params.get("emergencyReason").unwrap_or_default().to_owned(),
+            routing: Routing {
+                emergency: self.params.get("emergencyReason").unwrap_or_default().to_owned(),
+                ..Routing::default()
+            },
         }
     }
 }

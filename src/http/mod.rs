@@ -20,6 +20,7 @@ mod reply;
 mod request;
 mod router;
 pub mod routes;
+mod routing;
 pub mod table;
 
 mod access;

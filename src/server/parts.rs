@@ -30,6 +30,7 @@ use crate::service::naming::subscribers::Subscribers;
 use crate::service::node::ThisNode;
 use crate::service::proposals::{self, Proposals};
 use crate::service::questions::OtherNodes;
+use crate::service::release::Releases;
 use crate::service::webhooks::{self, Webhooks};
 use crate::service::{Migration, Naming, Operation, Services, Shared};
 use domain::state::Reader;
@@ -63,8 +64,16 @@ pub(super) fn services(from: &Foundation<'_>, company: CompanyLogins) -> Arc<Ser
     let access = Arc::new(Access::new(&shared, settings.access.clone(), company));
     let clients = Arc::new(Clients::new(&shared));
     let registry = registry(from, &shared);
-    let configs = Arc::new(configs(from, &shared));
-    let ai = ai_registry(from, &shared, &access, &configs, &registry);
+    let schedules = Arc::clone(&observers.schedules);
+    let proposals = Arc::new(Proposals::new(&shared, Arc::clone(&access), schedules));
+    let releases = Arc::new(Releases::new(
+        &shared,
+        Arc::clone(&access),
+        Arc::clone(&proposals),
+    ));
+    let push = Arc::clone(&observers.config_push);
+    let configs = Arc::new(Configs::new(&shared, push, releases, settings.config));
+    let ai = ai_registry(from, &shared, &configs, &registry);
     let importer = Arc::new(Importer {
         access: Arc::clone(&access),
         configs: Arc::clone(&configs),
@@ -92,11 +101,7 @@ pub(super) fn services(from: &Foundation<'_>, company: CompanyLogins) -> Arc<Ser
             registry,
         },
         operation: operation(from, &shared),
-        proposals: Arc::new(Proposals::new(
-            &shared,
-            Arc::clone(&access),
-            Arc::clone(&observers.schedules),
-        )),
+        proposals,
         configs,
         clients,
         access,
@@ -168,14 +173,6 @@ fn notices(from: &Foundation<'_>, access: &Arc<Access>) -> Notices {
     )
 }
 
-fn configs(from: &Foundation<'_>, shared: &Shared) -> Configs {
-    Configs::new(
-        shared,
-        Arc::clone(&from.observers.config_push),
-        from.settings.config,
-    )
-}
-
 fn registry(from: &Foundation<'_>, shared: &Shared) -> Arc<ServiceRegistry> {
     Arc::new(ServiceRegistry::new(
         shared,
@@ -198,18 +195,13 @@ fn subscribers(from: &Foundation<'_>, shared: &Shared, registry: &Arc<ServiceReg
 fn ai_registry(
     from: &Foundation<'_>,
     shared: &Shared,
-    access: &Arc<Access>,
     configs: &Arc<Configs>,
     registry: &Arc<ServiceRegistry>,
 ) -> AiRegistry {
     let store = ai::Store {
         configs: Arc::clone(configs),
         registry: Arc::clone(registry),
-        releases: Arc::new(ai::release::Releases {
-            access: Arc::clone(access),
-            configs: Arc::clone(configs),
-            log: shared.log.clone(),
-        }),
+        releases: Arc::clone(&configs.releases),
         log: shared.log.clone(),
         is_public: from.settings.access.ai_is_public,
     };

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use super::routing::Routing;
 use domain::access::{ADMINISTRATOR, Account, Directory};
 use domain::state::{Author, Standing};
 use engine::clock;
@@ -24,8 +25,8 @@ pub struct Caller {
     pub area: Area,
     /// Set if refusals of this request must be recorded for `rnacos clients --refused`.
     pub asked: Option<Arc<Asked>>,
-    /// Why its changes cannot wait for approvals; empty: there is no emergency.
-    pub emergency: String,
+    /// How its changes are to be released.
+    pub routing: Routing,
 }
 
 impl Caller {
@@ -44,7 +45,7 @@ impl Caller {
 
     /// The caller as the log records it.
     pub(super) fn author(&self) -> Author {
-        let emergency = self.emergency.trim();
+        let emergency = self.routing.emergency.trim();
         let emergency = emergency.get(..emergency.floor_char_boundary(EMERGENCY_BYTES_MAX));
         Author {
             now_ms: clock::wall_ms(),
@@ -59,6 +60,7 @@ impl Caller {
                 _ => Standing::Program,
             },
             emergency: emergency.unwrap_or_default().to_owned(),
+            release: None,
         }
     }
 }

@@ -9,8 +9,8 @@ mod listening;
 pub mod preview;
 mod request;
 pub mod stages;
-mod together;
 pub mod transfer;
+pub mod undo;
 pub mod watch;
 
 use std::borrow::Cow;
@@ -22,24 +22,23 @@ pub use self::history::Histories;
 pub use self::listening::Listeners;
 use self::request::invalid;
 pub use self::request::{Name, NewConfig, NewGray};
-pub use self::together::Together;
 use super::caller::Caller;
 use super::freshness::Freshness;
 use super::log::ReplicatedLog;
 use super::metrics::Metrics;
 use super::namespace::Namespaces;
-use super::outcome::{unexpected, unreadable};
+use super::outcome::unreadable;
 use super::quota::Quotas;
+use super::release::{Publication, Release, Releases};
 use super::shared::Shared;
-use super::syntax::Checks;
 use domain::access::Visible;
 use domain::config::{
-    Authorship, Client, ConfigId, Detail, EarlierChange, Entry, Expectation, Gray, GrayError, GrayVersions,
-    Publish, Query, Removal, RuleKind, Selected, Variant,
+    Authorship, Client, ConfigId, Detail, Entry, Expectation, Gray, GrayVersions, Publish, Query, Removal,
+    RuleKind, Selected, Variant,
 };
 use domain::model::validate::{self, Invalid};
 use domain::model::{Attributes, ConfigKey, ConfigType, Md5, Page, PageRequest, new_names};
-use domain::state::{ACCESS_LEVEL, Command, LEVEL_3, Outcome, REMOVE_BATCH_MAX, Reader};
+use domain::state::{ACCESS_LEVEL, LEVEL_3, REMOVE_BATCH_MAX, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::push::ConfigPush;
@@ -50,29 +49,6 @@ use engine::shutdown::Shutdown;
 const SHORT_TEXT_MAX: usize = 1_024;
 /// Maximum length of the message of a change, in characters.
 const MESSAGE_MAX: usize = 1_024;
-
-/// A validated publish request.
-#[derive(Debug)]
-pub struct Publication {
-    publish: Box<Publish>,
-    /// Whether the text comes from a registry or backup where applications have read it. Then a syntax error is no reason to
-    /// refuse it.
-    is_copy: bool,
-}
-
-impl Publication {
-    /// Adds what another registry knows of the config's past.
-    pub(super) fn with_earlier(mut self, earlier: Vec<EarlierChange>) -> Publication {
-        self.publish.earlier = earlier;
-        self
-    }
-
-    /// Says that applications elsewhere read this text already.
-    pub(in crate::service) fn into_copy(mut self) -> Publication {
-        self.is_copy = true;
-        self
-    }
-}
 
 /// The version of a config that a reader gets.
 #[derive(Clone, Debug)]
@@ -102,8 +78,8 @@ pub struct Configs {
     pub history: Histories,
     /// Who listens, for operators.
     pub listeners: Listeners,
-    /// What namespaces do with syntax errors.
-    pub syntax: Checks,
+    /// The one way for every change.
+    pub releases: Arc<Releases>,
     /// Quotas of groups and namespaces.
     pub quotas: Quotas,
     pub(super) log: ReplicatedLog,
@@ -120,7 +96,12 @@ pub struct Configs {
 
 impl Configs {
     /// `push` must be notified of changes of the state.
-    pub fn new(shared: &Shared, push: Arc<ConfigPush>, settings: settings::Config) -> Configs {
+    pub fn new(
+        shared: &Shared,
+        push: Arc<ConfigPush>,
+        releases: Arc<Releases>,
+        settings: settings::Config,
+    ) -> Configs {
         Configs {
             history: Histories {
                 state: Arc::clone(&shared.state),
@@ -130,12 +111,12 @@ impl Configs {
                 push: Arc::clone(&push),
                 others: shared.others.clone(),
             },
+            releases,
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             namespaces: Namespaces::new(shared),
             push,
             freshness: Freshness::default(),
-            syntax: Checks::new(shared),
             quotas: Quotas::new(shared),
             metrics: Arc::clone(&shared.metrics),
             stopping: shared.stopping.clone(),
@@ -164,6 +145,10 @@ impl Configs {
     pub fn prepare(&self, mut new: NewConfig<'_>, caller: &Caller) -> Result<Publication> {
         let key = self.checked(&new)?;
         bugs::publish(&mut new);
+        Ok(self.publication(key, new, caller))
+    }
+
+    fn publication(&self, key: ConfigKey, new: NewConfig<'_>, caller: &Caller) -> Publication {
         let variant = new.variant();
         let NewConfig {
             name: _,
@@ -222,10 +207,10 @@ impl Configs {
                 ..self.authorship(caller)
             },
         };
-        Ok(Publication {
+        Publication {
             publish: Box::new(publish),
             is_copy: false,
-        })
+        }
     }
 
     /// Checks a publish request, and returns the config that it names.
@@ -333,21 +318,13 @@ impl Configs {
     ///
     /// # Errors
     /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
-    pub async fn publish(&self, mut publication: Publication, caller: &Caller) -> Result<Option<String>> {
-        let warning = self
-            .syntax
-            .check_syntax(&mut publication.publish, publication.is_copy)
-            .await?;
-        match self
-            .log
-            .propose(caller, Command::ConfigPut(publication.publish))
+    pub async fn publish(&self, publication: Publication, caller: &Caller) -> Result<Option<String>> {
+        Ok(self
+            .releases
+            .make(caller, publication.into())
             .await?
-        {
-            Outcome::ConfigInserted(_) | Outcome::ConfigUpdated(_) => Ok(warning),
-            Outcome::CasMismatch => Err(Error::CasMismatch),
-            Outcome::GrayRefused(refusal) => Err(gray_error(refusal)),
-            other => Err(unexpected(other)),
-        }
+            .warnings
+            .pop())
     }
 
     /// The version of a config that a client sees. With `tag`, only the variant for that tag.
@@ -371,18 +348,16 @@ impl Configs {
     /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
     pub async fn remove(&self, mut key: ConfigKey, variant: Variant, caller: &Caller) -> Result<()> {
         bugs::removal(&mut key);
-        let variant = match variant {
-            Variant::Formal => None,
-            gray @ Variant::Gray { .. } => Some(gray.gray_name().to_owned()),
-        };
-        let removal = Removal {
+        let removal = self.removal(key, &variant, caller);
+        self.releases.make(caller, removal.into()).await.map(drop)
+    }
+
+    /// The removal of a config or one of its variants, for a release.
+    pub fn removal(&self, key: ConfigKey, variant: &Variant, caller: &Caller) -> Removal {
+        Removal {
             key,
-            variant,
+            variant: Some(variant.gray_name().to_owned()).filter(|_| *variant != Variant::Formal),
             authorship: self.authorship(caller),
-        };
-        match self.log.propose(caller, Command::ConfigRemove(removal)).await? {
-            Outcome::ConfigsRemoved(_) => Ok(()),
-            other => Err(unexpected(other)),
         }
     }
 
@@ -402,27 +377,17 @@ impl Configs {
                 "at most {REMOVE_BATCH_MAX} configs at once"
             )));
         }
-        let found = ids
-            .iter()
-            .filter_map(|id| Some((self.state.by_id(*id)?.key.clone(), *id)));
-        let configs: Vec<_> = found.collect();
-        if configs.is_empty() {
-            return Ok(());
-        }
-        match self
-            .log
-            .propose(
-                caller,
-                Command::ConfigRemoveBatch {
-                    configs,
-                    authorship: self.authorship(caller),
-                },
+        let found = ids.iter().filter_map(|id| self.state.by_id(*id));
+        let chosen = found.map(|entry| {
+            (
+                self.removal(entry.key.clone(), &Variant::Formal, caller),
+                entry.id,
             )
-            .await?
-        {
-            Outcome::ConfigsRemoved(_) => Ok(()),
-            other => Err(unexpected(other)),
-        }
+        });
+        self.releases
+            .make(caller, Release::of_listed(chosen))
+            .await
+            .map(drop)
     }
 
     /// All variants of a config, in the order in which they are matched.
@@ -471,19 +436,6 @@ impl Configs {
             message: String::new(),
             history_max: self.settings.history_max,
         }
-    }
-}
-
-fn gray_error(refusal: GrayError) -> Error {
-    let code = match refusal {
-        GrayError::TooMany => 20_010,
-        GrayError::RuleFormat => 20_011,
-        GrayError::RuleVersion => 20_012,
-        GrayError::RuleKind => 20_013,
-    };
-    Error::Gray {
-        code,
-        text: refusal.to_string(),
     }
 }
 

@@ -8,7 +8,6 @@ mod resources;
 mod services;
 mod source;
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
@@ -17,7 +16,7 @@ pub use migration::report::{Imported, Outcome};
 
 pub use self::job::{JobStatus, Jobs};
 pub use self::source::Source;
-use super::access::{Access, Identity};
+use super::access::Access;
 use super::ai::resources::Resources;
 use super::caller::Caller;
 use super::config::Configs;
@@ -34,16 +33,10 @@ const AT_ONCE: usize = 64;
 pub struct ImportOptions {
     /// Whether something that exists and differs is replaced.
     pub overwrites: bool,
-    /// If true, nothing is written, and the result says what would be.
-    pub dry_run: bool,
     /// Message for the history of each config.
     pub message: String,
-    /// Who asks.
+    /// Who asks, and whether it is a dry run.
     pub caller: Caller,
-    /// The same for changes of users.
-    pub who: Identity,
-    /// Address of the connection.
-    pub from: IpAddr,
 }
 
 /// What to do with an item, after a look at what is here.
@@ -71,7 +64,7 @@ impl ImportOptions {
         outcome: Outcome,
         write: impl Future<Output = Result<()>>,
     ) -> Result<Imported> {
-        if !self.dry_run {
+        if !self.caller.routing.is_dry_run {
             write.await?;
         }
         Ok(outcome.into())

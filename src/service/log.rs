@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::caller::{Caller, Identity};
-use domain::model::{ConfigKey, NamespaceId};
+use super::routing::Series;
+use domain::model::NamespaceId;
 use domain::proposal::EMERGENCY;
 use domain::state::{ACCESS_LEVEL, Author, Command, LEVEL_3, Outcome, Reader, Standing};
 use engine::clock;
@@ -34,7 +35,35 @@ impl ReplicatedLog {
     /// Proposes a command and waits until it is applied on this node, so that reads here already see the result.
     pub(super) async fn propose(&self, caller: &Caller, command: Command) -> Result<Outcome> {
         self.check_owner(caller, &command)?;
-        let author = self.author_of(caller, &command);
+        self.send(self.author_of(caller, &command), command).await
+    }
+
+    /// As [`ReplicatedLog::propose`], for a release whose id is wanted. Needs feature level 4. The others of a series wait
+    /// until the first one has its id.
+    pub(super) async fn propose_in(
+        &self,
+        caller: &Caller,
+        series: &Series,
+        command: Command,
+    ) -> Result<Outcome> {
+        self.check_owner(caller, &command)?;
+        let mut id = series.0.lock().await;
+        let author = Author {
+            release: Some(id.unwrap_or_default()),
+            ..caller.author()
+        };
+        if id.is_some() {
+            drop(id);
+            return self.send(Some(author), command).await;
+        }
+        let outcome = self.send(Some(author), command).await?;
+        if let Outcome::Released(first) = outcome {
+            *id = Some(first);
+        }
+        Ok(outcome)
+    }
+
+    async fn send(&self, author: Option<Author>, command: Command) -> Result<Outcome> {
         let deadline = clock::now() + self.write_timeout;
         Ok(self.consensus.propose_by(author, command, deadline).await?)
     }
@@ -85,17 +114,19 @@ impl ReplicatedLog {
         }
     }
 
-    /// For dry runs: refuses a change of this config if the caller's write would be refused.
-    pub(super) fn check_changeable(&self, caller: &Caller, key: &ConfigKey) -> Result<()> {
-        self.check_owned_here(caller, &NamespaceId::new(key.namespace()))?;
+    /// For dry runs: the refusal that a release would get now; `None` if it would be made.
+    pub(super) async fn foresee(&self, caller: &Caller, command: &Command) -> Result<Option<Outcome>> {
+        self.catch_up().await?;
+        self.check_owner(caller, command)?;
         let author = caller.author();
+        self.consensus.check(Some(&author), command)?;
         let is_emergency = author.standing == Standing::Person
             && !author.emergency.is_empty()
             && self.state.access().has_role(&author.user, EMERGENCY);
-        if self.state.approval_rules().needed(key) > 0 && !is_emergency {
-            return Err(Error::NeedsApproval);
+        if self.state.approval_rules().cover(command) && !is_emergency {
+            return Ok(Some(Outcome::ApprovalMissing));
         }
-        Ok(())
+        Ok(self.state.unexpected_by(command))
     }
 
     /// Waits until local reads see everything that was acknowledged before this call.

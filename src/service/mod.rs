@@ -34,6 +34,8 @@ pub mod proposals;
 pub mod questions;
 pub mod quota;
 pub mod readiness;
+pub mod release;
+pub mod routing;
 pub mod search;
 mod services;
 mod shared;

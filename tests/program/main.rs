@@ -6,6 +6,7 @@ mod logins;
 mod process;
 mod proposals;
 mod released;
+mod releases;
 mod secrets;
 mod upgrades;
 mod whole_servers;

@@ -4,6 +4,9 @@ use form_urlencoded::Serializer;
 use serde_json::{Value, json};
 use support::accounts::{PASSWORD, administrator, guarded, token, user};
 use support::door::{Answer, Door};
+use support::wait::until;
+
+const PROPOSALS: &str = "/nacos/v3/console/rnacos/proposals";
 
 /// A server that requires logins, with a client of it.
 #[derive(Clone, Copy)]
@@ -66,6 +69,19 @@ impl Asker<'_> {
             .map(|host| host["ip"].as_str().expect("an address").to_owned())
             .collect()
     }
+
+    /// Publishes the proposal that a request has opened.
+    async fn publish(self, proposed: &Answer) {
+        let answer: Value = serde_json::from_str(&proposed.body).expect("JSON");
+        let id = answer["data"]["proposal"]
+            .as_u64()
+            .unwrap_or_else(|| panic!("{answer}"));
+        let all = self.data("GET", PROPOSALS, &[]).await;
+        let open = all.as_array().expect("a list").iter().find(|it| it["id"] == id);
+        let (id, revision) = (id.to_string(), open.expect("it is open")["revision"].to_string());
+        let fields = [("id", &*id), ("revision", &revision), ("action", "publish")];
+        self.data("PUT", PROPOSALS, &fields).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -76,6 +92,41 @@ async fn a_direct_address_changes_only_with_a_commit() {
         door: &door,
         token: &token,
     };
+    let dana = user(&door, &token, "dana", "public:*:ai/pay", "r").await;
+    let reader = Asker {
+        door: &door,
+        token: &dana,
+    };
+    let (dry, proposed) = (
+        [("dryRun", "true")],
+        [("propose", "true"), ("reason", "a new host")],
+    );
+    assert_eq!(
+        admin.release("POST", "mcp", "1", "10.0.0.1", &dry).await.status,
+        200
+    );
+    assert_eq!(
+        reader.release("POST", "mcp", "1", "10.0.0.1", &[]).await.status,
+        403
+    );
+    let proposal = reader.release("POST", "mcp", "1", "10.0.0.1", &proposed).await;
+    assert!(admin.addresses("1").await.is_empty());
+    admin.publish(&proposal).await;
+    until("the published server has its address", async || {
+        admin.addresses("1").await == ["10.0.0.1"]
+    })
+    .await;
+
+    let proposal = reader
+        .send("DELETE", "mcp", &[&proposed[..], &[("mcpName", "pay")]].concat())
+        .await;
+    assert_eq!(admin.addresses("1").await, ["10.0.0.1"]);
+    admin.publish(&proposal).await;
+    until("the deleted server has no service", async || {
+        admin.addresses("1").await.is_empty()
+    })
+    .await;
+
     assert_eq!(
         admin.release("POST", "mcp", "2", "10.0.0.2", &[]).await.status,
         200
@@ -87,14 +138,56 @@ async fn a_direct_address_changes_only_with_a_commit() {
     admin
         .data("PUT", "/nacos/v3/console/rnacos/approvals", &rules)
         .await;
-    for version in ["2", "3"] {
+    for (version, more) in [("2", &[][..]), ("3", &[]), ("2", &dry)] {
         assert_ne!(
-            admin.release("PUT", "mcp", version, "10.6.6.6", &[]).await.status,
+            admin
+                .release("PUT", "mcp", version, "10.6.6.6", more)
+                .await
+                .status,
             200
         );
     }
     assert_eq!(admin.addresses("2").await, ["10.0.0.2"]);
     assert!(admin.addresses("3").await.is_empty());
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reader_proposes_a_prompt_and_an_agent() {
+    let door = guarded().await;
+    let token = token(&door, "nacos").await;
+    let admin = Asker {
+        door: &door,
+        token: &token,
+    };
+    let dana = user(&door, &token, "dana", "public:*:ai/*", "r").await;
+    let reader = Asker {
+        door: &door,
+        token: &dana,
+    };
+    let card = json!({"name": "it", "version": "1.0.0", "protocolVersion": "0.3.0", "url": "http://a/", "preferredTransport": "JSONRPC"});
+    let card = card.to_string();
+    let named = [("promptKey", "it"), ("agentName", "it")];
+    for (path, fields, read) in [
+        (
+            "prompt/draft",
+            &[("promptKey", "it"), ("template", "Hi"), ("publish", "true")][..],
+            "/nacos/v3/client/ai/prompt",
+        ),
+        ("a2a", &[("agentCard", card.as_str())], "a2a"),
+    ] {
+        assert_eq!(reader.send("POST", path, fields).await.status, 403);
+        let proposal = reader
+            .send(
+                "POST",
+                path,
+                &[fields, &[("propose", "true"), ("reason", "new")]].concat(),
+            )
+            .await;
+        assert_eq!(reader.send("GET", read, &named).await.status, 404);
+        admin.publish(&proposal).await;
+        reader.data("GET", read, &named).await;
+    }
     door.close().await;
 }
 

@@ -33,6 +33,7 @@ mod peer_tls;
 mod previews;
 mod proposals;
 mod refused_clients;
+mod releases;
 mod scaling;
 mod syntax;
 mod webhooks;

@@ -9,11 +9,12 @@ use std::path::Path;
 use http::Method;
 use serde_json::Value;
 
-use self::publishing::NewVersion;
+use self::publishing::{Change, NewVersion, sentence};
 use crate::arguments::ai::{Deleted, DocumentCommand, Place, PromptCommand, SkillCommand, Way};
 use crate::config::text_file::read_text;
 use crate::output::field;
-use crate::{CommandResult, Context, Failure, Output};
+use crate::{CommandResult, Context, Failure, Output, release};
+use client::{Released, Route};
 use domain::ai::{Object, mcp, skill, text};
 use domain::model::NamespaceId;
 use engine::settings::Settings;
@@ -97,14 +98,24 @@ async fn list(kind: Kind, pattern: &str, place: &Place, settings: &Settings) -> 
     ))
 }
 
+/// Asks before a change of a protected server.
+fn confirm(context: &Context, verb: &str, what: &str, route: &Route) -> Result<(), Failure> {
+    match (route.is_dry_run, route.is_later()) {
+        (true, _) => Ok(()),
+        (false, true) => context.confirm_write(&format!("propose to {verb} {what}")),
+        (false, false) => context.confirm_write(&format!("{verb} {what}")),
+    }
+}
+
 async fn remove(
     kind: Kind,
     name: &str,
     deleted: &Deleted,
+    way: &Way,
     place: &Place,
     settings: &Settings,
 ) -> CommandResult {
-    let mut context = Context::open(&place.server, settings)?;
+    let (mut context, route) = (Context::open(&place.server, settings)?, way.route.route());
     let (whole, kept) = (
         format!("the {} {name}", kind.noun()),
         deleted.keep.map(|kept| kept.to_string()),
@@ -117,7 +128,7 @@ async fn remove(
         (None, Some(kept)) => (format!("old versions of {whole}"), Some(("keep", kept.as_str()))),
         (None, None) => (whole, None),
     };
-    context.confirm_write(&format!("delete {what}"))?;
+    confirm(&context, "delete", &what, &route)?;
     let mut params = vec![
         ("namespaceId", place.namespace.as_str()),
         (kind.parameter(), name),
@@ -129,12 +140,21 @@ async fn remove(
     } else {
         ""
     };
-    let path = format!("/v3/admin/ai{}{end}", kind.path());
-    let count = context.client.own(Method::DELETE, &path, &params).await?;
+    let change = Change {
+        verb: Method::DELETE,
+        path: &format!("{}{end}", kind.path()),
+        params: &params,
+        file: None,
+    };
+    let (count, released) = change.send(&mut context, &way.message, &route).await?;
     if kept.is_some() {
         what = format!("{count} {what}");
     }
-    Ok(Output::done(context.json, format!("deleted {what}")))
+    Ok(release::output(
+        &context,
+        sentence(["delete", "deleted"], &what, &released, &route),
+        &released,
+    ))
 }
 
 pub(super) async fn document(kind: Kind, command: &DocumentCommand, settings: &Settings) -> CommandResult {
@@ -151,18 +171,23 @@ pub(super) async fn document(kind: Kind, command: &DocumentCommand, settings: &S
             let found = context.client.own(Method::GET, &path, &params).await?;
             Ok(Output::json(&found))
         }
-        DocumentCommand::Put { file, place } => put(kind, file, place, settings).await,
-        DocumentCommand::Rm { name, release, place } => {
+        DocumentCommand::Put { file, way, place } => put(kind, file, way, place, settings).await,
+        DocumentCommand::Rm {
+            name,
+            release,
+            way,
+            place,
+        } => {
             let deleted = Deleted {
                 release: release.clone(),
                 keep: None,
             };
-            remove(kind, name, &deleted, place, settings).await
+            remove(kind, name, &deleted, way, place, settings).await
         }
     }
 }
 
-async fn put(kind: Kind, file: &Path, place: &Place, settings: &Settings) -> CommandResult {
+async fn put(kind: Kind, file: &Path, way: &Way, place: &Place, settings: &Settings) -> CommandResult {
     let given: Object = serde_json::from_str(&read_text(file)?.text)
         .map_err(|error| Failure::NotDone(format!("{}: no JSON object: {error}", file.display())))?;
     let mut context = Context::open(&place.server, settings)?;
@@ -182,8 +207,11 @@ async fn put(kind: Kind, file: &Path, place: &Place, settings: &Settings) -> Com
     };
     let name = text(&document, "name").unwrap_or_default().to_owned();
     let version = mcp::version_of(&document).unwrap_or_default().to_owned();
-    let what = format!("version {version} of the {} {name}", kind.noun());
-    context.confirm_write(&format!("release {what}"))?;
+    let (what, route) = (
+        format!("version {version} of the {} {name}", kind.noun()),
+        way.route.route(),
+    );
+    confirm(&context, "release", &what, &route)?;
     let mut params: Vec<_> = fields
         .iter()
         .map(|(name, text)| (name.as_str(), text.as_str()))
@@ -191,14 +219,30 @@ async fn put(kind: Kind, file: &Path, place: &Place, settings: &Settings) -> Com
     let (verb, path) = match kind {
         Kind::Agent if exists(&mut context, &name, place).await? => {
             params.push(("setAsLatest", "true"));
-            (Method::PUT, "/v3/admin/ai/a2a")
+            (Method::PUT, kind.path())
         }
-        Kind::Agent => (Method::POST, "/v3/admin/ai/a2a"),
-        // The route of clients adds a version to a known server too.
-        _ => (Method::POST, "/v3/client/ai/mcp"),
+        Kind::Agent => (Method::POST, kind.path()),
+        _ => (Method::POST, "/mcp/version"),
     };
-    context.client.own(verb, path, &params).await?;
-    Ok(Output::done(context.json, format!("released {what}")))
+    let released = if kind == Kind::Mcp && route == Route::default() {
+        // Nacos adds a version to a known server only by the route of clients.
+        params.push(("reason", &way.message));
+        context.client.own(verb, "/v3/client/ai/mcp", &params).await?;
+        Released::default()
+    } else {
+        let change = Change {
+            verb,
+            path,
+            params: &params,
+            file: None,
+        };
+        change.send(&mut context, &way.message, &route).await?.1
+    };
+    Ok(release::output(
+        &context,
+        sentence(["release", "released"], &what, &released, &route),
+        &released,
+    ))
 }
 
 async fn exists(context: &mut Context, agent: &str, place: &Place) -> Result<bool, Failure> {
@@ -245,7 +289,12 @@ pub(super) async fn prompt(command: &PromptCommand, settings: &Settings) -> Comm
     let kind = Kind::Prompt;
     match command {
         PromptCommand::Ls { pattern, place } => list(kind, pattern, place, settings).await,
-        PromptCommand::Rm { name, deleted, place } => remove(kind, name, deleted, place, settings).await,
+        PromptCommand::Rm {
+            name,
+            deleted,
+            way,
+            place,
+        } => remove(kind, name, deleted, way, place, settings).await,
         PromptCommand::Get {
             name,
             release,
@@ -290,9 +339,14 @@ async fn publish(
     place: &Place,
     settings: &Settings,
 ) -> CommandResult {
-    let mut context = Context::open(&place.server, settings)?;
+    let (mut context, route) = (Context::open(&place.server, settings)?, way.route.route());
     let noun = file.map_or(Kind::Prompt, |_| Kind::Skill).noun();
-    context.confirm_write(&format!("publish a version of the {noun} {name}"))?;
+    confirm(
+        &context,
+        "publish",
+        &format!("a version of the {noun} {name}"),
+        &route,
+    )?;
     let new = NewVersion {
         namespace: &place.namespace,
         name,
@@ -300,15 +354,20 @@ async fn publish(
         params,
         file,
     };
-    let sentence = new.publish(&mut context).await?;
-    Ok(Output::done(context.json, sentence))
+    let (sentence, released) = new.publish(&mut context, &route).await?;
+    Ok(release::output(&context, sentence, &released))
 }
 
 pub(super) async fn skill(command: &SkillCommand, settings: &Settings) -> CommandResult {
     let kind = Kind::Skill;
     match command {
         SkillCommand::Ls { pattern, place } => list(kind, pattern, place, settings).await,
-        SkillCommand::Rm { name, deleted, place } => remove(kind, name, deleted, place, settings).await,
+        SkillCommand::Rm {
+            name,
+            deleted,
+            way,
+            place,
+        } => remove(kind, name, deleted, way, place, settings).await,
         SkillCommand::Get {
             name,
             dir,

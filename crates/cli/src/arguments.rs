@@ -8,6 +8,7 @@ pub(crate) mod config;
 pub(crate) mod follow;
 pub(crate) mod import;
 pub(crate) mod naming;
+pub(crate) mod route;
 pub(crate) mod server;
 #[cfg(test)]
 mod tests;

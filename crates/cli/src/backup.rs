@@ -203,6 +203,11 @@ pub(super) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
     if let Some(namespace) = &command.configs_of {
         return restore_configs(command, &backup, namespace, settings).await;
     }
+    if command.approval.route(false).needs_login() {
+        return Err(Failure::NotDone(
+            "nothing was changed: --propose, --at and --emergency need --configs-of".to_owned(),
+        ));
+    }
     let dir = &settings.storage.dir;
     let counts = read(&backup, Backup::verify)?;
     if command.dry_run {
@@ -287,7 +292,7 @@ async fn restore_configs(
     let how = How {
         message: &message,
         prune: false,
-        dry_run: command.dry_run,
+        route: &command.approval.route(command.dry_run),
         yes: command.yes,
     };
     publish(context, command.into.as_deref().unwrap_or(namespace), wanted, how).await

@@ -9,44 +9,31 @@ mod stages;
 pub(crate) mod text_file;
 mod tree;
 mod undo;
+mod write;
 
 use std::path::Path;
 
 use self::edit::edit;
 use self::plan::{Desired, How, is_known, publish_noted};
-use self::proposals::Proposed;
-use self::text_file::{read_config, read_text};
+use self::text_file::read_text;
+use self::write::{Way, put_file, remove, rollback};
 use crate::ai::promotion::Promotion;
-use crate::arguments::config::{ConfigCommand, ConfigName, PromoteCommand, PutCommand};
+use crate::arguments::config::{ConfigCommand, ConfigName, PromoteCommand};
 use crate::arguments::server::Server;
 use crate::output::table_of;
 use crate::watch;
 use crate::{CommandResult, Context, Failure, Output};
-use client::{Attributes, ClientError, Condition, Config, NewConfig};
+use client::{Config, Route};
 use domain::ai::mcp;
-use domain::archive::kind_of;
 use domain::model::{NamespaceId, date_time};
 use engine::settings::Settings;
 use engine::terminal::complain;
-
-/// Maximum number of attempts to publish while others publish the same config.
-const ATTEMPTS: usize = 20;
 
 pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> CommandResult {
     let open = |server: &Server| Context::open(server, settings);
     let text = |text: &Option<String>| text.clone().unwrap_or_default();
     match command {
         ConfigCommand::Get { name, server } => get(open(server)?, name).await,
-        ConfigCommand::Put(command) if command.at.is_some() => {
-            let proposed = Proposed {
-                name: &command.name,
-                file: Some(&command.file),
-                reason: &text(&command.message),
-                kind: &text(&command.kind),
-                at: command.at,
-            };
-            proposals::propose(open(&command.server)?, proposed).await
-        }
         ConfigCommand::Put(command) => put_file(command, settings).await,
         ConfigCommand::Propose {
             name,
@@ -55,14 +42,15 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             delete,
             server,
         } => {
-            let proposed = Proposed {
-                name,
-                file: (!delete).then_some(file.as_path()),
-                reason: message,
-                kind: "",
-                at: None,
+            let route = Route {
+                is_proposed: true,
+                ..Route::default()
             };
-            proposals::propose(open(server)?, proposed).await
+            let how = Way::new(message, &route);
+            match delete {
+                true => remove(open(server)?, name, how).await,
+                false => write::propose_file(open(server)?, name, file, how).await,
+            }
         }
         ConfigCommand::Proposals { number, server } => match number {
             Some(number) => proposals::show(open(server)?, *number).await,
@@ -89,8 +77,9 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
         ConfigCommand::Edit {
             name,
             message,
+            route,
             server,
-        } => edit(open(server)?, name, &text(message)).await,
+        } => edit(open(server)?, name, Way::new(&text(message), &route.route())).await,
         ConfigCommand::Diff {
             name,
             file,
@@ -98,7 +87,12 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             server,
         } => diff(open(server)?, name, file.as_deref(), &text(with)).await,
         ConfigCommand::Watch { name, count, server } => watch::config(open(server)?, key(name), *count).await,
-        ConfigCommand::Rm { name, server } => remove(open(server)?, name).await,
+        ConfigCommand::Rm {
+            name,
+            message,
+            route,
+            server,
+        } => remove(open(server)?, name, Way::new(&text(message), &route.route())).await,
         ConfigCommand::Ls {
             pattern,
             namespace,
@@ -125,41 +119,25 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             name,
             version,
             message,
+            route,
             server,
-        } => rollback(open(server)?, name, *version, message.as_deref()).await,
+        } => {
+            let message = message
+                .clone()
+                .unwrap_or_else(|| format!("back to version {version}"));
+            rollback(open(server)?, name, *version, Way::new(&message, &route.route())).await
+        }
         ConfigCommand::Pull { dir, options } => folder::pull(open(&options.server)?, dir, options).await,
         ConfigCommand::Push {
             dir,
             message,
+            approval,
             options,
-        } => folder::push(open(&options.server)?, dir, &text(message), options).await,
+        } => {
+            let route = approval.route(options.dry_run);
+            folder::push(open(&options.server)?, dir, &text(message), &route, options).await
+        }
     }
-}
-
-async fn put_file(command: &PutCommand, settings: &Settings) -> CommandResult {
-    let text = |text: &Option<String>| text.clone().unwrap_or_default();
-    let (name, file) = (&command.name, read_config(&command.file)?);
-    let message = text(&command.message);
-    let new = NewText {
-        content: &file.text,
-        attributes: Attributes {
-            kind: text(&command.kind),
-            ..Attributes::default()
-        },
-        message: &message,
-        if_md5: command.if_md5.as_deref(),
-        converted: file.converted,
-    };
-    let mut context = Context::open(&command.server, settings)?;
-    let Some(seconds) = command.wait else {
-        return put(&mut context, name, new).await;
-    };
-    let before = context.client.listeners(key(name)).await?;
-    let mut output = put(&mut context, name, new).await?;
-    let arrived = arrival::wait(context, key(name), &file.text, seconds, &before).await?;
-    output.text.extend_from_slice(&arrived.text);
-    output.exit = arrived.exit;
-    Ok(output)
 }
 
 async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResult {
@@ -193,10 +171,10 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
     let how = How {
         message: &message,
         prune: false,
-        dry_run: command.dry_run,
+        route: &command.route.route(),
         yes: command.yes,
     };
-    if !ai.is_empty() && !how.dry_run {
+    if !ai.is_empty() && !how.route.is_dry_run {
         context.confirm_changes(&ai.describe(), how.yes)?;
     }
     let mut second = Context {
@@ -204,11 +182,11 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
         ..context
     };
     let output = publish_noted(context, &command.to, wanted, how, &ai.describe()).await?;
-    if !ai.is_empty() && !how.dry_run {
-        if !is_known(&mut second, &command.to).await? {
+    if !ai.is_empty() {
+        if !how.route.is_dry_run && !is_known(&mut second, &command.to).await? {
             second.client.add_namespace(&command.to, &command.to, "").await?;
         }
-        ai.carry_out(&mut second, &message)
+        ai.carry_out(&mut second, &message, how.route)
             .await?
             .into_iter()
             .for_each(complain);
@@ -229,13 +207,6 @@ async fn diff(mut context: Context, name: &ConfigName, file: Option<&Path>, with
     Ok(Output::text(difference(&there, &other)).no_if(there != other))
 }
 
-async fn remove(mut context: Context, name: &ConfigName) -> CommandResult {
-    find(&mut context, name).await?;
-    context.confirm_write(&format!("delete {}", full_name(name)))?;
-    context.client.delete_config(key(name)).await?;
-    Ok(Output::done(context.json, format!("deleted {}", full_name(name))))
-}
-
 async fn list(mut context: Context, namespace: &str, group: &str, pattern: &str) -> CommandResult {
     let found = context.client.find_configs(namespace, group, pattern).await?;
     if context.json {
@@ -245,24 +216,6 @@ async fn list(mut context: Context, namespace: &str, group: &str, pattern: &str)
     Ok(Output::text(table_of(head, &found, |it| {
         [&it.group, &it.data_id, &it.kind, it.md5()]
     })))
-}
-
-async fn rollback(
-    mut context: Context,
-    name: &ConfigName,
-    version: u64,
-    message: Option<&str>,
-) -> CommandResult {
-    let (content, attributes) = context.client.version(key(name), version).await?;
-    let back = format!("back to version {version}");
-    let new = NewText {
-        content: &content,
-        attributes,
-        message: message.unwrap_or(&back),
-        if_md5: None,
-        converted: "",
-    };
-    put(&mut context, name, new).await
 }
 
 pub(super) fn key(name: &ConfigName) -> client::Key<'_> {
@@ -285,82 +238,6 @@ async fn get(mut context: Context, name: &ConfigName) -> CommandResult {
         return Ok(Output::json(&config));
     }
     Ok(Output::text(config.content))
-}
-
-/// A text to publish.
-struct NewText<'a> {
-    content: &'a str,
-    /// Where there is no value, the current one stays.
-    attributes: Attributes,
-    message: &'a str,
-    if_md5: Option<&'a str>,
-    /// How the text differs from its file; empty if it does not.
-    converted: &'a str,
-}
-
-/// Publishes a text, unless it is already the current one. If somebody publishes at the same moment, it begins again,
-/// because the other attributes of the newest version must be sent too.
-async fn put(context: &mut Context, name: &ConfigName, new: NewText<'_>) -> CommandResult {
-    for _ in 0..ATTEMPTS {
-        match try_put(context, name, &new).await {
-            Err(Failure::Client(ClientError::Conflict(_)))
-                if new.if_md5.is_none() && !context.is_protected => {}
-            done => return done,
-        }
-    }
-    Err(ClientError::Conflict(format!("{} is changed all the time", full_name(name))).into())
-}
-
-async fn try_put(context: &mut Context, name: &ConfigName, new: &NewText<'_>) -> CommandResult {
-    let known = context.client.config(key(name)).await?;
-    let there = known.clone().unwrap_or_default();
-    let mut attributes = new.attributes.clone().or(&there.attributes);
-    if known.is_some() && there.content == new.content && attributes == there.attributes {
-        return Ok(Output::done(
-            context.json,
-            format!("{} is as it was", full_name(name)),
-        ));
-    }
-    if known.is_none() && new.if_md5.is_some() {
-        // Servers would create the config.
-        return Err(ClientError::Conflict(format!("{} does not exist", full_name(name))).into());
-    }
-    if attributes.kind.is_empty() {
-        kind_of(&name.data_id).clone_into(&mut attributes.kind);
-    }
-    let others = match &*attributes.differences(&there.attributes) {
-        changed if known.is_none() || changed.is_empty() => String::new(),
-        changed => format!(" (also changes: {})", changed.join(", ")),
-    };
-    context.confirm_write(&format!(
-        "{}{others}\n{}",
-        full_name(name),
-        difference(&there.content, new.content)
-    ))?;
-    let condition = match (new.if_md5, &known) {
-        (Some(md5), _) => Condition::Md5(md5),
-        (None, Some(known)) => Condition::Md5(&known.md5),
-        (None, None) => Condition::Absent,
-    };
-    let config = NewConfig {
-        content: new.content,
-        attributes: &attributes,
-        message: new.message,
-        condition,
-    };
-    context.client.publish(key(name), config).await?;
-    let mut done = format!("published {}", full_name(name));
-    if !new.converted.is_empty() {
-        done.push_str(&format!(" {}", new.converted));
-    }
-    let namespace = &name.place.namespace;
-    // The config exists in any case, also if the user may not list namespaces.
-    if known.is_none() && !is_known(context, namespace).await.unwrap_or(true) {
-        done.push_str(&format!(
-            "; there is no namespace {namespace}: add it with `rnacos namespace add`, so that others find the config"
-        ));
-    }
-    Ok(Output::done(context.json, done))
 }
 
 /// The difference in the format of `diff -u`; empty if there is none.
@@ -418,6 +295,7 @@ async fn history(mut context: Context, name: &ConfigName, version: Option<u64>) 
                 at,
                 format!("{operation}{variant}"),
                 version.user.clone(),
+                version.release.clone(),
                 version.message.clone(),
             ]
         })
@@ -425,7 +303,7 @@ async fn history(mut context: Context, name: &ConfigName, version: Option<u64>) 
     Ok(Output::table(
         context.json,
         &versions,
-        ["VERSION", "WHEN (UTC)", "WHAT", "WHO", "WHY"],
+        ["VERSION", "WHEN (UTC)", "WHAT", "WHO", "RELEASE", "WHY"],
         &rows,
     ))
 }

@@ -29,6 +29,7 @@ mod output;
 mod profile;
 mod progress;
 mod recover;
+mod release;
 mod service;
 mod users;
 mod watch;

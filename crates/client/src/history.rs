@@ -30,6 +30,9 @@ pub struct Version {
     pub user: String,
     /// Message of the author.
     pub message: String,
+    /// Id of the release that has made the change; empty if the server names none.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub release: String,
 }
 
 impl Client {
@@ -62,6 +65,7 @@ impl Client {
             at: text(row, &["modifyTime", "lastModifiedTime"]),
             user: text(row, &["srcUser"]),
             message: text(row, &["changeMessage"]),
+            release: text(row, &["release"]),
         };
         let (items, total) = rows(&answer);
         Ok((items.iter().map(version).collect(), total))

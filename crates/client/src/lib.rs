@@ -18,6 +18,7 @@ mod lists;
 mod namespaces;
 #[cfg(not(feature = "grpc"))]
 mod no_grpc;
+mod releases;
 mod resources;
 mod services;
 mod together;
@@ -42,6 +43,7 @@ pub use self::lists::Listed;
 pub use self::namespaces::Namespace;
 #[cfg(not(feature = "grpc"))]
 use self::no_grpc as grpc;
+pub use self::releases::{Released, Route, TakenBack, Undo, Undone};
 pub use self::services::{Address, Instance, Placed, Service};
 pub use self::together::ConfigChange;
 use self::transport::Asked;

@@ -21,9 +21,33 @@ pub struct ConfigChange<'a> {
     pub condition: Condition<'a>,
 }
 
-impl ConfigChange<'_> {
+impl<'a> ConfigChange<'a> {
+    /// Publishes a config, on the condition of `new`.
+    pub fn publish(group: &'a str, data_id: &'a str, new: NewConfig<'a>) -> ConfigChange<'a> {
+        ConfigChange {
+            group,
+            data_id,
+            new: Some(new),
+            condition: new.condition,
+        }
+    }
+
+    /// Deletes a config if its text has this MD5; an empty one stands for any text.
+    pub fn delete(group: &'a str, data_id: &'a str, md5: &'a str) -> ConfigChange<'a> {
+        ConfigChange {
+            group,
+            data_id,
+            new: None,
+            condition: if md5.is_empty() {
+                Condition::Any
+            } else {
+                Condition::Md5(md5)
+            },
+        }
+    }
+
     /// The change by the names that a publish uses.
-    fn json(&self) -> Value {
+    pub(super) fn json(&self) -> Value {
         let mut fields = vec![("groupName", self.group), ("dataId", self.data_id)];
         if let Some(new) = &self.new {
             fields.push(("content", new.content));
@@ -78,7 +102,7 @@ impl Client {
 
 /// Whether the server cannot change several configs together: the route has only other methods there, or the cluster still
 /// has nodes of an older version.
-fn lacks_route(answer: &HttpAnswer) -> bool {
+pub(super) fn lacks_route(answer: &HttpAnswer) -> bool {
     let refused = [
         StatusCode::NOT_FOUND,
         StatusCode::METHOD_NOT_ALLOWED,

@@ -260,6 +260,9 @@ pub struct Author {
     /// Reason for skipping approvals in an emergency; empty: this is no emergency. From level 3 on.
     #[prost(string, tag = "5")]
     pub emergency: ::prost::alloc::string::String,
+    /// Set if the author wants the id of the release: that of its first entry, or 0 in the first entry. From level 4 on.
+    #[prost(uint64, optional, tag = "15")]
+    pub release: ::core::option::Option<u64>,
 }
 /// A change of a proposal; crates/domain/src/proposal says what each one does.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -174,6 +174,9 @@ pub struct HistoryRow {
     /// Absent in rows from before level 3: they are not known.
     #[prost(message, optional, tag = "16")]
     pub more: ::core::option::Option<MoreAttributes>,
+    /// Id of the release that made the change: the log index of its first entry. From level 4 on.
+    #[prost(uint64, tag = "17")]
+    pub release: u64,
 }
 /// A namespace.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -439,6 +442,9 @@ pub struct AuditRow {
     /// Where the user logs in: `ldap`, or the address of a provider; empty for users with a password here. Level 3.
     #[prost(string, tag = "9")]
     pub source: ::prost::alloc::string::String,
+    /// Id of the release that made the change, as in HistoryRow; 0 for other changes. From level 4 on.
+    #[prost(uint64, tag = "15")]
+    pub release: u64,
 }
 /// A distributed lock that is held or waited for. Level 2.
 #[derive(Clone, PartialEq, ::prost::Message)]

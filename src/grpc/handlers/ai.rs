@@ -78,7 +78,13 @@ async fn query_mcp<'a>(
     let namespace = ai::namespace(Some(&request.namespace))?;
     let (name, version) = (named("mcpName", &request.name)?, given(&request.version));
     let servers = &call.services().ai.mcp;
-    let found = servers.server(&namespace, name, version, Audience::Clients, &call.caller())?;
+    let found = servers.server(
+        &namespace,
+        name,
+        version,
+        Audience::Clients,
+        &call.observed_caller(),
+    )?;
     Ok(QueryMcpServerResponse {
         server: json(found)?,
         ..QueryMcpServerResponse::ok()
@@ -108,7 +114,7 @@ async fn release_mcp<'a>(
     } else {
         ReleaseAs::Version
     };
-    let (servers, caller) = (&call.services().ai.mcp, call.caller());
+    let (servers, caller) = (&call.services().ai.mcp, call.observed_caller());
     let (stored, _) = Box::pin(servers.release(&release, how, &caller)).await?;
     Ok(ReleaseMcpServerResponse {
         id: text(&stored, "id").map(|id| id.to_owned().into()),
@@ -160,11 +166,11 @@ async fn mcp_endpoint<'a>(
             }
         }
     } else {
-        let service = call
-            .services()
-            .ai
-            .mcp
-            .service_to_join(&namespace, name, version, &call.caller())?;
+        let service =
+            call.services()
+                .ai
+                .mcp
+                .service_to_join(&namespace, name, version, &call.observed_caller())?;
         change(call, &service, wish, instance)?;
     }
     Ok(McpServerEndpointResponse {
@@ -218,7 +224,7 @@ async fn query_agent<'a>(
         named("agentName", &request.name)?,
         given(&request.version),
         given(&request.registration_type),
-        &call.caller(),
+        &call.observed_caller(),
     )?;
     Ok(QueryAgentCardResponse {
         card: json(Value::Object(card).to_string())?,
@@ -240,7 +246,7 @@ async fn release_agent<'a>(
     call.services()
         .ai
         .agents
-        .release(&release, &call.caller())
+        .release(&release, &call.observed_caller())
         .await?;
     Ok(ReleaseAgentCardResponse::ok())
 }
@@ -268,7 +274,7 @@ async fn agent_endpoint<'a>(
         named("agentName", &request.name)?,
         &version,
         Action::Write,
-        &call.caller(),
+        &call.observed_caller(),
     )?;
     change(call, &service, wish, instance)?;
     Ok(AgentEndpointResponse {
@@ -309,7 +315,7 @@ async fn agent_endpoints<'a>(
         named("agentName", &request.name)?,
         &version,
         Action::Write,
-        &call.caller(),
+        &call.observed_caller(),
     )?;
     let set = set.into_iter().map(|(_, instance)| instance).collect();
     Connected::of(call)?.client.register(&service, set)?;
@@ -334,7 +340,7 @@ async fn query_prompt<'a>(
         &key,
         given(&request.version),
         given(&request.label),
-        &call.caller(),
+        &call.observed_caller(),
     )?;
     if given(&request.md5) == Some(selected.md5.hex().as_str()) {
         return Err(Failure::Answer {

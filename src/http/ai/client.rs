@@ -33,6 +33,8 @@ fn capabilities(call: Call<'_>) -> Result<Answer> {
         "schemaVersion": 1,
         "capabilities": {
             "radV1": false, "mcp": true, "skill": true, "prompt": true, "agentSpec": false,
+            // Only rnacos: changes can be dry runs and proposals.
+            "releaseRoutes": true,
         },
     }))
 }

@@ -94,11 +94,13 @@ fn put_draft(call: &Call<'_>, is_there: bool) -> Result<Answer> {
             .release(&new, ReleaseAs::Draft { is_there }, &caller)
             .await?;
         let (name, version) = (text(&stored, "name").unwrap_or_default(), version_of(&stored));
-        // A caller who may only write gets it without tools and addresses.
+        // A caller who may only write, and a draft that is only proposed, get it without tools and addresses.
         let found = servers
             .server(&new.namespace, name, version, Audience::Operators, &caller)
             .ok();
-        let found = found.unwrap_or_else(|| json!(stored).to_string());
+        let found = found
+            .filter(|_| caller.routing.is_now())
+            .unwrap_or_else(|| json!(stored).to_string());
         let found = RawValue::from_string(found).map_err(|error| Error::Internal(error.to_string()))?;
         Ok((found, released))
     })

@@ -7,8 +7,8 @@ use serde::Serialize;
 use crate::http::answer::Answer;
 use crate::http::form::Params;
 use crate::http::routes::Call;
-use crate::service::ai::release::Released;
 use crate::service::caller::Caller;
+use crate::service::release::Released;
 use crate::service::{Services, ai};
 use domain::access::Visible;
 use domain::config::Pattern;
@@ -76,12 +76,30 @@ pub(super) fn reply_text(call: &Call<'_>, json: String) -> Result<Answer> {
     Ok(Answer::Ready(call.route.dialect.reply_json(json.into())))
 }
 
-/// Makes a change, and answers with its value.
+/// The answer to a change that has not taken effect: a dry run or a proposal.
+#[derive(Serialize)]
+struct NotYet<T> {
+    #[serde(flatten)]
+    released: Released,
+    /// What the change would answer.
+    result: T,
+}
+
+/// Makes a change by the route that the request asks for, and answers with its value.
 pub(super) fn change<T, F>(call: &Call<'_>, change: impl FnOnce(Arc<Services>, Caller) -> F) -> Result<Answer>
 where
     T: Serialize,
     F: Future<Output = Result<(T, Released)>> + Send + 'static,
 {
-    let changed = Box::pin(change(Arc::clone(call.services), call.caller()));
-    call.reply_later(async move { Ok(changed.await?.0) })
+    let (caller, dialect) = (call.routed_caller()?, call.route.dialect);
+    let is_now = caller.routing.is_now();
+    let changed = Box::pin(change(Arc::clone(call.services), caller));
+    Ok(Answer::later(async move {
+        let (result, released) = changed.await?;
+        Ok(if is_now {
+            dialect.reply(result)
+        } else {
+            dialect.reply(NotYet { released, result })
+        })
+    }))
 }

@@ -150,5 +150,8 @@ fn basic(row: &History) -> Value {
     if let Some(shown) = shown.as_object_mut().filter(|_| !row.message.is_empty()) {
         shown.insert("changeMessage".to_owned(), json!(&*row.message));
     }
+    if let Some(shown) = shown.as_object_mut().filter(|_| row.release != 0) {
+        shown.insert("release".to_owned(), row.release.into());
+    }
     shown
 }

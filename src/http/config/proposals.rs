@@ -5,16 +5,14 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::together::ChangeJson;
+use super::releases::{PlacedJson, steps};
 use crate::http::answer::Answer;
 use crate::http::form;
 use crate::http::names;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::config::Together;
-use domain::access::{Action, Resource};
+use crate::service::routing::{Proposing, Revision};
 use domain::model::NamespaceId;
 use domain::proposal::{Edit, ProposedRules, Time};
-use domain::state::ProposalEdit;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -27,15 +25,6 @@ pub(super) static ROWS: &[Route] = rows! {
     Put  "/v3/console/rnacos/approvals"       NamespaceWrite Log V3 set_rules;
 };
 
-/// A config in a proposal. Its `md5` is that of the text that it was made from; empty if there was none.
-#[derive(Debug, Deserialize)]
-struct ProposedJson {
-    #[serde(rename = "namespaceId", default)]
-    namespace: String,
-    #[serde(flatten)]
-    change: ChangeJson,
-}
-
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct SaveJson {
@@ -46,7 +35,7 @@ struct SaveJson {
     #[serde(default)]
     reason: String,
     #[serde(default)]
-    changes: Vec<ProposedJson>,
+    changes: Vec<PlacedJson>,
     rules: Option<ProposedRules>,
     /// When it is published by itself, ms since 1970; `None`: when somebody does it.
     at_ms: Option<i64>,
@@ -79,32 +68,35 @@ fn time(at_ms: i64) -> Time {
 fn save(call: Call<'_>) -> Result<Answer> {
     let body: SaveJson = serde_json::from_slice(&call.request.body)
         .map_err(|error| Error::Invalid(format!("the body is not a JSON object with changes: {error}")))?;
-    let (services, caller) = (Arc::clone(call.services), call.caller());
-    let mut changes = Together::default();
-    for ProposedJson { namespace, change } in &body.changes {
-        let place = Some(namespace.as_str());
-        // The syntax check would tell whether the config has had a text.
-        call.permit(&Resource::config(&change.key(place)?), Action::Read)?;
-        change.add_to(&mut changes, &services.configs, place, None, &caller)?;
+    let (services, mut caller) = (Arc::clone(call.services), call.caller());
+    if body.changes.is_empty() == body.rules.is_none() {
+        return Err(Error::Invalid(
+            "a proposal has changes of configs, or rules for approvals".to_owned(),
+        ));
     }
-    let (reason, revision, time) = (body.reason, body.revision, body.at_ms.map(time));
-    let edit = match (body.id, body.rules) {
-        (None, rules) => Edit::Open { reason, rules, time },
-        (Some(id), None) => Edit::Revise {
-            id,
-            revision,
-            reason,
-            time,
-        },
-        (Some(_), Some(_)) => return Err(Error::Invalid("open another proposal for other rules".to_owned())),
-    };
+    if body.rules.is_some() {
+        if body.id.is_some() {
+            return Err(Error::Invalid("open another proposal for other rules".to_owned()));
+        }
+        let (reason, rules, time) = (body.reason, body.rules, body.at_ms.map(time));
+        return call.reply_later(async move {
+            let id = services
+                .proposals
+                .edit(&caller, Edit::Open { reason, rules, time }.into())
+                .await?;
+            Ok(json!({"id": id, "warnings": services.proposals.warnings(id).await}))
+        });
+    }
+    let revision = body.revision;
+    caller.routing.reason = body.reason;
+    caller.routing.proposal = Some(Proposing {
+        at_ms: body.at_ms,
+        replaces: body.id.map(|id| Revision { id, revision }),
+    });
+    let release = steps(&call, &body.changes, &caller)?;
     call.reply_later(async move {
-        let steps = services.configs.checked_steps(changes).await?;
-        let id = services
-            .proposals
-            .edit(&caller, ProposalEdit { steps, ..edit.into() })
-            .await?;
-        Ok(json!({"id": id, "warnings": services.proposals.warnings(id).await}))
+        let released = services.configs.releases.make(&caller, release).await?;
+        Ok(json!({"id": released.proposal, "warnings": released.warnings}))
     })
 }
 

@@ -9,7 +9,7 @@ use super::reading::check_tag;
 use crate::http::answer::Answer;
 use crate::http::reply::RestResult;
 use crate::http::routes::{Call, Route, rows};
-use domain::access::{Action, Resource};
+use domain::access::Action;
 use domain::config::Variant;
 use engine::error::{Error, Result};
 
@@ -32,7 +32,6 @@ fn remove_v1(call: Call<'_>) -> Result<Answer> {
         return remove_by_ids(&call, RestResult::ok(true));
     }
     let key = call.config()?;
-    call.permit(&Resource::config(&key), Action::Write)?;
     let tag = params.get("tag").filter(|tag| !tag.trim().is_empty());
     check_tag(tag)?;
     if params.get("beta") != Some("true") {

@@ -22,7 +22,7 @@ fn namespace(call: &Call<'_>) -> Result<NamespaceId> {
 }
 
 fn get(call: Call<'_>) -> Result<Answer> {
-    let rules = call.services.configs.syntax.rules(&namespace(&call)?)?;
+    let rules = call.services.configs.releases.syntax.rules(&namespace(&call)?)?;
     call.reply(rules)
 }
 
@@ -43,6 +43,7 @@ fn set(call: Call<'_>) -> Result<Answer> {
         async move {
             services
                 .configs
+                .releases
                 .syntax
                 .set_rules(&caller, &namespace, &rules)
                 .await

@@ -9,10 +9,10 @@ use crate::http::answer::Answer;
 use crate::http::names;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Caller;
-use crate::service::config::{Configs, Name, NewConfig, NewGray, Together};
-use domain::access::{Action, Resource};
+use crate::service::config::{Configs, Name, NewConfig, NewGray};
+use crate::service::release::Release;
 use domain::config::batch::Expected;
-use domain::config::label_terms;
+use domain::config::{Variant, label_terms};
 use domain::model::{ConfigKey, Md5};
 use engine::error::{Error, Result};
 
@@ -56,7 +56,7 @@ impl ChangeJson {
         }
     }
 
-    pub(super) fn key(&self, namespace: Option<&str>) -> Result<ConfigKey> {
+    fn key(&self, namespace: Option<&str>) -> Result<ConfigKey> {
         self.name(namespace).key()
     }
 
@@ -95,16 +95,17 @@ impl ChangeJson {
     /// Adds the change to others.
     pub(super) fn add_to(
         &self,
-        together: &mut Together,
+        release: &mut Release,
         configs: &Configs,
         namespace: Option<&str>,
-        message: Option<&str>,
         caller: &Caller,
     ) -> Result<()> {
         let (expected, gray) = (self.expected()?, self.gray()?);
         let Some(content) = &self.content else {
-            let variant = gray.map(|gray| gray.name);
-            together.remove_version(configs, self.key(namespace)?, variant, expected, caller);
+            let variant = gray.map(|gray| gray.name.to_owned());
+            let mut removal = configs.removal(self.key(namespace)?, &Variant::Formal, caller);
+            removal.variant = variant;
+            release.remove(removal, expected);
             return Ok(());
         };
         let new = NewConfig {
@@ -119,11 +120,10 @@ impl ChangeJson {
             kind: self.r#type.as_deref(),
             schema: self.schema.as_deref(),
             encrypted_data_key: self.encrypted_data_key.as_deref(),
-            message,
             is_copy: true,
             ..NewConfig::default()
         };
-        together.publish(configs.prepare(new, caller)?, expected);
+        release.publish(configs.prepare(new, caller)?, expected);
         Ok(())
     }
 }
@@ -133,17 +133,17 @@ fn change_together(mut call: Call<'_>) -> Result<Answer> {
     let changes = call.params.take("changes").filter(|text| !text.trim().is_empty());
     let changes: Vec<ChangeJson> = serde_json::from_str(&changes.ok_or(Error::missing("changes"))?)
         .map_err(|error| Error::Invalid(format!("changes is not a JSON list of changes: {error}")))?;
-    let (caller, configs) = (call.caller(), &call.services.configs);
+    let (mut caller, configs) = (call.caller(), &call.services.configs);
     let namespace = names::config(&call.params).namespace;
     let message = call.params.any(&["message", "publishMessage", "changeMessage"]);
-    let mut together = Together::default();
+    message.unwrap_or_default().clone_into(&mut caller.routing.reason);
+    let mut release = Release::default();
     for change in &changes {
-        call.permit(&Resource::config(&change.key(namespace)?), Action::Write)?;
-        change.add_to(&mut together, configs, namespace, message, &caller)?;
+        change.add_to(&mut release, configs, namespace, &caller)?;
     }
-    let services = Arc::clone(call.services);
+    let releases = Arc::clone(&configs.releases);
     call.done_after(
-        async move { services.configs.change_together(together, &caller).await },
+        async move { releases.make(&caller, release).await.map(drop) },
         true,
     )
 }

@@ -98,9 +98,14 @@ fn valid(namespace: Option<&str>) -> Result<NamespaceId> {
     Ok(NamespaceId::from(namespace))
 }
 
-/// Parses the options of an import and checks that the caller may write to the namespace.
+/// Parses the options of an import and checks that the caller has the whole namespace.
 fn target(call: &Call<'_>, namespace: NamespaceId) -> Result<Target> {
-    call.permit(&Resource::all(Kind::Config, namespace.as_str()), Action::Write)?;
+    let caller = call.routed_caller()?;
+    let everything = Resource::all(Kind::Config, namespace.as_str());
+    call.services
+        .configs
+        .releases
+        .allow(&caller, everything, caller.routing.action())?;
     let policy = call.params.get("policy").map(str::trim).unwrap_or_default();
     let policy = match policy {
         "" => Policy::Abort,
@@ -112,8 +117,7 @@ fn target(call: &Call<'_>, namespace: NamespaceId) -> Result<Target> {
     Ok(Target {
         namespace,
         policy,
-        dry_run: call.params.get("dryRun") == Some("true"),
-        caller: call.caller(),
+        caller,
         source_user: call
             .params
             .any(&["src_user", "srcUser"])
@@ -170,12 +174,17 @@ fn data(done: &Transferred) -> Value {
         ("skipData", json!(done.skipped)),
         ("plannedData", json!(done.planned)),
         ("warnData", json!(done.warned)),
+        ("notCopied", json!(done.not_copied)),
     ];
     if let Some(data) = data.as_object_mut() {
         let filled = lists
             .into_iter()
             .filter(|(_, list)| list.as_array().is_some_and(|list| !list.is_empty()));
         data.extend(filled.map(|(name, list)| (name.to_owned(), list)));
+        if let Some(proposal) = done.released.proposal {
+            data.insert("proposal".to_owned(), proposal.into());
+            data.insert("warnings".to_owned(), json!(done.released.warnings));
+        }
     }
     add_unrecognized(&mut data, &done.unrecognized);
     data

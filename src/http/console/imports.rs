@@ -61,13 +61,17 @@ fn options(call: &Call<'_>, message: &str) -> Result<ImportOptions> {
             )));
         }
     };
+    let caller = call.routed_caller()?;
+    if caller.routing.proposal.is_some() {
+        return Err(Error::Invalid(
+            "users and services cannot be proposed: import into another namespace, and propose to promote it"
+                .to_owned(),
+        ));
+    }
     Ok(ImportOptions {
         overwrites,
-        dry_run: call.params.flag("dryRun")?.unwrap_or(false),
         message: message.to_owned(),
-        caller: call.caller(),
-        who: call.who.clone(),
-        from: call.request.peer.ip(),
+        caller,
     })
 }
 

@@ -74,6 +74,14 @@ impl<'a> RolePermission<'a> {
     }
 }
 
+fn caller(who: &Identity, address: IpAddr) -> Caller {
+    Caller {
+        who: who.clone(),
+        address: Some(address),
+        ..Caller::default()
+    }
+}
+
 impl Accounts {
     pub(super) fn new(shared: &Shared, settings: &settings::Access) -> Accounts {
         Accounts {
@@ -339,7 +347,11 @@ impl Accounts {
     }
 
     pub(in crate::service) async fn edit(&self, edit: Edit, who: &Identity, from: IpAddr) -> Result<()> {
-        match self.propose(edit, who, from).await? {
+        self.edit_by(&caller(who, from), edit).await
+    }
+
+    pub(in crate::service) async fn edit_by(&self, caller: &Caller, edit: Edit) -> Result<()> {
+        match self.propose_by(caller, edit).await? {
             Outcome::AccessDone => Ok(()),
             Outcome::AccessRefused(DirectoryRefusal::Begun) => {
                 Err(Error::Invalid("have admin user cannot use it".to_owned()))
@@ -350,13 +362,12 @@ impl Accounts {
     }
 
     pub(super) async fn propose(&self, edit: Edit, who: &Identity, address: IpAddr) -> Result<Outcome> {
+        self.propose_by(&caller(who, address), edit).await
+    }
+
+    async fn propose_by(&self, caller: &Caller, edit: Edit) -> Result<Outcome> {
         self.log.needs_level(ACCESS_LEVEL, "users need")?;
-        let caller = Caller {
-            who: who.clone(),
-            address: Some(address),
-            ..Caller::default()
-        };
-        self.log.propose(&caller, Command::Access(Box::new(edit))).await
+        self.log.propose(caller, Command::Access(Box::new(edit))).await
     }
 
     pub(super) fn needs_company_level(&self) -> Result<()> {

@@ -59,6 +59,9 @@ pub struct Row {
     pub new_md5: Option<String>,
     /// Where the user logs in: `ldap`, or the address of a provider. Empty for a password here, and without a login.
     pub source: String,
+    /// Id of the release that has made the change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub release: Option<u64>,
 }
 
 /// A page of rows, newest first.
@@ -137,5 +140,6 @@ fn row(number: u64, record: Record) -> Row {
         old_md5: record.old_md5.map(|md5| md5.to_string()),
         new_md5: record.new_md5.map(|md5| md5.to_string()),
         source: record.source,
+        release: Some(record.release).filter(|id| *id != 0),
     }
 }

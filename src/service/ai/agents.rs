@@ -5,9 +5,9 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::store::{Document, Store, check_version, refused, while_others_change};
-use crate::service::ai::release::{Release, Released};
 use crate::service::caller::Caller;
 use crate::service::naming::ServiceName;
+use crate::service::release::{Release, Released};
 use domain::access::{Action, Resource, Visible};
 use domain::ai::agent::{self, BadCard, Summary};
 use domain::ai::{Object, name_in_service, text};

@@ -6,8 +6,8 @@ use serde_json::value::RawValue;
 use super::index::Known;
 use super::mcp::{McpServers, no_server, no_version};
 use super::store::{Document, check_version, key_of, refused, while_others_change};
-use crate::service::ai::release::{Release, Released};
 use crate::service::caller::Caller;
+use crate::service::release::{Release, Released};
 use domain::access::Action;
 use domain::ai::mcp::{self, Summary, Turn};
 use domain::ai::resource::State;
@@ -78,7 +78,9 @@ impl McpServers {
             Ok((server, self.store.releases.make(caller, release).await?))
         })
         .await?;
-        self.serve_now(&new.namespace, &server, caller).await;
+        if caller.routing.is_now() {
+            self.serve_now(&new.namespace, &server, caller).await;
+        }
         Ok((server, released))
     }
 
@@ -243,7 +245,9 @@ impl McpServers {
             Ok((versions, self.store.delete(release, caller).await?))
         })
         .await?;
-        self.end_now(namespace, name, &versions, caller).await;
+        if caller.routing.is_now() {
+            self.end_now(namespace, name, &versions, caller).await;
+        }
         Ok(released)
     }
 

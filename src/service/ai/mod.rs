@@ -15,7 +15,6 @@ mod mcp;
 mod mcp_changes;
 mod mcp_services;
 mod programs;
-pub mod release;
 pub mod resources;
 pub mod skills;
 mod store;

@@ -7,9 +7,9 @@ use bytes::Bytes;
 use tokio::sync::Semaphore;
 
 use super::store::{Store, while_others_change};
-use crate::service::ai::release::{Release, Released};
 use crate::service::caller::Caller;
 use crate::service::outcome::unreadable;
+use crate::service::release::{Release, Released};
 use domain::ai::resource::{
     Contents, Key, Kind, Put, Resource, ResourceRefusal, Stored, TEXT_MAX, check_tags,
 };

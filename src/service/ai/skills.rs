@@ -8,8 +8,8 @@ use sha2::{Digest as _, Sha256};
 
 use super::resources::{Resources, aside, check_text, refusal};
 use super::store::while_others_change;
-use crate::service::ai::release::Released;
 use crate::service::caller::Caller;
+use crate::service::release::Released;
 use domain::ai::copy::VersionCopy;
 use domain::ai::prompt::Prompt;
 use domain::ai::resource::{Content, Contents, Key, Kind, NAME_BYTES_MAX, Resource, ResourceRefusal, Stored};

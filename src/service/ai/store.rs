@@ -6,13 +6,14 @@
 
 use std::sync::Arc;
 
-use crate::service::ai::release::{Release, Released, Releases};
 use crate::service::caller::Caller;
 use crate::service::config::{Configs, Name, NewConfig};
 use crate::service::log::ReplicatedLog;
 use crate::service::naming::{ServiceName, ServiceRegistry};
+use crate::service::release::{Release, Released, Releases};
 use domain::access::{Action, Resource};
 use domain::ai::mcp::{self, ServiceRef};
+use domain::config::Variant;
 use domain::config::batch::Expected;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey, validate};
 use engine::error::{AiRefusal, Error, Result};
@@ -52,10 +53,13 @@ impl Store {
             .allow(caller, Resource::ai(namespace, Some(name)), Action::Read)
     }
 
-    /// As [`Store::allow_read`], for a change.
+    /// As [`Store::allow_read`], for the route by which the caller changes something.
     pub(super) fn allow_change(&self, caller: &Caller, namespace: &NamespaceId, name: &str) -> Result<()> {
-        self.releases
-            .allow(caller, Resource::ai(namespace, Some(name)), Action::Write)
+        self.releases.allow(
+            caller,
+            Resource::ai(namespace, Some(name)),
+            caller.routing.action(),
+        )
     }
 
     /// Whether the caller may read something, which may have the scope `PUBLIC`.
@@ -89,22 +93,27 @@ impl Store {
             is_copy: true,
             ..NewConfig::default()
         };
-        release
-            .part()
-            .publish(self.configs.prepare(new, caller)?, document.expected);
+        release.publish(self.configs.prepare(new, caller)?, document.expected);
         Ok(())
     }
 
     /// Adds the removal of a config to a release, if there is such a config.
     pub(super) fn remove(&self, release: &mut Release, key: ConfigKey, expected: Expected, caller: &Caller) {
         if self.configs.state.get(&key).is_some() {
-            release.part().remove(&self.configs, key, expected, caller);
+            release.remove(self.configs.removal(key, &Variant::Formal, caller), expected);
         }
     }
 
     /// Makes a release that deletes versions. They may be too many for one entry of the log, so the summary must be last.
     pub(super) async fn delete(&self, release: Release, caller: &Caller) -> Result<Released> {
-        self.releases.make(caller, release).await
+        if !caller.routing.is_now() {
+            return self.releases.make(caller, release).await;
+        }
+        let mut released = Released::default();
+        for part in release.into_parts() {
+            released = self.releases.make(caller, part).await?;
+        }
+        Ok(released)
     }
 }
 

@@ -138,7 +138,7 @@ impl Listeners {
             expression: expression.into(),
             priority: LABEL_PRIORITY,
         };
-        rule.check().map_err(super::gray_error)?;
+        rule.check().map_err(crate::service::release::gray_error)?;
         let (listening, addresses) = self.push.matching(key, &rule);
         Ok(Reach {
             listening,

@@ -1,11 +1,11 @@
 //! Export, import and copying of many configs.
 //!
-//! Imported configs are written to the log one by one, as if clients had published them. The same rules, history and
-//! notifications apply. A config that must not be overwritten is published on the condition that none exists
+//! Imported configs are releases of one step each, which share one id. As a proposal, they are one
+//! release. A config that must not be overwritten is published on the condition that none exists
 //! (`Expectation::Md5` with an MD5 that no content has). A config that a client publishes at the same time is therefore
 //! never lost.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::io::{self, Write};
 
 use futures_util::future::join_all;
@@ -14,9 +14,13 @@ use serde::Serialize;
 use super::Configs;
 use super::{Name, NewConfig};
 use crate::service::caller::Caller;
-use domain::access::Visible;
+use crate::service::release::{Publication, Release, Released};
+use domain::access::{Action, Resource, Visible};
+use domain::ai::mcp;
 use domain::archive::{About, Archive, Form, Writer};
+use domain::config::batch::Expected;
 use domain::config::{ConfigId, Entry, Query};
+use domain::kinds::Copier;
 use domain::model::{ConfigKey, NamespaceId, new_names};
 use engine::error::{Error, Result};
 
@@ -53,9 +57,7 @@ pub struct Target {
     pub namespace: NamespaceId,
     /// How existing configs are treated.
     pub policy: Policy,
-    /// If true, nothing is written, and the result says what would be.
-    pub dry_run: bool,
-    /// Who asks.
+    /// Who asks, and for which route.
     pub caller: Caller,
     /// Author, for callers without a login.
     pub source_user: String,
@@ -75,7 +77,7 @@ pub struct ImportItem {
 }
 
 /// Result of an import.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Debug, Default)]
 pub struct Transferred {
     /// Number of configs that were written or, in a dry run, would be.
     pub written: usize,
@@ -89,6 +91,12 @@ pub struct Transferred {
     pub planned: Vec<ImportItem>,
     /// Configs that were written, or would be, although their text has a syntax error.
     pub warned: Vec<ImportItem>,
+    /// The proposal that the configs have become, if the caller asks for one.
+    pub released: Released,
+    /// What else the namespaces of cloned configs have, each with the reason why it is not copied.
+    pub not_copied: Vec<String>,
+    /// The steps of that proposal, until all are known.
+    proposed: Release,
 }
 
 /// A config to write, with its content.
@@ -99,6 +107,8 @@ enum Came {
     /// With a warning about the text.
     Written(Option<String>),
     Planned(&'static str, Option<String>),
+    /// It will be a step of the proposal.
+    Proposed(Publication, Expected),
     Exists,
     Refused(String),
 }
@@ -173,7 +183,7 @@ impl Configs {
             let some: Vec<_> = some.map(|(about, item)| (*about, item)).collect();
             self.write_some(some.into_iter(), target, &mut result).await;
         }
-        Ok(result)
+        self.finish(result, target).await
     }
 
     /// Copies configs to a namespace. Each can get another group and data id there.
@@ -186,20 +196,33 @@ impl Configs {
         target: &Target,
     ) -> Result<Transferred> {
         self.namespaces.get(target.namespace.as_public_str())?;
-        let mut items = Vec::new();
+        let (mut items, mut sources) = (Vec::new(), BTreeSet::new());
         for (id, group, data_id) in wanted {
             let Some(entry) = self.state.by_id(*id) else {
                 continue;
             };
+            self.releases
+                .allow(&target.caller, Resource::config(&entry.key), Action::Read)?;
+            sources.insert(entry.key.namespace_id());
             let mut about = about(&entry);
             let given = |text: &Option<String>| text.clone().filter(|text| !text.trim().is_empty());
             about.group = given(group).unwrap_or(about.group);
             about.data_id = given(data_id).unwrap_or(about.data_id);
-            items.push((about, String::from_utf8_lossy(&entry.content).into_owned()));
+            let content = String::from_utf8_lossy(&entry.content);
+            let moved = mcp::moved(
+                &about.group,
+                &content,
+                Some(&entry.key.namespace_id()),
+                &target.namespace,
+            );
+            items.push((about, moved.unwrap_or_else(|| content.into_owned())));
         }
         let names: Vec<_> = items.iter().map(|(about, _)| about.clone()).collect();
         let names: Vec<_> = names.iter().collect();
-        let mut result = Transferred::default();
+        let mut result = Transferred {
+            not_copied: self.not_cloned(sources).await?,
+            ..Transferred::default()
+        };
         let end = self.end(&names, target, &mut result);
         let mut items = items.into_iter();
         for part in names.get(..end).unwrap_or_default().chunks(AT_ONCE) {
@@ -207,6 +230,31 @@ impl Configs {
             let next: Vec<_> = next.map(|(about, item)| (*about, Ok(item))).collect();
             self.write_some(next.into_iter(), target, &mut result).await;
         }
+        self.finish(result, target).await
+    }
+
+    async fn not_cloned(&self, sources: BTreeSet<NamespaceId>) -> Result<Vec<String>> {
+        let namespaces = self.namespaces.clone();
+        let counted = tokio::task::spawn_blocking(move || {
+            let mut named = BTreeSet::new();
+            for source in sources {
+                let counts = namespaces.holdings(&source)?;
+                let found = Copier::Clone
+                    .named()
+                    .filter(|(kind, _)| counts.get(kind) > Some(&0));
+                named.extend(found.map(|(kind, why)| format!("{}: {why}", kind.name())));
+            }
+            Ok(named.into_iter().collect())
+        });
+        counted
+            .await
+            .map_err(|error| Error::Internal(error.to_string()))?
+    }
+
+    /// Opens the proposal, if the caller asks for one.
+    async fn finish(&self, mut result: Transferred, target: &Target) -> Result<Transferred> {
+        let (caller, proposed) = (&target.caller, std::mem::take(&mut result.proposed));
+        result.released = self.releases.make(caller, proposed).await?;
         Ok(result)
     }
 
@@ -253,6 +301,10 @@ impl Configs {
                         .warned
                         .extend(warning.map(|warning| item(about, Some(warning))));
                 }
+                Came::Proposed(publication, expected) => {
+                    result.planned.push(item(about, Some("propose".to_owned())));
+                    result.proposed.publish(publication, expected);
+                }
                 Came::Exists => result.skipped.push(item(about, None)),
                 Came::Refused(reason) => result.failed.push(item(about, Some(reason))),
             }
@@ -264,6 +316,7 @@ impl Configs {
         if target.policy != Policy::Overwrite && old.is_some() {
             return Came::Exists;
         }
+        let content = mcp::moved(&about.group, &content, None, &target.namespace).unwrap_or(content);
         let what = match &old {
             None => "create",
             Some(old) if *old.content == *content.as_bytes() && *old.attributes == about.attributes => {
@@ -283,23 +336,19 @@ impl Configs {
             source_user: Some(&target.source_user),
             ..NewConfig::copy(name, content.into(), &about.attributes)
         };
-        let mut publication = match self.prepare(new, &target.caller) {
+        let publication = match self.prepare(new, &target.caller) {
             Ok(publication) => publication,
             Err(error) => return Came::Refused(error.to_string()),
         };
-        if target.dry_run {
-            if let Err(error) = self
-                .log
-                .check_changeable(&target.caller, &publication.publish.key)
-            {
-                return Came::Refused(error.to_string());
-            }
-            return match self.syntax.check_syntax(&mut publication.publish, false).await {
-                Ok(warning) => Came::Planned(what, warning),
-                Err(error) => Came::Refused(error.to_string()),
-            };
+        let routing = &target.caller.routing;
+        if routing.proposal.is_some() {
+            return Came::Proposed(
+                publication,
+                old.map_or(Expected::Nothing, |old| Expected::Content(old.md5)),
+            );
         }
         match self.publish(publication, &target.caller).await {
+            Ok(warning) if routing.is_dry_run => Came::Planned(what, warning),
             Ok(warning) => Came::Written(warning),
             Err(Error::CasMismatch) => Came::Exists,
             Err(error) => Came::Refused(error.to_string()),

@@ -24,7 +24,7 @@ impl Access {
         let directory = self.directory();
         let here = directory.user(&it.user);
         let is_other = here.is_some_and(|here| here.password != password);
-        if is_other && it.user == options.who.name() {
+        if is_other && it.user == options.caller.user() {
             // Whoever imports could not log in any more.
             return Ok(Imported::new(Outcome::Equal, "your own password stays"));
         }
@@ -50,7 +50,7 @@ impl Access {
         };
         let name = it.user.clone();
         let is_guessable = tokio::task::spawn_blocking(move || hash.verify(&name)).await;
-        let write = self.accounts.edit(edit, &options.who, options.from);
+        let write = self.accounts.edit_by(&options.caller, edit);
         let mut done = options.write(outcome, write).await?;
         if is_guessable.unwrap_or(false) {
             // So are the first users of older versions of Nacos and r-nacos.
@@ -66,14 +66,14 @@ impl Access {
         if directory.is_given(&it.user, &it.role) {
             return Ok(Outcome::Equal.into());
         }
-        if !options.dry_run && directory.user(&it.user).is_none() {
+        if !options.caller.routing.is_dry_run && directory.user(&it.user).is_none() {
             return Ok(Imported::new(Outcome::Refused, "there is no such user"));
         }
         let edit = Edit::Bind {
             role: it.role.as_str().into(),
             user: it.user.as_str().into(),
         };
-        let write = self.accounts.edit(edit, &options.who, options.from);
+        let write = self.accounts.edit_by(&options.caller, edit);
         options.write(Outcome::Created, write).await
     }
 
@@ -103,7 +103,7 @@ impl Access {
             actions,
             is_mapped: false,
         };
-        let write = self.accounts.edit(edit, &options.who, options.from);
+        let write = self.accounts.edit_by(&options.caller, edit);
         options.write(Outcome::Created, write).await
     }
 }

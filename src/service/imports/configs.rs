@@ -61,9 +61,6 @@ impl Configs {
             Step::Stay(done) => return Ok(done),
             Step::Write(outcome) => outcome,
         };
-        if options.dry_run {
-            self.log.check_changeable(&options.caller, &key)?;
-        }
         let mut notes = Vec::new();
         if outcome != Outcome::Created {
             // The config has a history here.
@@ -89,13 +86,8 @@ impl Configs {
         let publication = self.prepare(new, &options.caller)?;
         let earlier = history.into_iter().map(|change| earlier(change, &it.name.name));
         let publication = publication.with_earlier(earlier.collect()).into_copy();
-        let done = options
-            .write(outcome, async {
-                notes.extend(self.publish(publication, &options.caller).await?);
-                Ok(())
-            })
-            .await?;
-        Ok(Imported::new(done.outcome, notes.join("; ")))
+        notes.extend(self.publish(publication, &options.caller).await?);
+        Ok(Imported::new(outcome, notes.join("; ")))
     }
 
     pub(super) async fn import_variant(&self, it: Variant, options: &ImportOptions) -> Result<Imported> {
@@ -123,9 +115,6 @@ impl Configs {
             Step::Stay(done) => return Ok(done),
             Step::Write(outcome) => outcome,
         };
-        if options.dry_run {
-            self.log.check_changeable(&options.caller, &key)?;
-        }
         let new = NewConfig {
             cas_md5: (outcome == Outcome::Created).then_some(NEW),
             message: Some(&options.message),
@@ -139,14 +128,8 @@ impl Configs {
             ..NewConfig::copy(name(config), config.content.as_str().into(), &wanted)
         };
         let publication = self.prepare(new, &options.caller)?.into_copy();
-        let mut warning = None;
-        let done = options
-            .write(outcome, async {
-                warning = self.publish(publication, &options.caller).await?;
-                Ok(())
-            })
-            .await?;
-        Ok(Imported::new(done.outcome, warning.unwrap_or_default()))
+        let warning = self.publish(publication, &options.caller).await?;
+        Ok(Imported::new(outcome, warning.unwrap_or_default()))
     }
 }
 

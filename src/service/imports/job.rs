@@ -156,7 +156,7 @@ impl Jobs {
         }
         let job = Arc::new(Job {
             source: source.to_string(),
-            dry_run: options.dry_run,
+            dry_run: options.caller.routing.is_dry_run,
             started_ms: clock::wall_ms(),
             cancelled: self.stopping.part(),
             progress: Mutex::new(Progress {

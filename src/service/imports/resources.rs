@@ -16,9 +16,6 @@ impl Importer {
             Step::Stay(done) => return Ok(done),
             Step::Write(outcome) => outcome,
         };
-        if options.dry_run {
-            return Ok(outcome.into());
-        }
         match self.resources.take(it, options.overwrites, &options.caller).await {
             // Another draft is here.
             Err(Error::Ai {

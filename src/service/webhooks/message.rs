@@ -56,6 +56,9 @@ struct ReportedChange {
     old_md5: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     new_md5: Option<String>,
+    /// Id of the release that has made the change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    release: Option<u64>,
     /// The history of a config, or a proposal, in the console, which shows the difference.
     #[serde(skip_serializing_if = "Option::is_none")]
     link: Option<String>,
@@ -103,6 +106,7 @@ pub(super) fn changes(
                 reason: without_quotes(&record.reason).to_owned(),
                 old_md5: record.old_md5.map(|md5| md5.to_string()),
                 new_md5: record.new_md5.map(|md5| md5.to_string()),
+                release: Some(record.release).filter(|id| *id != 0),
                 link: link(node, record),
             })
             .collect(),

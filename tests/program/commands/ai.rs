@@ -92,6 +92,8 @@ fn equal_contents_add_no_version_and_old_versions_can_go() {
     }
     ask(&node, "POST", "/skills/offline?skillName=tidy&version=0.0.3");
     assert!(push_skill(folder, "three", &[]).contains("stays offline"));
+    assert!(put_prompt(folder, "four", &["--dry-run"]).starts_with("would publish version 0.0.4"));
+    assert!(run(folder, &["prompt", "rm", "greeting", "--dry-run"]).starts_with("would delete"));
     assert_eq!(run(folder, &["prompt", "get", "greeting"]), "three");
 
     run(folder, &["prompt", "rm", "greeting", "--release", "0.0.3"]);

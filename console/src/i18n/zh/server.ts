@@ -8,7 +8,7 @@ import { ofAi } from './server_ai';
 export const server: Record<string, string> = {
   ...registry,
   ...ofAi,
-  'others must approve this change first: propose it in the console or with `rnacos config propose`': '此变更须先由他人批准：请在控制台提交提案',
+  'others must approve this change first: propose it in the console, or add --propose to the command': '此变更须先由他人批准：请在控制台提交提案',
   'there is no such proposal': '没有该提案',
   'the proposal has ended': '该提案已结束',
   'the proposal was changed meanwhile: look at it again': '该提案已被修改：请重新查看',

@@ -2,7 +2,7 @@
 
 use super::publishing::NewVersion;
 use crate::{Context, Failure};
-use client::ClientError;
+use client::{ClientError, Route};
 use domain::ai::copy::VersionCopy;
 use domain::ai::prompt::Prompt;
 use domain::ai::resource::{Kind, State};
@@ -143,6 +143,7 @@ impl Promotion {
         &self,
         context: &mut Context,
         message: &str,
+        route: &Route,
     ) -> Result<Vec<String>, Failure> {
         let mut done = Vec::new();
         for Step {
@@ -168,8 +169,8 @@ impl Promotion {
                 params,
                 file,
             };
-            match new.publish(context).await {
-                Ok(sentence) => done.push(sentence),
+            match new.publish(context, route).await {
+                Ok((sentence, _)) => done.push(sentence),
                 Err(error) => {
                     done.push(format!("{} {}: {error}", copy.kind.as_str(), copy.name));
                     return Err(Failure::NotDone(done.join("\n")));

@@ -1,8 +1,69 @@
-//! Publishes versions of prompts and skills.
+//! Sends changes of the AI registry by a route: now, as a dry run, as a proposal, at a given time or in an emergency.
 
 use http::Method;
+use serde_json::Value;
 
+use crate::release::{about_proposal, lacks_route};
 use crate::{Context, Failure};
+use client::{Released, Route};
+
+/// A request that changes something.
+pub(super) struct Change<'a> {
+    pub(super) verb: Method,
+    /// The path below `/v3/admin/ai`.
+    pub(super) path: &'a str,
+    pub(super) params: &'a [(&'a str, &'a str)],
+    /// A file to upload.
+    pub(super) file: Option<&'a [u8]>,
+}
+
+impl Change<'_> {
+    /// Returns what the request answers, or would answer once it takes effect.
+    pub(super) async fn send(
+        self,
+        context: &mut Context,
+        reason: &str,
+        route: &Route,
+    ) -> Result<(Value, Released), Failure> {
+        let client = &mut context.client;
+        if *route != Route::default() {
+            let known = client
+                .modern(Method::GET, "/v3/client/ai/capabilities", &[])
+                .await?;
+            // Other servers would ignore the route, and make the change now.
+            if known.is_none_or(|known| known["capabilities"]["releaseRoutes"] != true) {
+                return Err(lacks_route());
+            }
+        }
+        let routed = route.params(reason);
+        let routed = routed.iter().map(|(name, value)| (*name, value.as_str()));
+        let params: Vec<_> = self.params.iter().copied().chain(routed).collect();
+        // The paths of the console need a login, also on a server whose administration is open.
+        let area = if route.needs_login() { "console" } else { "admin" };
+        let path = format!("/v3/{area}/ai{}", self.path);
+        let answer = match self.file {
+            Some(file) => client.own_file(&path, &params, file).await?,
+            None => client.own(self.verb, &path, &params).await?,
+        };
+        if !route.is_dry_run && !route.is_later() {
+            return Ok((answer, Released::default()));
+        }
+        let result = answer.get("result").cloned().unwrap_or_default();
+        let released = serde_json::from_value(answer).map_err(|error| Failure::NotDone(error.to_string()))?;
+        Ok((result, released))
+    }
+}
+
+/// What has become of a change. `verbs` are the infinitive and the past tense, such as `publish` and `published`.
+pub(super) fn sentence(verbs: [&str; 2], what: &str, released: &Released, route: &Route) -> String {
+    let ([verb, done], about) = (verbs, about_proposal(released, route));
+    match (route.is_dry_run, route.is_later()) {
+        (true, true) => format!("would propose to {verb} {what}{about}"),
+        (true, false) => format!("would {verb} {what}"),
+        (false, true) => format!("proposed to {verb} {what}{about}"),
+        (false, false) => format!("{done} {what}"),
+    }
+}
 
 /// A new version of a prompt, or with a file of a skill.
 pub(super) struct NewVersion<'a> {
@@ -16,21 +77,26 @@ pub(super) struct NewVersion<'a> {
 
 impl NewVersion<'_> {
     /// Publishes it, unless the newest version is equal. Returns a sentence about that.
-    pub(super) async fn publish(&self, context: &mut Context) -> Result<String, Failure> {
+    pub(super) async fn publish(
+        &self,
+        context: &mut Context,
+        route: &Route,
+    ) -> Result<(String, Released), Failure> {
         let (noun, base, parameter, first) = match self.file {
             None => ("prompt", "/prompt", "promptKey", "draft"),
             Some(_) => ("skill", "/skills", "skillName", "upload"),
         };
         let named = [("namespaceId", self.namespace), (parameter, self.name)];
         let more = [("commitMsg", self.message), ("publish", "true")];
-        let (path, params) = (
-            format!("/v3/admin/ai{base}/{first}"),
-            [&named[..], &more, &self.params].concat(),
-        );
-        let made = match self.file {
-            Some(file) => context.client.own_file(&path, &params, file).await?,
-            None => context.client.own(Method::POST, &path, &params).await?,
+        let change = Change {
+            verb: Method::POST,
+            path: &format!("{base}/{first}"),
+            params: &[&named[..], &more, &self.params].concat(),
+            file: self.file,
         };
+        // The version keeps the message. A proposal needs it as its reason too.
+        let reason = if route.is_later() { self.message } else { "" };
+        let (made, released) = change.send(context, reason, route).await?;
         let version = match made["version"].as_str() {
             Some(version) => version.to_owned(),
             None => {
@@ -40,13 +106,22 @@ impl NewVersion<'_> {
         };
         let what = format!("version {version} of the {noun} {}", self.name);
         if made["isNew"] != false {
-            return Ok(format!("published {what}"));
+            return Ok((
+                sentence(["publish", "published"], &what, &released, route),
+                released,
+            ));
         }
         let mut said = format!("{what} has this content already");
         if made["status"] == "offline" {
             said.push_str(", and stays offline");
         }
-        Ok(said)
+        if released.proposal.is_some() {
+            said.push_str(&format!(
+                "; proposed its settings{}",
+                about_proposal(&released, route)
+            ));
+        }
+        Ok((said, released))
     }
 
     /// Publishes the draft that Nacos and rnacos 0.3 have made of it. Returns its version.

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand, ValueHint};
 
+use super::route::RouteFlags;
 use super::server::Server;
 
 /// A namespace, and the server that has it.
@@ -23,7 +24,7 @@ pub(crate) struct Place {
     pub(crate) server: Server,
 }
 
-/// The reason of a change.
+/// The reason and the route of a change.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct Way {
     /// Reason for the change.
@@ -35,6 +36,8 @@ pub(crate) struct Way {
         hide_default_value = true
     )]
     pub(crate) message: String,
+    #[command(flatten)]
+    pub(crate) route: RouteFlags,
 }
 
 /// The versions of a prompt or skill that are deleted. Without a flag it is all of them.
@@ -78,6 +81,8 @@ pub(crate) enum DocumentCommand {
         #[arg(default_value = "-", value_hint = ValueHint::FilePath)]
         file: PathBuf,
         #[command(flatten)]
+        way: Way,
+        #[command(flatten)]
         place: Place,
     },
     /// Delete one.
@@ -87,6 +92,8 @@ pub(crate) enum DocumentCommand {
         /// Delete only this version.
         #[arg(long, value_name = "VERSION")]
         release: Option<String>,
+        #[command(flatten)]
+        way: Way,
         #[command(flatten)]
         place: Place,
     },
@@ -137,6 +144,8 @@ pub(crate) enum PromptCommand {
         #[command(flatten)]
         deleted: Deleted,
         #[command(flatten)]
+        way: Way,
+        #[command(flatten)]
         place: Place,
     },
 }
@@ -186,6 +195,8 @@ pub(crate) enum SkillCommand {
         name: String,
         #[command(flatten)]
         deleted: Deleted,
+        #[command(flatten)]
+        way: Way,
         #[command(flatten)]
         place: Place,
     },

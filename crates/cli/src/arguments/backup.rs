@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand, ValueHint};
 
 use super::config::ConfigName;
+use super::route::ApprovalFlags;
 use super::server::Server;
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
@@ -74,6 +75,8 @@ pub(crate) struct RestoreCommand {
     /// Publish them in this namespace instead of the original one.
     #[arg(long = "as", value_name = "NAMESPACE", requires = "configs_of")]
     pub(crate) into: Option<String>,
+    #[command(flatten)]
+    pub(crate) approval: ApprovalFlags,
     /// Only show what would change.
     #[arg(long)]
     pub(crate) dry_run: bool,

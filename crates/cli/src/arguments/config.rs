@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueHint};
 
+use super::route::{ApprovalFlags, RouteFlags};
 use super::server::Server;
 
 /// The key of a config.
@@ -124,6 +125,8 @@ pub(crate) enum ConfigCommand {
         #[arg(short, long, value_name = "TEXT")]
         message: Option<String>,
         #[command(flatten)]
+        route: RouteFlags,
+        #[command(flatten)]
         server: Server,
     },
     /// Compare a config with a file, or with the config of another namespace. If they differ, the exit code is 1.
@@ -153,6 +156,11 @@ pub(crate) enum ConfigCommand {
     Rm {
         #[command(flatten)]
         name: ConfigName,
+        /// Reason for the change, for the history.
+        #[arg(short, long, value_name = "TEXT")]
+        message: Option<String>,
+        #[command(flatten)]
+        route: RouteFlags,
         #[command(flatten)]
         server: Server,
     },
@@ -225,11 +233,13 @@ pub(crate) enum ConfigCommand {
         #[arg(short, long, value_name = "TEXT")]
         message: Option<String>,
         #[command(flatten)]
+        route: RouteFlags,
+        #[command(flatten)]
         server: Server,
     },
     /// Copy configs from one namespace to another. Only those that differ are published.
     Promote(PromoteCommand),
-    /// Take back all that `promote` or `push` has changed with one message.
+    /// Take back a release: all that one command or one proposal has changed.
     Undo(UndoCommand),
     /// Write the configs of a namespace to a folder, as files GROUP/DATA_ID.
     Pull {
@@ -247,6 +257,8 @@ pub(crate) enum ConfigCommand {
         /// Reason for the change, for the history.
         #[arg(short, long, value_name = "TEXT")]
         message: Option<String>,
+        #[command(flatten)]
+        approval: ApprovalFlags,
         #[command(flatten)]
         options: FolderOptions,
     },
@@ -270,11 +282,10 @@ pub(crate) struct PutCommand {
     pub(crate) if_md5: Option<String>,
     /// Wait until all clients that listen to the config have the new version. If some do not have it after this time (30
     /// seconds if none is given), the exit code is 1.
-    #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "30")]
+    #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "30", conflicts_with_all = ["propose", "at", "dry_run"])]
     pub(crate) wait: Option<u64>,
-    /// Publish it at this time, for example 2027-01-01T02:00+08:00. Until then it is a proposal.
-    #[arg(long, value_name = "TIME", value_parser = super::time::parse_time, conflicts_with_all = ["wait", "if_md5"])]
-    pub(crate) at: Option<i64>,
+    #[command(flatten)]
+    pub(crate) route: RouteFlags,
     #[command(flatten)]
     pub(crate) server: Server,
 }
@@ -291,9 +302,8 @@ pub(crate) struct PromoteCommand {
     /// Reason for the change, for the history.
     #[arg(short, long, value_name = "TEXT")]
     pub(crate) message: Option<String>,
-    /// Only show what would change.
-    #[arg(long)]
-    pub(crate) dry_run: bool,
+    #[command(flatten)]
+    pub(crate) route: RouteFlags,
     /// Do not ask for confirmation.
     #[arg(short, long)]
     pub(crate) yes: bool,
@@ -303,14 +313,17 @@ pub(crate) struct PromoteCommand {
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct UndoCommand {
-    /// ID of the namespace.
-    pub(crate) namespace: String,
-    /// Message of the changes that are taken back.
-    #[arg(short = 'm', long = "message", value_name = "TEXT")]
-    pub(crate) release: String,
-    /// Only show what would change.
-    #[arg(long)]
-    pub(crate) dry_run: bool,
+    /// ID of the namespace [default with --release: all].
+    #[arg(required_unless_present = "release")]
+    pub(crate) namespace: Option<String>,
+    /// Take back the last release with this message.
+    #[arg(short, long, value_name = "TEXT", required_unless_present = "release")]
+    pub(crate) message: Option<String>,
+    /// ID of the release, from `rnacos config history`.
+    #[arg(long, value_name = "ID", conflicts_with = "message")]
+    pub(crate) release: Option<u64>,
+    #[command(flatten)]
+    pub(crate) route: RouteFlags,
     /// Do not ask for confirmation.
     #[arg(short, long)]
     pub(crate) yes: bool,

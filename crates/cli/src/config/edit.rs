@@ -8,14 +8,15 @@ use std::process::Command;
 
 use crate::arguments::config::ConfigName;
 use crate::config::text_file::read_config;
+use crate::config::write::{Verb, Way};
 use crate::config::{difference, full_name, key};
-use crate::{CommandResult, Context, Failure, Output, profile};
-use client::{ClientError, Condition, Config, NewConfig};
+use crate::{CommandResult, Context, Failure, profile, release};
+use client::{ClientError, Condition, Config, NewConfig, Released};
 use domain::archive::kind_of;
 
 /// Opens the config in an editor, repeatedly if there are conflicts, until the result is published or nothing was
 /// changed.
-pub(super) async fn edit(mut context: Context, name: &ConfigName, message: &str) -> CommandResult {
+pub(super) async fn edit(mut context: Context, name: &ConfigName, how: Way<'_>) -> CommandResult {
     let mut there = context.client.config(key(name)).await?;
     let file = TextFile::new(&name.data_id)?;
     let mut text = content(&there).to_owned();
@@ -33,11 +34,11 @@ pub(super) async fn edit(mut context: Context, name: &ConfigName, message: &str)
             return Err(file
                 .kept("both changes are still in it; publish it with `rnacos config put` once it is whole"));
         }
-        let merged = publish(&mut context, name, message, &mut there, &mut text).await;
+        let merged = publish(&mut context, name, how, &mut there, &mut text).await;
         match merged {
-            Ok(Published::Done(sentence)) => {
+            Ok(Published::Done(sentence, released)) => {
                 file.remove();
-                return Ok(Output::done(context.json, sentence));
+                return Ok(release::output(&context, sentence, &released));
             }
             Ok(Published::Overlaps(marked)) => {
                 text = marked;
@@ -49,7 +50,7 @@ pub(super) async fn edit(mut context: Context, name: &ConfigName, message: &str)
 }
 
 enum Published {
-    Done(String),
+    Done(String, Released),
     /// Both have changed the same lines. The text contains both versions between markers.
     Overlaps(String),
 }
@@ -58,33 +59,39 @@ enum Published {
 async fn publish(
     context: &mut Context,
     name: &ConfigName,
-    message: &str,
+    how: Way<'_>,
     there: &mut Option<Config>,
     text: &mut String,
 ) -> Result<Published, Failure> {
     let mut was_merged = false;
     loop {
         if text == content(there) {
-            return Ok(Published::Done(format!("{} is as it was", full_name(name))));
+            return Ok(Published::Done(
+                format!("{} is as it was", full_name(name)),
+                Released::default(),
+            ));
         }
         context.confirm_write(&format!(
             "{}\n{}",
             full_name(name),
             difference(content(there), text)
         ))?;
-        match publish_over(context, name, message, there.as_ref(), text).await {
-            Ok(()) if was_merged => {
-                let sentence = format!(
-                    "published {}, merged with what somebody else had changed meanwhile",
-                    full_name(name)
-                );
-                return Ok(Published::Done(sentence));
+        let refusal;
+        match publish_over(context, name, how, there.as_ref(), text).await {
+            Ok(released) => {
+                let mut sentence = how.sentence(name, Verb::Publish, &released);
+                if was_merged {
+                    sentence.push_str(", merged with what somebody else had changed meanwhile");
+                }
+                return Ok(Published::Done(sentence, released));
             }
-            Ok(()) => return Ok(Published::Done(format!("published {}", full_name(name)))),
-            Err(ClientError::Conflict(_)) => {}
-            Err(error) => return Err(error.into()),
+            Err(Failure::Client(ClientError::Conflict(why))) => refusal = why,
+            Err(failure) => return Err(failure),
         }
         let now = context.client.config(key(name)).await?;
+        if now == *there {
+            return Err(ClientError::Conflict(refusal).into());
+        }
         let merged = diffy::merge(content(there), text, content(&now));
         *there = now;
         match merged {
@@ -101,13 +108,13 @@ async fn publish(
 async fn publish_over(
     context: &mut Context,
     name: &ConfigName,
-    message: &str,
+    how: Way<'_>,
     there: Option<&Config>,
     text: &str,
-) -> client::Result<()> {
+) -> Result<Released, Failure> {
     let now = context.client.config(key(name)).await?;
     if there.map(|there| &there.md5) != now.as_ref().map(|now| &now.md5) {
-        return Err(ClientError::Conflict("it was changed meanwhile".to_owned()));
+        return Err(ClientError::Conflict("it was changed meanwhile".to_owned()).into());
     }
     let mut attributes = now.map(|now| now.attributes).unwrap_or_default();
     if attributes.kind.is_empty() {
@@ -116,10 +123,10 @@ async fn publish_over(
     let new = NewConfig {
         content: text,
         attributes: &attributes,
-        message,
+        message: how.message,
         condition: there.map_or(Condition::Absent, |there| Condition::Md5(&there.md5)),
     };
-    context.client.publish(key(name), new).await
+    how.publish(context, name, new).await
 }
 
 fn content(config: &Option<Config>) -> &str {

@@ -15,13 +15,14 @@ use crate::config::tree::{ConfigFile, Tree, is_file_name, write_file};
 use crate::confirm::{Confirmer, confirm};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure, Output};
-use client::{Attributes, Listed};
+use client::{Attributes, Listed, Route};
 use domain::model::{self, Md5};
 
 pub(super) async fn push(
     context: Context,
     dir: &Path,
     message: &str,
+    route: &Route,
     options: &FolderOptions,
 ) -> CommandResult {
     let (tree, list) = (Tree::read(dir)?, List::read(dir)?);
@@ -65,7 +66,7 @@ pub(super) async fn push(
     let how = How {
         message,
         prune: options.prune,
-        dry_run: options.dry_run,
+        route,
         yes: options.yes,
     };
     publish_noted(context, &options.namespace, wanted, how, &notes.concat()).await

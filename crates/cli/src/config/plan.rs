@@ -2,16 +2,20 @@
 //!
 //! What the server would refuse is found before anything is written, also by a dry run.
 
-mod together;
+mod release;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::config::tree::is_file_name;
 use crate::progress::{Progress, Unit};
-use crate::{CommandResult, Context, Failure, Output};
-use client::{Attributes, ClientError, Condition, Config, Listed, NO_PLACE_FOR_KEYS, NewConfig};
+use crate::release::{lacks_route, summary};
+use crate::{CommandResult, Context, Failure};
+use client::{
+    Attributes, ClientError, Condition, Config, Listed, NO_PLACE_FOR_KEYS, NewConfig, Released, Route,
+};
+use domain::ai::mcp;
 use domain::archive::kind_of;
-use domain::model::{Md5, Md5Hex, validate};
+use domain::model::{Md5, Md5Hex, NamespaceId, validate};
 
 /// A config as it should be.
 #[derive(Debug, Default)]
@@ -66,7 +70,7 @@ pub(crate) struct How<'a> {
     pub(crate) message: &'a str,
     /// Whether to delete all other configs that a folder could hold.
     pub(crate) prune: bool,
-    pub(crate) dry_run: bool,
+    pub(crate) route: &'a Route,
     pub(crate) yes: bool,
 }
 
@@ -104,7 +108,11 @@ impl PublishPlan {
         let mut plan = PublishPlan::default();
         let keeps_keys =
             !wanted.iter().any(|it| it.attributes.is_encrypted()) || context.client.keeps_keys().await?;
-        for one in wanted {
+        let target = NamespaceId::new(namespace);
+        for mut one in wanted {
+            if let Some(moved) = mcp::moved(&one.group, &one.content, None, &target) {
+                (one.content, one.file_md5) = (moved, None);
+            }
             let listed = there.remove(&(one.group.clone(), one.data_id.clone()));
             if one.attributes.is_encrypted() && !keeps_keys {
                 plan.left_out.push(format!("{}: {NO_PLACE_FOR_KEYS}", one.name()));
@@ -205,10 +213,10 @@ impl PublishPlan {
         &self,
         context: &mut Context,
         namespace: &str,
-        message: &str,
+        how: How<'_>,
     ) -> Result<Vec<String>, Failure> {
         let limits = context.client.limits().await?;
-        let mut refused: Vec<_> = limits.check_message(message).err().into_iter().collect();
+        let mut refused: Vec<_> = limits.check_message(how.message).err().into_iter().collect();
         for one in self.new.iter().chain(self.changed.iter().map(|it| &it.desired)) {
             if let Err(why) = limits.check(&one.content, &one.attributes) {
                 refused.push(format!("{}: {why}", one.name()));
@@ -221,7 +229,13 @@ impl PublishPlan {
             .iter()
             .map(|it| (it.group.as_str(), it.data_id.as_str()));
         let written: Vec<_> = published.chain(deleted).collect();
-        let not_allowed = context.client.refused_writes(namespace, &written).await?;
+        // A proposal needs only the permission to read.
+        let written = if how.route.is_proposed {
+            &[]
+        } else {
+            written.as_slice()
+        };
+        let not_allowed = context.client.refused_writes(namespace, written).await?;
         refused.extend(
             not_allowed
                 .iter()
@@ -240,8 +254,8 @@ impl PublishPlan {
         Ok(refused)
     }
 
-    /// Makes the changes one after the other, and returns the errors. Deletes nothing if a config could not be published, because it may be the
-    /// successor of a deleted one.
+    /// For servers without releases: makes the changes one after the other, and returns the errors. Deletes nothing if a
+    /// config could not be published, because it may be the successor of a deleted one.
     async fn carry_out(self, context: &mut Context, namespace: &str, message: &str) -> Vec<String> {
         let progress = Progress::new(Some(self.writes() as u64), Unit::Configs);
         let mut failed = Vec::new();
@@ -335,7 +349,7 @@ async fn write(
         counts.push_str("; the namespace is new");
     }
     let refused = if all > 0 {
-        plan.refused(&mut context, namespace, how.message).await?
+        plan.refused(&mut context, namespace, how).await?
     } else {
         Vec::new()
     };
@@ -345,24 +359,36 @@ async fn write(
             refused.join("\n")
         )));
     }
-    let is_partial = !plan.left_out.is_empty();
-    let done = |context: &Context| Output::done(context.json, format!("{shown}{counts}")).no_if(is_partial);
-    if all == 0 || how.dry_run {
-        return Ok(done(&context));
+    if plan.entries() > 1 {
+        counts.push_str(&format!("; clients get the changes in {} parts", plan.entries()));
+    }
+    let (route, is_partial) = (how.route, !plan.left_out.is_empty());
+    let done = |context: &Context, released: &Released| {
+        summary(context, format!("{shown}{counts}"), released, route).no_if(is_partial)
+    };
+    // The server is asked first, unless its refusal of the real run would come just as early.
+    if route.is_dry_run || is_new || !how.yes || plan.entries() > 1 {
+        let foreseen = plan
+            .release(&mut context, namespace, how.message, &route.dry_run())
+            .await?;
+        if all == 0 || route.is_dry_run {
+            return Ok(done(&context, &foreseen.unwrap_or_default()));
+        }
+    } else if all == 0 {
+        return Ok(done(&context, &Released::default()));
     }
     context.confirm_changes(&format!("{shown}{counts}"), how.yes)?;
     if is_new {
         context.client.add_namespace(namespace, namespace, "").await?;
     }
-    if plan
-        .carry_out_together(&mut context, namespace, how.message)
-        .await?
-    {
-        return Ok(done(&context));
+    match plan.release(&mut context, namespace, how.message, route).await? {
+        Some(released) => return Ok(done(&context, &released)),
+        None if route.needs_login() => return Err(lacks_route()),
+        None => {}
     }
     let failed = plan.carry_out(&mut context, namespace, how.message).await;
     if failed.is_empty() {
-        return Ok(done(&context));
+        return Ok(done(&context, &Released::default()));
     }
     Err(Failure::NotDone(format!(
         "{} of {all} were not written; the same command may be given again:\n{}",

@@ -3,91 +3,18 @@
 mod review;
 
 use std::io::{self, IsTerminal as _};
-use std::path::Path;
 
 use http::Method;
 use serde_json::{Value, json};
 
-use self::review::{Review, escape_lines};
-use super::text_file::read_config;
-use super::{difference, full_name, key};
-use crate::arguments::config::ConfigName;
+use self::review::Review;
+pub(super) use self::review::escape_lines;
 use crate::confirm::{Confirmer, confirm};
 use crate::output::field;
 use crate::{CommandResult, Context, Failure, Output};
-use domain::archive::kind_of;
 use domain::model::date_time;
 
 const PATH: &str = "/v3/console/rnacos/proposals";
-
-/// A new proposal: the change of one config, with its reason.
-pub(super) struct Proposed<'a> {
-    pub(super) name: &'a ConfigName,
-    /// File with the new text; `None`: the config is removed.
-    pub(super) file: Option<&'a Path>,
-    pub(super) reason: &'a str,
-    /// Type of the config; empty: as it is, or by the name.
-    pub(super) kind: &'a str,
-    /// When it is published by itself, ms since 1970.
-    pub(super) at: Option<i64>,
-}
-
-/// Opens a proposal. With a time, it is published then if enough others have approved.
-pub(super) async fn propose(mut context: Context, proposed: Proposed<'_>) -> CommandResult {
-    let Proposed {
-        name,
-        file,
-        reason,
-        kind,
-        at,
-    } = proposed;
-    let text = file.map(read_config).transpose()?.map(|read| read.text);
-    let known = context.client.config(key(name)).await?;
-    let (namespace, group, data_id) = key(name);
-    let kind: &str = match (kind, &known) {
-        ("", Some(known)) => &known.attributes.kind,
-        ("", None) => kind_of(data_id),
-        (kind, _) => kind,
-    };
-    let when = match at {
-        Some(at_ms) => format!("; it will be published at {} UTC", date_time(at_ms)),
-        None => String::new(),
-    };
-    let live = known.as_ref().map_or("", |known| &known.content);
-    let effect = match &text {
-        Some(text) => escape_lines(&difference(live, text)),
-        None => "it would be deleted".to_owned(),
-    };
-    context.confirm_write(&format!("propose {}{when}\n{effect}", full_name(name)))?;
-    let mut change = json!({
-        "namespaceId": namespace,
-        "groupName": group,
-        "dataId": data_id,
-        "content": text,
-        "type": kind,
-        "md5": known.as_ref().map_or("", |known| &known.md5),
-    });
-    if let Some(attributes) = known.as_ref().map(|known| &known.attributes) {
-        change["encryptedDataKey"] = json!(attributes.encrypted_data_key);
-        // A publish removes those of them that it does not repeat.
-        let kept = [
-            ("desc", &attributes.description),
-            ("use", &attributes.purpose),
-            ("effect", &attributes.effect),
-            ("schema", &attributes.schema),
-        ];
-        for (name, value) in kept.into_iter().filter(|(_, value)| !value.is_empty()) {
-            change[name] = json!(value);
-        }
-    }
-    let body = json!({"reason": reason, "atMs": at, "changes": [change]});
-    let made = context.client.own_json(PATH, &[], body.to_string()).await?;
-    let id = made["id"].as_u64().unwrap_or_default();
-    Ok(Output::done(
-        context.json,
-        format!("proposed {} with number {id}{when}", full_name(name)),
-    ))
-}
 
 /// Everything that a proposal would change, and what was said about it.
 pub(super) async fn show(mut context: Context, id: u64) -> CommandResult {

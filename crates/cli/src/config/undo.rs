@@ -1,9 +1,14 @@
-//! `rnacos config undo`: takes back a release, which has changed several configs with one message.
+//! `rnacos config undo`: takes back a release. This server plans that by itself. For its older history and for Nacos, the
+//! command finds the changes by their message.
+
+use std::collections::BTreeSet;
 
 use super::plan::{Desired, How, TakenBack, take_back};
 use crate::arguments::config::UndoCommand;
+use crate::release::summary;
 use crate::{CommandResult, Context, Failure};
-use client::{Listed, Version};
+use client::{Listed, Undo, Undone, Version};
+use domain::config::has_reason;
 
 /// Maximum time between two changes of a release, ms. Older servers write them one after the other.
 const PAUSE_MS: i64 = 2_000;
@@ -18,7 +23,89 @@ struct Released {
 }
 
 pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> CommandResult {
-    let (namespace, message) = (&command.namespace, &command.release);
+    let (namespace, route) = (command.namespace.as_deref(), command.route.route());
+    let (message, ids) = (command.message.as_deref(), command.release.as_slice());
+    let wanted = message.map_or(Undo::Ids(ids), Undo::Reason);
+    let reason = message
+        .map(|message| format!("undo: {message}"))
+        .unwrap_or_default();
+    let unknown = || {
+        Failure::NotDone(
+            "the history has no change of a config by this release; `rnacos config history` shows the ids"
+                .to_owned(),
+        )
+    };
+    let Some(mut undone) = context
+        .client
+        .undo(namespace, wanted, &reason, &route.dry_run())
+        .await?
+    else {
+        let (namespace, message) = namespace.zip(message).ok_or_else(unknown)?;
+        return undo_by_message(context, namespace, message, command).await;
+    };
+    if !route.is_dry_run && undone.entries > 0 {
+        context.confirm_changes(&describe(&undone), command.yes)?;
+        let done = context
+            .client
+            .undo(namespace, Undo::Ids(&undone.undoes), &reason, &route)
+            .await?;
+        undone = done.ok_or_else(unknown)?;
+    }
+    let is_partial = undone.changes.iter().any(|change| change.action == "keep");
+    Ok(summary(&context, describe(&undone), &undone.released, &route).no_if(is_partial))
+}
+
+/// A line for each change, and their numbers.
+fn describe(undone: &Undone) -> String {
+    let namespaces: BTreeSet<_> = undone
+        .changes
+        .iter()
+        .map(|one| one.namespace_id.as_str())
+        .collect();
+    let mut shown = String::new();
+    let mut count = |action: &str, sign: char, note: &str| {
+        let chosen = undone.changes.iter().filter(|one| one.action == action);
+        let lines = chosen.map(|one| {
+            let place = if namespaces.len() > 1 {
+                format!("{}/", one.namespace_id)
+            } else {
+                String::new()
+            };
+            let variant = if one.gray_name.is_empty() { "" } else { " variant " };
+            format!(
+                "{sign} {place}{}/{}{variant}{}{note}\n",
+                one.group_name, one.data_id, one.gray_name
+            )
+        });
+        let lines: Vec<_> = lines.collect();
+        shown.push_str(&lines.concat());
+        lines.len()
+    };
+    let (new, changed, deleted) = (
+        count("create", '+', ""),
+        count("change", '~', ""),
+        count("remove", '-', ""),
+    );
+    let left_out = count("keep", '!', ": it was changed since, and stays as it is");
+    let namespaces = Vec::from_iter(namespaces).join(", ");
+    shown.push_str(&format!(
+        "{namespaces}: {new} new, {changed} changed, {deleted} deleted, 0 equal"
+    ));
+    if left_out > 0 {
+        shown.push_str(&format!(", {left_out} left out"));
+    }
+    if undone.entries > 1 {
+        shown.push_str(&format!("; clients get the changes in {} parts", undone.entries));
+    }
+    shown
+}
+
+async fn undo_by_message(
+    mut context: Context,
+    namespace: &str,
+    message: &str,
+    command: &UndoCommand,
+) -> CommandResult {
     let released = last_release(&mut context, namespace, message).await?;
     if released.is_empty() {
         return Err(Failure::NotDone(format!(
@@ -33,11 +120,7 @@ pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> Command
                 .push(format!("{name}: it was changed since, and stays as it is"));
             continue;
         }
-        let key = (
-            namespace.as_str(),
-            one.listed.group.as_str(),
-            one.listed.data_id.as_str(),
-        );
+        let key = (namespace, one.listed.group.as_str(), one.listed.data_id.as_str());
         match context.client.replaced(key, &one.change).await? {
             None => back.new.push(one.listed),
             Some((content, attributes)) => back.before.push(Desired {
@@ -53,7 +136,7 @@ pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> Command
     let how = How {
         message: &message,
         prune: false,
-        dry_run: command.dry_run,
+        route: &command.route.route(),
         yes: command.yes,
     };
     take_back(context, namespace, back, how).await
@@ -71,7 +154,8 @@ async fn last_release(
         let changes = context.client.history(key).await?;
         let changes = changes.into_iter().filter(|change| !change.is_variant);
         let mut changes = changes.enumerate();
-        let Some((position, change)) = changes.find(|(_, change)| change.message == message) else {
+        let Some((position, change)) = changes.find(|(_, change)| has_reason(&change.message, message))
+        else {
             continue;
         };
         released.push(Released {

@@ -153,6 +153,7 @@ impl EarlierChange {
             user: self.user.clone(),
             ip: self.ip.clone(),
             message: Box::default(),
+            release: 0,
         }
     }
 }
@@ -437,6 +438,7 @@ fn history_of_formal(
         user: authorship.user.as_str().into(),
         ip: authorship.ip.as_str().into(),
         message: authorship.message.as_str().into(),
+        release: 0,
     }
 }
 
@@ -458,6 +460,7 @@ fn history_of_gray(gray: &Gray, operation: Operation, authorship: &Authorship, n
         user: authorship.user.as_str().into(),
         ip: authorship.ip.as_str().into(),
         message: authorship.message.as_str().into(),
+        release: 0,
     }
 }
 

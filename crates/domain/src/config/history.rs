@@ -12,6 +12,30 @@ use crate::model::{Attributes, ConfigKey, Md5};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct HistoryId(pub u64);
 
+/// Bits of an id that tell the changes of one log entry apart. The log index is above them.
+pub(crate) const POSITION_BITS: u32 = 12;
+
+impl HistoryId {
+    /// Log index of the entry that has made the change.
+    pub fn index(self) -> u64 {
+        self.0 >> POSITION_BITS
+    }
+}
+
+/// Whether the message of a change has this reason. The server adds an emergency before the reason, and after it who has
+/// proposed and approved the change, and a syntax warning.
+pub fn has_reason(message: &str, reason: &str) -> bool {
+    let is_at_start = |text: &str| {
+        let added = ["; no valid ", " (proposed by ", " (approved by "];
+        let rest = text.strip_prefix(reason);
+        rest.is_some_and(|rest| rest.is_empty() || added.iter().any(|added| rest.starts_with(added)))
+    };
+    let mut after_emergency = message
+        .match_indices("; ")
+        .filter_map(|(at, _)| message.get(at + 2..));
+    is_at_start(message) || message.starts_with("emergency: ") && after_emergency.any(is_at_start)
+}
+
 /// Kind of a change. It determines which content the history row contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Operation {
@@ -64,4 +88,27 @@ pub struct History {
     pub ip: Box<str>,
     /// Message of the author; empty for none.
     pub message: Box<str>,
+    /// Id of the release that has made the change; 0 below feature level 4, and for changes of another registry.
+    pub release: u64,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reason_is_found_between_what_the_server_adds() {
+        for message in [
+            "r7",
+            "r7; no valid YAML, line 1, column 4",
+            "r7 (proposed by ann, approved by bob)",
+            "emergency: down; really; r7",
+            "emergency: down; r7; no valid JSON, line 1, column 1",
+        ] {
+            assert!(has_reason(message, "r7"), "{message}");
+        }
+        for message in ["", "r70", "r7; hotfix", "undo: r7", "fix; r7", "emergency: r7"] {
+            assert!(!has_reason(message, "r7"), "{message}");
+        }
+    }
 }

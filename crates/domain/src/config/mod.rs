@@ -30,7 +30,8 @@ pub use gray::{
     Client, ClientLabels, Gray, GrayError, GrayRule, GrayVersions, LABEL_PRIORITY, RULE_VERSION, RuleKind,
 };
 pub use held_version::HeldVersion;
-pub use history::{History, HistoryId, Operation};
+pub(crate) use history::POSITION_BITS;
+pub use history::{History, HistoryId, Operation, has_reason};
 pub use search::{Pattern, Query, has_searchable_content};
 pub use store::{Selected, Store};
 pub use versions::Versions;

@@ -137,7 +137,7 @@ impl Proposed {
     /// Calls `ask` with the name that permissions know it by.
     pub fn as_permission<Answer>(&self, ask: impl FnOnce(&Resource<'_>) -> Answer) -> Answer {
         match self.resource() {
-            Some(key) => ask(&super::rules::ai_permission(&key.namespace, &key.name)),
+            Some(key) => ask(&Resource::ai(&key.namespace, Some(&key.name))),
             None => ask(&Resource::config(&self.key())),
         }
     }

@@ -69,15 +69,6 @@ pub struct Outlook {
     pub warnings: Vec<String>,
 }
 
-/// The name that permissions know a prompt or a skill by.
-pub(super) fn ai_permission<'a>(namespace: &'a NamespaceId, name: &'a str) -> Resource<'a> {
-    Resource {
-        group: Some("DEFAULT_GROUP"),
-        name: Some(name),
-        ..Resource::all(access::Kind::Ai, namespace.as_str())
-    }
-}
-
 impl Outlook {
     /// What these rules of a namespace mean with these users.
     pub fn of(namespace: &NamespaceId, rules: &[Rule], directory: &Directory) -> Outlook {
@@ -95,7 +86,7 @@ impl Outlook {
             let [group, name] = [&rule.group_name, &rule.data_id]
                 .map(|text| if text.is_empty() { "*" } else { text.as_str() });
             let target = match rule.covers_resources {
-                true => ai_permission(namespace, name),
+                true => Resource::ai(namespace, Some(name)),
                 false => Resource {
                     group: Some(group),
                     name: Some(name),

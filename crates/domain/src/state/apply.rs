@@ -19,7 +19,7 @@ use storage::{SecretHash, StorageError, Tables, TablesBatch};
 pub(super) use trim::TrimCursor;
 
 use super::audit;
-use super::command::{Author, Command, CommandError, Envelope, LEVEL_3};
+use super::command::{Author, Command, CommandError, Envelope, LEVEL_3, LEVEL_4};
 use super::dedup::DedupResult;
 use super::digest::Digest;
 use super::event::Event;
@@ -44,10 +44,7 @@ use crate::seeded;
 /// Milliseconds in a day.
 pub(super) const DAY_MS: i64 = 86_400_000;
 
-/// Ids of configs and history rows are made of the log index of the entry that creates them and, in this many low bits,
-/// a number for each thing that the same entry creates. Browsers read JSON numbers exactly up to 2^53, which allows log
-/// indices up to 2^41.
-pub(super) const POSITION_BITS: u32 = 12;
+pub(super) use crate::config::POSITION_BITS;
 
 /// Result of applying a range.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -144,6 +141,8 @@ struct Pending {
     digest: Digest,
     /// Whether proposals or the rules that ask for them have changed.
     has_proposed: bool,
+    /// Id of the release that the present command belongs to; 0 if it is none.
+    release: u64,
     /// One for each entry of the range.
     points: Vec<Point>,
     done: AppliedRange,
@@ -165,6 +164,7 @@ impl Pending {
             naming: naming::RowCache::default(),
             digest,
             has_proposed: false,
+            release: 0,
             points: Vec::new(),
             done: AppliedRange::default(),
         }
@@ -309,9 +309,20 @@ impl State {
             _ if envelope.level > self.level => Outcome::Refused(InvalidCommand::FeatureLevel),
             Ok(mut command) => {
                 let author = envelope.author;
-                match self.approval(pending, &mut command, author.as_ref()) {
+                let first = author.as_ref().and_then(|author| author.release);
+                pending.release = match first {
+                    _ if self.level < LEVEL_4 || !command.is_release() => 0,
+                    // No earlier entry can be part of a later one.
+                    Some(first) if (1..index.0).contains(&first) => first,
+                    _ => index.0,
+                };
+                let outcome = match self.approval(pending, &mut command, author.as_ref()) {
                     Approval::Missing => Outcome::ApprovalMissing,
                     given => self.execute_audited(pending, command, author, given, index)?,
+                };
+                match first {
+                    Some(_) if outcome.is_released() => Outcome::Released(pending.release),
+                    _ => outcome,
                 }
             }
             Err(CommandError::Malformed(_)) => Outcome::Refused(InvalidCommand::Malformed),
@@ -522,6 +533,7 @@ impl State {
             None => self.reader.access().source_of(&record.user).cloned(),
         };
         record.source = source.map_or_else(String::new, |source| source.to_string());
+        record.release = pending.release;
         self.audit.append(&mut pending.batch, record);
     }
 
@@ -545,10 +557,11 @@ impl State {
         &mut self,
         pending: &mut Pending,
         Stored { formal, grays }: Stored,
-        edit: Edit,
+        mut edit: Edit,
         authorship: &Authorship,
         index: Index,
     ) -> Result<(), ApplyFault> {
+        edit.history.release = pending.release;
         let key = edit.history.key.clone();
         let mut head = self.head(pending, &key, formal.as_deref())?;
         let day = append_history(&mut pending.batch, &mut head.now, &edit.history, true, authorship);
@@ -699,6 +712,7 @@ impl State {
             naming: _,
             digest,
             has_proposed,
+            release: _,
             points,
             done: part,
         } = pending;
@@ -853,7 +867,7 @@ pub fn first_id(index: Index) -> u64 {
     index.0 << POSITION_BITS
 }
 
-fn numbers(index: Index, position: u64) -> Numbers {
+pub(super) fn numbers(index: Index, position: u64) -> Numbers {
     assert!(
         index.0 < 1 << (u64::BITS - POSITION_BITS),
         "the log is longer than ids can tell apart"

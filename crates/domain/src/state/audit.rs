@@ -48,6 +48,8 @@ pub struct Record {
     /// Where the user logs in: `ldap`, or the address of a provider. Empty for users with a password here, and without a
     /// login.
     pub source: String,
+    /// Id of the release that has made the change; 0 for other changes, and below feature level 4.
+    pub release: u64,
 }
 
 /// Range of existing rows: exactly those numbered `oldest..next`.
@@ -149,7 +151,7 @@ pub(super) fn of_config(change: &History, md5s: Md5Change, level: u32) -> Record
         },
         old_md5: md5s.old,
         new_md5: md5s.new,
-        source: String::new(),
+        ..Record::default()
     }
 }
 

@@ -152,6 +152,9 @@ pub struct Author {
     pub standing: Standing,
     /// Why the author cannot wait for approvals; empty: there is no emergency. Needs feature level 3.
     pub emergency: String,
+    /// Set if the author wants the id of the release: that of its first entry, or 0 in the first entry. The outcome is then
+    /// [`Outcome::Released`](super::Outcome::Released). Needs feature level 4.
+    pub release: Option<u64>,
 }
 
 /// A command with its operation id and author, as stored in the log.
@@ -209,6 +212,7 @@ impl Command {
                         expected: Some(_), ..
                     }),
                 ) => LEVEL_4,
+                (Some(author), _) if author.release.is_some() => LEVEL_4,
                 (
                     _,
                     Command::Follow(_)
@@ -243,6 +247,7 @@ impl Command {
                 address: author.address.clone(),
                 standing: author.standing as u32,
                 emergency: author.emergency.clone(),
+                release: author.release,
             }),
             command: Some(self.to_wire()),
         };
@@ -300,6 +305,19 @@ impl Command {
                 .iter()
                 .map(crate::proposal::Proposed::namespace)
                 .collect(),
+        }
+    }
+
+    /// Returns whether this command changes configs, a prompt or a skill, so that its rows get the id of a release.
+    pub(super) fn is_release(&self) -> bool {
+        match self {
+            Command::ConfigPut(_)
+            | Command::ConfigRemove(_)
+            | Command::ConfigRemoveBatch { .. }
+            | Command::ConfigBatch(_)
+            | Command::Resource(_) => true,
+            Command::Proposal(edit) => matches!(edit.edit, crate::proposal::Edit::Publish { .. }),
+            _ => false,
         }
     }
 
@@ -522,6 +540,7 @@ impl Envelope {
                     _ => Standing::Program,
                 },
                 emergency: author.emergency,
+                release: author.release,
             }),
             command,
         })

@@ -69,6 +69,8 @@ pub enum Outcome {
     ProposalRefused(ProposalRefusal),
     /// A batch was carried out: number of versions published or removed.
     ConfigsChanged(u32),
+    /// A release was carried out whose author wants to know its id.
+    Released(u64),
     /// A step of a batch was refused. Nothing was changed.
     BatchRefused {
         /// Position of the step in the batch.
@@ -93,6 +95,18 @@ pub enum InvalidCommand {
 }
 
 impl Outcome {
+    /// Whether configs, a prompt or a skill were changed as the command asked.
+    pub fn is_released(self) -> bool {
+        matches!(
+            self,
+            Outcome::ConfigInserted(_)
+                | Outcome::ConfigUpdated(_)
+                | Outcome::ConfigsRemoved(_)
+                | Outcome::ConfigsChanged(_)
+                | Outcome::ResourceDone
+        )
+    }
+
     /// Encodes the outcome for its row: a kind and two numbers.
     pub(super) fn as_row(self) -> (u32, u64, u64) {
         match self {
@@ -123,6 +137,7 @@ impl Outcome {
             Outcome::ResourceDone => (34, 0, 0),
             Outcome::ResourceRefused => (35, 0, 0),
             Outcome::ConfigsChanged(count) => (32, count.into(), 0),
+            Outcome::Released(id) => (60, id, 0),
             Outcome::ApprovalMissing => (44, 0, 0),
             Outcome::ProposalDone(id) => (45, id, 0),
             Outcome::ProposalRefused(refusal) => (46, position(&PROPOSAL_REFUSALS, &refusal), 0),
@@ -170,6 +185,7 @@ impl Outcome {
             34 => Outcome::ResourceDone,
             35 => Outcome::ResourceRefused,
             32 => Outcome::ConfigsChanged(number()?),
+            60 => Outcome::Released(first),
             44 => Outcome::ApprovalMissing,
             45 => Outcome::ProposalDone(first),
             46 => Outcome::ProposalRefused(*at(&PROPOSAL_REFUSALS, first)?),
@@ -288,6 +304,7 @@ mod tests {
             Outcome::ResourceRefused,
             Outcome::ApprovalMissing,
             Outcome::ProposalDone(7),
+            Outcome::Released(8),
         ];
         outcomes.extend(STEP_REFUSALS.map(|reason| Outcome::BatchRefused {
             position: 999,

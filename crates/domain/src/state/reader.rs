@@ -6,6 +6,7 @@ mod holdings;
 mod lock;
 mod naming;
 mod proposal;
+mod release;
 mod resource;
 mod trim;
 

@@ -507,6 +507,7 @@ pub(super) fn history(row: &History, day: u64, is_own: bool) -> wire::HistoryRow
         day,
         content_follows,
         more: row.is_whole.then(|| more_to_wire(&row.attributes)),
+        release: row.release,
     }
 }
 
@@ -542,6 +543,7 @@ pub(super) fn read_history(key: &ConfigKey, row: Bytes) -> Result<StoredHistory,
         user: row.user.into(),
         ip: row.ip.into(),
         message: (&*reason_without_login(&row.message)).into(),
+        release: row.release,
     };
     Ok(StoredHistory { row, content_follows })
 }

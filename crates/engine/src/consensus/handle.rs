@@ -153,6 +153,22 @@ impl Handle {
         answer.unwrap_or(Err(ProposeError::Unknown))
     }
 
+    /// For dry runs: refuses a command that is too large, or for which this node has no room.
+    ///
+    /// # Errors
+    /// [`ProposeError::TooLarge`] or [`ProposeError::LowOnSpace`].
+    pub fn check(&self, author: Option<&Author>, command: &Command) -> Result<(), ProposeError> {
+        let entry = command.encode_by(author, self.shared.session, 0);
+        if entry.len() > raft::Config::default().entry_bytes_max {
+            return Err(ProposeError::TooLarge);
+        }
+        match self.status().space {
+            raft::Space::Ample => Ok(()),
+            raft::Space::Low if command.frees_space() => Ok(()),
+            raft::Space::Low | raft::Space::Critical => Err(ProposeError::LowOnSpace),
+        }
+    }
+
     /// Returns once the local state contains every write that any node acknowledged before this call (ReadIndex, Raft
     /// thesis §6.4).
     ///

@@ -133,7 +133,7 @@ fn line(value: &Value, name: &str) -> String {
 }
 
 /// Escapes each line. A carriage return at the end of a line hides nothing, so it stays.
-pub(super) fn escape_lines(text: &str) -> String {
+pub(in crate::config) fn escape_lines(text: &str) -> String {
     let lines = text.split_inclusive('\n').map(|line| {
         let content = line
             .strip_suffix("\r\n")

@@ -11,7 +11,7 @@ use crate::config::Authorship;
 use crate::config::batch::{Expected, Step, StepRefusal};
 use crate::model::{Md5, NamespaceId};
 use crate::proposal::{
-    Actor, EMERGENCY, Edit, Live, People, Phase, Proposal, ProposalRefusal, Proposed, ProposedRules,
+    Actor, EMERGENCY, Edit, Live, People, Phase, Proposal, ProposalRefusal, Proposed, ProposedRules, Rules,
 };
 use crate::state::command::{Author, Command, LEVEL_4, ProposalEdit, Standing};
 use crate::state::outcome::Outcome;
@@ -29,6 +29,27 @@ pub(super) enum Approval {
     Missing,
 }
 
+impl Rules {
+    /// Whether a command would change what a rule protects.
+    pub fn cover(&self, command: &Command) -> bool {
+        match command {
+            Command::ConfigPut(publish) => self.needed(&publish.key) > 0,
+            Command::ConfigRemove(removal) => self.needed(&removal.key) > 0,
+            Command::ConfigRemoveBatch { configs, .. } => configs.iter().any(|(key, _)| self.needed(key) > 0),
+            Command::ConfigBatch(steps) => steps.iter().any(|step| self.needed(step.key()) > 0),
+            Command::Resource(put) => self.needed_for_resource(&put.key) > 0,
+            Command::NamespaceDelete(id) => self.guards(id),
+            Command::Proposal(edit) => match &edit.edit {
+                Edit::SetRules(wanted) => {
+                    !self.are_kept_by(&NamespaceId::new(&wanted.namespace_id), &wanted.rules)
+                }
+                _ => false,
+            },
+            _ => false,
+        }
+    }
+}
+
 impl State {
     /// Whether a command would change what a rule protects. In an emergency it may; the reason then becomes a part of the
     /// history.
@@ -38,7 +59,7 @@ impl State {
         command: &mut Command,
         author: Option<&Author>,
     ) -> Approval {
-        if !self.is_covered(command) {
+        if !self.rules.cover(command) {
             return Approval::Needless;
         }
         let Some(author) = author else {
@@ -63,27 +84,6 @@ impl State {
             };
         }
         Approval::Emergency
-    }
-
-    fn is_covered(&self, command: &Command) -> bool {
-        let rules = &self.rules;
-        match command {
-            Command::ConfigPut(publish) => rules.needed(&publish.key) > 0,
-            Command::ConfigRemove(removal) => rules.needed(&removal.key) > 0,
-            Command::ConfigRemoveBatch { configs, .. } => {
-                configs.iter().any(|(key, _)| rules.needed(key) > 0)
-            }
-            Command::ConfigBatch(steps) => steps.iter().any(|step| rules.needed(step.key()) > 0),
-            Command::Resource(put) => rules.needed_for_resource(&put.key) > 0,
-            Command::NamespaceDelete(id) => rules.guards(id),
-            Command::Proposal(edit) => match &edit.edit {
-                Edit::SetRules(wanted) => {
-                    !rules.are_kept_by(&NamespaceId::new(&wanted.namespace_id), &wanted.rules)
-                }
-                _ => false,
-            },
-            _ => false,
-        }
     }
 
     /// Asks users and permissions, including changes made by this range.

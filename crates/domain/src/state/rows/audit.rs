@@ -53,6 +53,7 @@ pub(in crate::state) fn record(record: Record) -> wire::AuditRow {
         old_md5: md5(record.old_md5),
         new_md5: md5(record.new_md5),
         source: record.source,
+        release: record.release,
     }
 }
 
@@ -68,6 +69,7 @@ pub(in crate::state) fn read_record(row: Bytes) -> Result<Record, RowError> {
         old_md5: Md5::from_bytes(&row.old_md5),
         new_md5: Md5::from_bytes(&row.new_md5),
         source: row.source,
+        release: row.release,
     })
 }
 

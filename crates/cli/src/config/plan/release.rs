@@ -1,0 +1,161 @@
+//! Sends a whole plan as one release: clients get all of it or nothing.
+
+use super::{Desired, PublishPlan, prepared};
+use crate::{Context, Failure};
+use client::{Attributes, ClientError, Condition, Config, ConfigChange, Listed, NewConfig, Released, Route};
+
+/// Maximum number of configs that servers change together.
+const CHANGES_MAX: usize = 1_000;
+/// Maximum size of their texts, in bytes. An entry of the log has 12 MiB, and a request 32 MiB.
+const BYTES_MAX: usize = 8 << 20;
+
+/// Changes that fit one request.
+#[derive(Default)]
+struct Part<'a> {
+    /// Each config with the version that it replaces.
+    published: Vec<(&'a Desired, Option<&'a Listed>)>,
+    deleted: Vec<&'a Listed>,
+    bytes: usize,
+}
+
+/// The last part, or a new one if that has no room for another change of this size.
+fn with_room<'p, 'a>(parts: &'p mut Vec<Part<'a>>, bytes: usize) -> &'p mut Part<'a> {
+    let has_room = |part: &Part<'_>| {
+        part.published.len() + part.deleted.len() < CHANGES_MAX && part.bytes + bytes <= BYTES_MAX
+    };
+    if !parts.last().is_some_and(has_room) {
+        parts.push(Part::default());
+    }
+    let last = parts.len() - 1;
+    parts[last].bytes += bytes;
+    &mut parts[last]
+}
+
+impl PublishPlan {
+    /// Deletions come last, because a new config may be the successor of a deleted one.
+    fn parts(&self) -> Vec<Part<'_>> {
+        let mut parts = Vec::new();
+        let new = self.new.iter().map(|it| (it, None));
+        let changed = self.changed.iter().map(|it| (&it.desired, Some(&it.there)));
+        for one in new.chain(changed) {
+            with_room(&mut parts, one.0.content.len()).published.push(one);
+        }
+        for one in &self.gone {
+            with_room(&mut parts, 0).deleted.push(one);
+        }
+        parts
+    }
+
+    /// Number of steps in which clients get the changes.
+    pub(super) fn entries(&self) -> usize {
+        self.parts().len()
+    }
+
+    /// Makes the changes, in several parts with one id if they are many. `None` if the server cannot do that; then nothing was
+    /// changed.
+    pub(super) async fn release(
+        &self,
+        context: &mut Context,
+        namespace: &str,
+        message: &str,
+        route: &Route,
+    ) -> Result<Option<Released>, Failure> {
+        let parts = self.parts();
+        if route.is_later() && parts.len() > 1 {
+            return Err(Failure::NotDone(format!(
+                "nothing was changed: a proposal holds at most {CHANGES_MAX} configs and {} MiB; propose fewer at a time",
+                BYTES_MAX >> 20
+            )));
+        }
+        let (mut route, mut all) = (route.clone(), Released::default());
+        for (position, part) in parts.iter().enumerate() {
+            let is_alone = parts.len() == 1;
+            let mut released = match part.send(context, namespace, message, &route, is_alone).await {
+                Ok(Some(released)) => released,
+                Ok(None) if position == 0 => return Ok(None),
+                Ok(None) => {
+                    return Err(partly(
+                        position,
+                        parts.len(),
+                        "the server has no releases any more",
+                    ));
+                }
+                Err(error) if position > 0 && !route.is_dry_run => {
+                    return Err(partly(position, parts.len(), &error.to_string()));
+                }
+                Err(error @ ClientError::Unreachable(_)) if is_alone && !route.is_dry_run => {
+                    return Err(Failure::NotDone(format!(
+                        "{error}. Either all changes were made or none of them; the same command may be given again"
+                    )));
+                }
+                Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
+                Err(error) => return Err(Failure::NotDone(format!("nothing was changed: {error}"))),
+            };
+            all.warnings.append(&mut released.warnings);
+            (all.release, all.proposal, route.part_of) =
+                (released.release, released.proposal, released.release);
+        }
+        Ok(Some(all))
+    }
+}
+
+fn partly(made: usize, parts: usize, why: &str) -> Failure {
+    Failure::NotDone(format!(
+        "{made} of {parts} parts were written; the same command may be given again: {why}"
+    ))
+}
+
+impl Part<'_> {
+    async fn send(
+        &self,
+        context: &mut Context,
+        namespace: &str,
+        message: &str,
+        route: &Route,
+        is_alone: bool,
+    ) -> client::Result<Option<Released>> {
+        let mut ready: Vec<(&Desired, Option<Config>, Attributes)> = Vec::new();
+        for (one, there) in &self.published {
+            let found = prepared(context, namespace, one, *there).await;
+            let (known, attributes) = found.map_err(|error| named(&one.name(), error))?;
+            ready.push((one, known, attributes));
+        }
+        let published = ready.iter().map(|(one, known, attributes)| {
+            let condition = match known {
+                None => Condition::Absent,
+                Some(known) => Condition::Md5(&known.md5),
+            };
+            let new = NewConfig {
+                content: &one.content,
+                attributes,
+                message,
+                condition,
+            };
+            ConfigChange::publish(&one.group, &one.data_id, new)
+        });
+        let deleted = self.deleted.iter();
+        let deleted = deleted.map(|one| ConfigChange::delete(&one.group, &one.data_id, one.md5()));
+        let changes: Vec<_> = published.chain(deleted).collect();
+        let released = context
+            .client
+            .release(namespace, &changes, message, route)
+            .await?;
+        if released.is_some() || *route != Route::default() || !is_alone || changes.len() < 2 {
+            return Ok(released);
+        }
+        // Version 0.3 has no releases, but changes several configs together.
+        let is_done = context
+            .client
+            .change_together(namespace, &changes, message)
+            .await?;
+        Ok(is_done.then(Released::default))
+    }
+}
+
+/// An error that says which config it is about.
+fn named(name: &str, error: ClientError) -> ClientError {
+    match error {
+        ClientError::Conflict(why) => ClientError::Conflict(format!("{name}: {why}")),
+        other => other,
+    }
+}

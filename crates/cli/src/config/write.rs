@@ -1,0 +1,267 @@
+//! Commands that change one config: `put`, `propose`, `rollback` and `rm`.
+
+use std::path::Path;
+
+use super::plan::is_known;
+use super::proposals::escape_lines;
+use super::text_file::read_config;
+use super::{arrival, difference, find, full_name, key};
+use crate::arguments::config::{ConfigName, PutCommand};
+use crate::release::{self, about_proposal, lacks_route};
+use crate::{CommandResult, Context, Failure, Output};
+use client::{Attributes, ClientError, Condition, Config, ConfigChange, NewConfig, Released, Route};
+use domain::archive::kind_of;
+use engine::settings::Settings;
+
+/// Maximum number of attempts to publish while others publish the same config.
+const ATTEMPTS: usize = 20;
+
+/// The reason and the route of a change.
+#[derive(Clone, Copy)]
+pub(super) struct Way<'a> {
+    pub(super) message: &'a str,
+    route: &'a Route,
+}
+
+/// What a command does to a config.
+#[derive(Clone, Copy)]
+pub(super) enum Verb {
+    Publish,
+    Delete,
+}
+
+impl<'a> Way<'a> {
+    pub(super) fn new(message: &'a str, route: &'a Route) -> Way<'a> {
+        Way { message, route }
+    }
+
+    /// Publishes a config. Without a route it does so as every server can.
+    pub(super) async fn publish(
+        self,
+        context: &mut Context,
+        name: &ConfigName,
+        new: NewConfig<'_>,
+    ) -> Result<Released, Failure> {
+        if *self.route == Route::default() {
+            context.client.publish(key(name), new).await?;
+            return Ok(Released::default());
+        }
+        let change = ConfigChange::publish(&name.place.group, &name.data_id, new);
+        self.release(context, name, change).await?.ok_or_else(lacks_route)
+    }
+
+    /// `None` if the server has no releases. It then has nothing to add to a dry run.
+    async fn release(
+        self,
+        context: &mut Context,
+        name: &ConfigName,
+        change: ConfigChange<'_>,
+    ) -> Result<Option<Released>, Failure> {
+        let (namespace, changes) = (&name.place.namespace, [change]);
+        let released = context
+            .client
+            .release(namespace, &changes, self.message, self.route)
+            .await?;
+        Ok(released.or_else(|| self.route.is_dry_run.then(Released::default)))
+    }
+
+    /// What has happened to a config.
+    pub(super) fn sentence(self, name: &ConfigName, verb: Verb, released: &Released) -> String {
+        let verb = match (self.route.is_dry_run, self.route.is_later(), verb) {
+            (true, true, _) => "would propose",
+            (true, false, Verb::Publish) => "would publish",
+            (true, false, Verb::Delete) => "would delete",
+            (false, true, _) => "proposed",
+            (false, false, Verb::Publish) => "published",
+            (false, false, Verb::Delete) => "deleted",
+        };
+        format!(
+            "{verb} {}{}",
+            full_name(name),
+            about_proposal(released, self.route)
+        )
+    }
+
+    /// Asks before a change of a protected server.
+    fn confirm(self, context: &Context, shown: &str) -> Result<(), Failure> {
+        match (self.route.is_dry_run, self.route.is_later()) {
+            (true, _) => Ok(()),
+            (false, true) => {
+                let when = about_proposal(&Released::default(), self.route);
+                context.confirm_write(&format!("propose{when}: {}", escape_lines(shown)))
+            }
+            (false, false) => context.confirm_write(shown),
+        }
+    }
+}
+
+/// A text to publish.
+#[derive(Default)]
+struct NewText<'a> {
+    content: &'a str,
+    /// Where there is no value, the current one stays.
+    attributes: Attributes,
+    if_md5: Option<&'a str>,
+    /// How the text differs from its file; empty if it does not.
+    converted: &'a str,
+}
+
+pub(super) async fn put_file(command: &PutCommand, settings: &Settings) -> CommandResult {
+    let (name, file, route) = (&command.name, read_config(&command.file)?, command.route.route());
+    let how = Way::new(command.message.as_deref().unwrap_or_default(), &route);
+    let new = NewText {
+        content: &file.text,
+        attributes: Attributes {
+            kind: command.kind.clone().unwrap_or_default(),
+            ..Attributes::default()
+        },
+        if_md5: command.if_md5.as_deref(),
+        converted: file.converted,
+    };
+    let mut context = Context::open(&command.server, settings)?;
+    let Some(seconds) = command.wait else {
+        return put(&mut context, name, &new, how).await;
+    };
+    let before = context.client.listeners(key(name)).await?;
+    let mut output = put(&mut context, name, &new, how).await?;
+    let arrived = arrival::wait(context, key(name), &file.text, seconds, &before).await?;
+    output.text.extend_from_slice(&arrived.text);
+    output.exit = arrived.exit;
+    Ok(output)
+}
+
+pub(super) async fn propose_file(
+    mut context: Context,
+    name: &ConfigName,
+    file: &Path,
+    how: Way<'_>,
+) -> CommandResult {
+    let new = NewText {
+        content: &read_config(file)?.text,
+        ..NewText::default()
+    };
+    put(&mut context, name, &new, how).await
+}
+
+pub(super) async fn rollback(
+    mut context: Context,
+    name: &ConfigName,
+    version: u64,
+    how: Way<'_>,
+) -> CommandResult {
+    let (content, attributes) = context.client.version(key(name), version).await?;
+    let new = NewText {
+        content: &content,
+        attributes,
+        ..NewText::default()
+    };
+    put(&mut context, name, &new, how).await
+}
+
+pub(super) async fn remove(mut context: Context, name: &ConfigName, how: Way<'_>) -> CommandResult {
+    let known = find(&mut context, name).await?;
+    how.confirm(&context, &format!("delete {}", full_name(name)))?;
+    let change = ConfigChange::delete(&name.place.group, &name.data_id, &known.md5);
+    let is_plain = *how.route == Route::default();
+    let released = match is_plain && how.message.is_empty() {
+        true => None,
+        false => how.release(&mut context, name, change).await?,
+    };
+    let released = match released {
+        Some(released) => released,
+        None if is_plain => context
+            .client
+            .delete_config(key(name))
+            .await
+            .map(|()| Released::default())?,
+        None => return Err(lacks_route()),
+    };
+    Ok(release::output(
+        &context,
+        how.sentence(name, Verb::Delete, &released),
+        &released,
+    ))
+}
+
+/// Publishes a text, unless it is already the current one. If somebody publishes at the same moment, it begins again,
+/// because the other attributes of the newest version must be sent too.
+async fn put(context: &mut Context, name: &ConfigName, new: &NewText<'_>, how: Way<'_>) -> CommandResult {
+    let mut known = context.client.config(key(name)).await?;
+    for _ in 0..ATTEMPTS {
+        match try_put(context, name, new, known.as_ref(), how).await {
+            Err(Failure::Client(ClientError::Conflict(why)))
+                if new.if_md5.is_none() && !context.is_protected =>
+            {
+                let before = std::mem::replace(&mut known, context.client.config(key(name)).await?);
+                // Proposals have other conflicts too, which another attempt does not end.
+                if how.route.is_later() && before == known {
+                    return Err(ClientError::Conflict(why).into());
+                }
+            }
+            done => return done,
+        }
+    }
+    Err(ClientError::Conflict(format!("{} is changed all the time", full_name(name))).into())
+}
+
+async fn try_put(
+    context: &mut Context,
+    name: &ConfigName,
+    new: &NewText<'_>,
+    known: Option<&Config>,
+    how: Way<'_>,
+) -> CommandResult {
+    let nothing = Config::default();
+    let there = known.unwrap_or(&nothing);
+    let mut attributes = new.attributes.clone().or(&there.attributes);
+    // By the time of a proposal, the config may have another text.
+    if known.is_some()
+        && there.content == new.content
+        && attributes == there.attributes
+        && !how.route.is_later()
+    {
+        return Ok(Output::done(
+            context.json,
+            format!("{} is as it was", full_name(name)),
+        ));
+    }
+    if known.is_none() && new.if_md5.is_some() {
+        // Servers would create the config.
+        return Err(ClientError::Conflict(format!("{} does not exist", full_name(name))).into());
+    }
+    if attributes.kind.is_empty() {
+        kind_of(&name.data_id).clone_into(&mut attributes.kind);
+    }
+    let others = match &*attributes.differences(&there.attributes) {
+        changed if known.is_none() || changed.is_empty() => String::new(),
+        changed => format!(" (also changes: {})", changed.join(", ")),
+    };
+    let shown = format!("{others}\n{}", difference(&there.content, new.content));
+    how.confirm(context, &format!("{}{shown}", full_name(name)))?;
+    let config = NewConfig {
+        content: new.content,
+        attributes: &attributes,
+        message: how.message,
+        condition: match (new.if_md5, known) {
+            (Some(md5), _) => Condition::Md5(md5),
+            (None, Some(known)) => Condition::Md5(&known.md5),
+            (None, None) => Condition::Absent,
+        },
+    };
+    let released = how.publish(context, name, config).await?;
+    let mut done = how.sentence(name, Verb::Publish, &released);
+    if !new.converted.is_empty() {
+        done.push_str(&format!(" {}", new.converted));
+    }
+    let namespace = &name.place.namespace;
+    // The config exists in any case, also if the user may not list namespaces.
+    if known.is_none() && !is_known(context, namespace).await.unwrap_or(true) {
+        done.push_str(&format!(
+            "; there is no namespace {namespace}: add it with `rnacos namespace add`, so that others find the config"
+        ));
+    }
+    if how.route.is_dry_run {
+        done.push_str(shown.trim_end());
+    }
+    Ok(release::output(context, done, &released))
+}

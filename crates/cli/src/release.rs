@@ -1,0 +1,52 @@
+//! Tells the user what has become of a release.
+
+use serde_json::json;
+
+use crate::{Context, Failure, Output};
+use client::{Released, Route};
+use domain::model::date_time;
+use engine::terminal::complain;
+
+/// The end of a sentence about a release that becomes a proposal: its number, if it has one, and its time.
+pub(crate) fn about_proposal(released: &Released, route: &Route) -> String {
+    let number = released.proposal.map(|id| format!(" with number {id}"));
+    let when = route
+        .at_ms
+        .map(|at_ms| format!("; it will be published at {} UTC", date_time(at_ms)));
+    number.unwrap_or_default() + &when.unwrap_or_default()
+}
+
+/// The output of a command that has made a release. Warnings go to standard error.
+pub(crate) fn output(context: &Context, sentence: String, released: &Released) -> Output {
+    for warning in &released.warnings {
+        complain(format!("warning: {warning}"));
+    }
+    if !context.json {
+        return Output::done(false, sentence);
+    }
+    let mut done = json!({"done": true, "message": sentence});
+    for (name, id) in [("release", released.release), ("proposal", released.proposal)] {
+        if let Some(id) = id {
+            done[name] = id.into();
+        }
+    }
+    Output::json(&done)
+}
+
+/// As [`output`], for a release of many things. `shown` has a line for each of them, and then their numbers.
+pub(crate) fn summary(context: &Context, mut shown: String, released: &Released, route: &Route) -> Output {
+    if released.proposal.is_some() {
+        shown.push_str(&format!("\nproposed{}", about_proposal(released, route)));
+    }
+    if let Some(id) = released.release.filter(|_| !context.json) {
+        complain(format!("`rnacos config undo --release {id}` takes it back"));
+    }
+    output(context, shown, released)
+}
+
+/// The failure for a route that the server does not have.
+pub(crate) fn lacks_route() -> Failure {
+    Failure::NotDone(
+        "nothing was changed: that server cannot do this. It needs rnacos 0.4, with all nodes at 0.3 or later".to_owned(),
+    )
+}

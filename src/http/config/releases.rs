@@ -1,0 +1,110 @@
+//! The route by which the console and the command line release changes of configs: now, as a dry run, as a proposal, at a
+//! given time or in an emergency.
+
+use std::sync::Arc;
+
+use serde::Deserialize;
+
+use super::together::ChangeJson;
+use crate::http::answer::Answer;
+use crate::http::routes::{Call, Route, rows};
+use crate::service::Caller;
+use crate::service::config::undo::Target;
+use crate::service::release::Release;
+use crate::service::routing::{Proposing, Revision, Routing, Series};
+use domain::model::NamespaceId;
+use engine::error::{Error, Result};
+
+#[rustfmt::skip]
+pub(super) static ROWS: &[Route] = rows! {
+    Post "/v3/admin/rnacos/releases"   Checked Log V3 release;
+    Post "/v3/console/rnacos/releases" Checked Log V3 release;
+};
+
+/// A request. It has either `changes` or `undo`. A misspelled field is refused: without its `dryRun`, a request would
+/// publish.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default, deny_unknown_fields)]
+struct ReleaseJson {
+    changes: Vec<PlacedJson>,
+    undo: Option<UndoJson>,
+    reason: String,
+    dry_run: bool,
+    propose: bool,
+    /// When it is published by itself, ms since 1970. Until then it is a proposal.
+    at_ms: Option<i64>,
+    /// The open proposal that gets these changes, and its revision that they were made from.
+    proposal: Option<u64>,
+    revision: u64,
+    emergency_reason: String,
+    /// Id of the release that this request goes on with.
+    part_of: Option<u64>,
+}
+
+/// A change with its namespace.
+#[derive(Debug, Deserialize)]
+pub(super) struct PlacedJson {
+    #[serde(rename = "namespaceId", default)]
+    namespace: String,
+    #[serde(flatten)]
+    change: ChangeJson,
+}
+
+/// The releases to take back: by their ids, or the last one with a reason.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct UndoJson {
+    /// Only its changes in this namespace.
+    namespace_id: Option<String>,
+    releases: Option<Vec<u64>>,
+    reason: Option<String>,
+}
+
+/// The steps for the changes in a request.
+pub(super) fn steps(call: &Call<'_>, changes: &[PlacedJson], caller: &Caller) -> Result<Release> {
+    let mut release = Release::default();
+    for PlacedJson { namespace, change } in changes {
+        change.add_to(&mut release, &call.services.configs, Some(namespace), caller)?;
+    }
+    Ok(release)
+}
+
+fn release(call: Call<'_>) -> Result<Answer> {
+    let body: ReleaseJson = serde_json::from_slice(&call.request.body)
+        .map_err(|error| Error::Invalid(format!("the body is not a JSON object with changes: {error}")))?;
+    let is_proposed = body.propose || body.at_ms.is_some() || body.proposal.is_some();
+    let replaces = body.proposal.map(|id| Revision {
+        id,
+        revision: body.revision,
+    });
+    let caller = Caller {
+        routing: Routing {
+            reason: body.reason,
+            emergency: body.emergency_reason,
+            proposal: is_proposed.then_some(Proposing {
+                at_ms: body.at_ms,
+                replaces,
+            }),
+            is_dry_run: body.dry_run,
+            series: Some(Series::of(body.part_of)),
+        },
+        ..call.caller()
+    };
+    let configs = Arc::clone(&call.services.configs);
+    match (body.undo, body.changes.is_empty()) {
+        (None, false) => {
+            let release = steps(&call, &body.changes, &caller)?;
+            call.reply_later(async move { configs.releases.make(&caller, release).await })
+        }
+        (Some(undo), true) => {
+            let target = match (undo.releases, undo.reason) {
+                (Some(ids), None) => Target::Ids(ids.into_iter().collect()),
+                (None, Some(reason)) => Target::Reason(reason),
+                _ => return Err(Error::Invalid("undo needs either releases or reason".to_owned())),
+            };
+            let namespace = undo.namespace_id.as_deref().map(NamespaceId::new);
+            call.reply_later(async move { configs.undo(&caller, namespace, target).await })
+        }
+        _ => Err(Error::Invalid("a release has either changes or undo".to_owned())),
+    }
+}

@@ -1,0 +1,28 @@
+//! The route of a release in the parameters of a request whose body has a form of Nacos: imports, copies and the AI
+//! registry. The parameters have the names that the fields of `/v3/console/rnacos/releases` have.
+
+use super::routes::Call;
+use crate::service::Caller;
+use crate::service::routing::{Proposing, Series};
+use engine::error::Result;
+
+impl Call<'_> {
+    /// The client, with the route that it asks for: `dryRun`, `propose`, `atMs`, `emergencyReason`, `reason` and `partOf`.
+    pub(super) fn routed_caller(&self) -> Result<Caller> {
+        let (params, mut caller) = (&self.params, self.caller());
+        let at_ms = params.number("atMs", "long")?;
+        let is_proposed = params.flag("propose")?.unwrap_or(false) || at_ms.is_some();
+        let routing = &mut caller.routing;
+        params
+            .get("reason")
+            .unwrap_or_default()
+            .clone_into(&mut routing.reason);
+        routing.is_dry_run = params.flag("dryRun")?.unwrap_or(false);
+        routing.series = Some(Series::of(params.number("partOf", "long")?));
+        routing.proposal = is_proposed.then_some(Proposing {
+            at_ms,
+            replaces: None,
+        });
+        Ok(caller)
+    }
+}

@@ -1,0 +1,260 @@
+//! Plans the release that takes back another one: its texts, attributes, variants and removals.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::{Configs, Name, NewConfig};
+use crate::service::caller::Caller;
+use crate::service::outcome::unreadable;
+use crate::service::release::{Release, Released};
+use domain::access::{Action, Resource};
+use domain::config::batch::{Expected, StepRefusal};
+use domain::config::{History, HistoryId, Operation, Variant, has_reason};
+use domain::model::{ConfigKey, NamespaceId, PageRequest};
+use domain::state::LEVEL_4;
+use engine::error::{Error, Result};
+
+/// Maximum time between releases with the same reason that count as one, ms. Scripts publish one config after the other.
+const PAUSE_MS: i64 = 2_000;
+
+/// The releases to take back.
+#[derive(Clone, Debug)]
+pub enum Target {
+    /// Those with these ids.
+    Ids(BTreeSet<u64>),
+    /// The last one with this reason.
+    Reason(String),
+}
+
+/// A version of a config that the release has changed.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct TakenBack {
+    namespace_id: String,
+    group_name: String,
+    data_id: String,
+    /// Empty for the version that all other clients get.
+    gray_name: String,
+    action: Effect,
+}
+
+/// What the undo does to a version.
+#[derive(Clone, Copy, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+enum Effect {
+    Create,
+    Change,
+    Remove,
+    /// It was changed since the release, and stays as it is.
+    Keep,
+}
+
+/// The result of an undo.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Undone {
+    /// Ids of the releases that are taken back.
+    undoes: BTreeSet<u64>,
+    changes: Vec<TakenBack>,
+    /// Number of log entries. With more than one, clients do not get all changes at the same moment.
+    entries: usize,
+    #[serde(flatten)]
+    released: Released,
+}
+
+/// The changes that a release has made to one version of a config.
+struct Changed {
+    /// The first one. It has the text before the release, unless it has created the version.
+    first: Option<History>,
+    /// Whether the version was changed after the release.
+    is_superseded: bool,
+    /// The newest change of any version of the config.
+    newest: HistoryId,
+}
+
+impl Configs {
+    /// Takes back a release, in one namespace or in all, by the route that the caller asks for. `None` if the history has
+    /// no such release. Changes below feature level 4 belong to none.
+    ///
+    /// # Errors
+    /// As [`Releases::make`](crate::service::release::Releases::make). Of an undo that needs several log entries, the first
+    /// ones may be committed; it can be repeated.
+    pub async fn undo(
+        self: &Arc<Self>,
+        caller: &Caller,
+        namespace: Option<NamespaceId>,
+        target: Target,
+    ) -> Result<Option<Undone>> {
+        self.log.needs_level(LEVEL_4, "ids of releases need")?;
+        self.log.catch_up().await?;
+        let (configs, author) = (Arc::clone(self), caller.clone());
+        let planned =
+            tokio::task::spawn_blocking(move || configs.plan_undo(&author, namespace.as_ref(), &target));
+        let planned = planned
+            .await
+            .map_err(|error| Error::Internal(error.to_string()))?;
+        let Some((release, mut undone)) = planned? else {
+            return Ok(None);
+        };
+        let parts = match caller.routing.proposal {
+            Some(_) => vec![release],
+            None => release.into_parts(),
+        };
+        undone.entries = parts.len();
+        for part in parts {
+            let mut released = self.releases.make(caller, part).await?;
+            undone.released.warnings.append(&mut released.warnings);
+            undone.released.release = released.release;
+            undone.released.proposal = released.proposal;
+        }
+        Ok(Some(undone))
+    }
+
+    fn plan_undo(
+        &self,
+        caller: &Caller,
+        namespace: Option<&NamespaceId>,
+        target: &Target,
+    ) -> Result<Option<(Release, Undone)>> {
+        let ids = match target {
+            Target::Ids(ids) => ids.clone(),
+            Target::Reason(reason) => self.last_with_reason(namespace, reason)?,
+        };
+        // Older changes have the id 0.
+        let Some(oldest) = ids.first().filter(|id| **id != 0) else {
+            return Ok(None);
+        };
+        let reason = format!("undo: release {oldest}");
+        let (mut release, mut changes) = (Release::default(), Vec::new());
+        for ((key, gray_name), changed) in self.changed_by(namespace, &ids)? {
+            let Some(first) = changed.first else { continue };
+            self.releases
+                .allow(caller, Resource::config(&key), Action::Read)?;
+            let action = match changed.is_superseded {
+                true => Effect::Keep,
+                false => self.take_back(caller, &first, &reason, &mut release)?,
+            };
+            self.check_unchanged(&key, changed.newest)?;
+            changes.push(TakenBack {
+                namespace_id: key.public_namespace().to_owned(),
+                group_name: key.group().to_owned(),
+                data_id: key.data_id().to_owned(),
+                gray_name,
+                action,
+            });
+        }
+        let undone = Undone {
+            undoes: ids,
+            changes,
+            entries: 0,
+            released: Released {
+                is_dry_run: caller.routing.is_dry_run,
+                ..Released::default()
+            },
+        };
+        Ok((!undone.changes.is_empty()).then_some((release, undone)))
+    }
+
+    /// The releases that had this reason when it was used last.
+    fn last_with_reason(&self, namespace: Option<&NamespaceId>, reason: &str) -> Result<BTreeSet<u64>> {
+        let mut times = BTreeMap::new();
+        let read = self.state.for_each_change(namespace, |row| {
+            if !has_reason(&row.message, reason) {
+                return ControlFlow::Continue(());
+            }
+            times.insert(row.id, (row.release, row.at_ms));
+            ControlFlow::Break(())
+        });
+        read.map_err(unreadable)?;
+        let (mut ids, mut later_ms) = (BTreeSet::new(), None);
+        for (release, at_ms) in times.into_values().rev() {
+            if later_ms.is_some_and(|later_ms: i64| later_ms - at_ms > PAUSE_MS) {
+                break;
+            }
+            ids.insert(release);
+            later_ms = Some(at_ms);
+        }
+        Ok(ids)
+    }
+
+    /// The versions that were changed since the releases began, by config and name of the variant.
+    fn changed_by(
+        &self,
+        namespace: Option<&NamespaceId>,
+        ids: &BTreeSet<u64>,
+    ) -> Result<BTreeMap<(ConfigKey, String), Changed>> {
+        let (mut found, mut newest) = (BTreeMap::new(), BTreeMap::new());
+        let read = self.state.for_each_change(namespace, |row| {
+            if ids.first().is_none_or(|oldest| row.id.index() < *oldest) {
+                return ControlFlow::Break(());
+            }
+            let version = (row.key.clone(), row.variant.gray_name().to_owned());
+            let changed = found.entry(version).or_insert(Changed {
+                first: None,
+                is_superseded: false,
+                newest: *newest.entry(row.key.clone()).or_insert(row.id),
+            });
+            if ids.contains(&row.release) {
+                changed.first = Some(row);
+            } else if changed.first.is_none() {
+                changed.is_superseded = true;
+            }
+            ControlFlow::Continue(())
+        });
+        read.map_err(unreadable)?;
+        Ok(found)
+    }
+
+    /// The steps expect the texts that were there after the history was read. Those must be the texts that the history told of.
+    fn check_unchanged(&self, key: &ConfigKey, seen: HistoryId) -> Result<()> {
+        let newest = self.history.page(key, PageRequest { number: 1, size: 1 })?;
+        if newest.items.first().is_some_and(|row| row.id == seen) {
+            return Ok(());
+        }
+        Err(Error::Conflict(format!(
+            "{}/{}: {}; nothing was changed",
+            key.group(),
+            key.data_id(),
+            StepRefusal::Unexpected
+        )))
+    }
+
+    /// Adds the step that restores what was there before this change.
+    fn take_back(
+        &self,
+        caller: &Caller,
+        change: &History,
+        reason: &str,
+        release: &mut Release,
+    ) -> Result<Effect> {
+        let key = &change.key;
+        let now = match &change.variant {
+            Variant::Formal => self.state.get(key).map(|entry| entry.md5),
+            Variant::Gray { name, .. } => self.state.gray(key, name).map(|gray| gray.md5),
+        };
+        let expected = now.map_or(Expected::Nothing, Expected::Content);
+        if change.operation == Operation::Insert {
+            let mut removal = self.removal(key.clone(), &change.variant, caller);
+            reason.clone_into(&mut removal.authorship.message);
+            release.remove(removal, expected);
+            return Ok(Effect::Remove);
+        }
+        let content = String::from_utf8_lossy(&change.content);
+        let mut publication = self.publication(
+            key.clone(),
+            NewConfig::copy(Name::of(key), content, &change.attributes),
+            caller,
+        );
+        publication.publish.variant = change.variant.clone();
+        reason.clone_into(&mut publication.publish.authorship.message);
+        release.publish(publication, expected);
+        Ok(if now.is_some() {
+            Effect::Change
+        } else {
+            Effect::Create
+        })
+    }
+}

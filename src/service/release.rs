@@ -1,0 +1,294 @@
+//! The one way for every change of configs, variants, MCP servers, agents, prompts and skills.
+//!
+//! | Station | What it does |
+//! |---|---|
+//! | plan | a topic turns a request into a [`Release`], without an effect |
+//! | permit | asks the permission for everything that it writes |
+//! | check | its size, the owner of the namespace, the syntax of its texts |
+//! | route | now, in an emergency, as a proposal, or at a given time; see [`Routing`](super::routing::Routing) |
+//! | commit | one log entry. The state checks expectations and rules when it applies the entry |
+//!
+//! A dry run takes the same way. Instead of the commit it asks the state what it would answer.
+
+mod value;
+
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use self::value::Form;
+pub use self::value::{Publication, Release};
+use super::access::{Access, Needs};
+use super::caller::Caller;
+use super::log::ReplicatedLog;
+use super::outcome::unexpected;
+use super::proposals::Proposals;
+use super::routing::Proposing;
+use super::shared::Shared;
+use super::syntax::Checks;
+use domain::access::{Action, Resource};
+use domain::config::GrayError;
+use domain::config::batch::{StepChange, StepRefusal};
+use domain::model::ConfigKey;
+use domain::proposal::{Edit, Time};
+use domain::state::{BATCH_STEPS_MAX, LEVEL_3, LEVEL_4, Outcome, ProposalEdit, Reader};
+use engine::error::{Error, Result};
+
+/// Maximum length of the reason that the history keeps with each change, in characters.
+const REASON_MAX: usize = 1_024;
+
+/// Takes releases through their stations.
+#[derive(Debug)]
+pub struct Releases {
+    /// What namespaces do with syntax errors.
+    pub syntax: Checks,
+    log: ReplicatedLog,
+    state: Arc<Reader>,
+    access: Arc<Access>,
+    proposals: Arc<Proposals>,
+}
+
+/// What has become of a release.
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Released {
+    /// Id of the release, if it is committed and the caller has asked for it. Needs feature level 4.
+    pub release: Option<u64>,
+    /// Number of the proposal that it has become.
+    pub proposal: Option<u64>,
+    /// True if nothing was changed, because the caller only wanted to know the answer.
+    pub is_dry_run: bool,
+    /// Syntax errors that did not stop it, and what stands in the way of its proposal.
+    pub warnings: Vec<String>,
+}
+
+impl Releases {
+    /// Creates this part of the services.
+    pub fn new(shared: &Shared, access: Arc<Access>, proposals: Arc<Proposals>) -> Releases {
+        Releases {
+            log: shared.log.clone(),
+            state: Arc::clone(&shared.state),
+            access,
+            syntax: Checks::new(shared),
+            proposals,
+        }
+    }
+
+    /// Makes all changes of a release or none of them, by the route that the caller asks for.
+    ///
+    /// # Errors
+    /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
+    pub async fn make(&self, caller: &Caller, mut release: Release) -> Result<Released> {
+        let mut released = Released {
+            is_dry_run: caller.routing.is_dry_run,
+            ..Released::default()
+        };
+        if release.is_empty() {
+            return Ok(released);
+        }
+        self.permit(caller, &release)?;
+        let reason = sign(caller, &mut release)?;
+        self.check(caller, &mut release, &mut released.warnings).await?;
+        match caller.routing.proposal {
+            None => released.release = self.commit(caller, release).await?,
+            Some(proposing) => {
+                let edit = proposal(proposing, reason, release);
+                // Boxed, so that the future of every plain publish stays small.
+                Box::pin(self.propose(caller, edit, &mut released)).await?;
+            }
+        }
+        Ok(released)
+    }
+
+    /// Checks one permission of a caller, for what a plan reads or refers to.
+    ///
+    /// # Errors
+    /// The caller lacks it.
+    pub fn allow(&self, caller: &Caller, resource: Resource<'_>, action: Action) -> Result<()> {
+        self.access.allow(caller, &Needs::Resource(resource, action))
+    }
+
+    fn permit(&self, caller: &Caller, release: &Release) -> Result<()> {
+        let action = caller.routing.action();
+        if let Some((namespace, name)) = &release.subject {
+            return self.allow(caller, Resource::ai(namespace, Some(name)), action);
+        }
+        let mut keys = release.steps.iter().map(|step| step.key());
+        keys.try_for_each(|key| self.allow(caller, Resource::config(key), action))
+    }
+
+    async fn check(&self, caller: &Caller, release: &mut Release, warnings: &mut Vec<String>) -> Result<()> {
+        let is_together = matches!(release.form, Form::Together);
+        if is_together {
+            self.log
+                .needs_level(LEVEL_3, "changes of several configs together need")?;
+        }
+        if release.steps.len() > BATCH_STEPS_MAX && !matches!(release.form, Form::Listed(_)) {
+            return Err(Error::TooLarge(format!(
+                "at most {BATCH_STEPS_MAX} configs can be changed together, not {}",
+                release.steps.len()
+            )));
+        }
+        for step in &mut release.steps {
+            self.log.check_owned_here(caller, &step.key().namespace_id())?;
+            let StepChange::Publish(publish) = &mut step.change else {
+                continue;
+            };
+            let checked = self.syntax.check_syntax(publish, release.is_copy).await;
+            let named = |text: String| match is_together {
+                true => format!("{}: {text}", name(&publish.key)),
+                false => text,
+            };
+            match checked {
+                Ok(warning) => warnings.extend(warning.map(named)),
+                Err(Error::Invalid(why)) => return Err(Error::Invalid(named(why))),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the id of the release, if the caller has asked for it.
+    async fn commit(&self, caller: &Caller, release: Release) -> Result<Option<u64>> {
+        let names = Names::of(&release);
+        let command = release.into_command();
+        let series = caller.routing.series.as_ref();
+        let outcome = if caller.routing.is_dry_run {
+            Box::pin(self.log.foresee(caller, &command)).await?
+        } else if let Some(series) = series.filter(|_| self.state.feature_level() >= LEVEL_4) {
+            Some(Box::pin(self.log.propose_in(caller, series, command)).await?)
+        } else {
+            Some(self.log.propose(caller, command).await?)
+        };
+        match outcome {
+            Some(Outcome::Released(id)) => Ok(Some(id)),
+            None => Ok(None),
+            Some(done) if done.is_released() => Ok(None),
+            Some(refusal) => Err(names.error(refusal)),
+        }
+    }
+
+    async fn propose(&self, caller: &Caller, edit: ProposalEdit, released: &mut Released) -> Result<()> {
+        if caller.routing.is_dry_run {
+            return self.proposals.check(caller, &edit).await;
+        }
+        let id = self.proposals.edit(caller, edit).await?;
+        released.proposal = Some(id);
+        released.warnings.extend(self.proposals.warnings(id).await);
+        Ok(())
+    }
+}
+
+/// The change of proposals that a release becomes.
+fn proposal(proposing: Proposing, reason: String, release: Release) -> ProposalEdit {
+    let time = proposing.at_ms.map(|at_ms| Time {
+        at_ms,
+        ..Time::default()
+    });
+    let edit = match proposing.replaces {
+        None => Edit::Open {
+            reason,
+            rules: None,
+            time,
+        },
+        Some(seen) => Edit::Revise {
+            id: seen.id,
+            revision: seen.revision,
+            reason,
+            time,
+        },
+    };
+    ProposalEdit {
+        edit,
+        steps: release.steps,
+        resource: match release.form {
+            Form::Resource(put) => Some(put),
+            _ => None,
+        },
+    }
+}
+
+/// Gives the steps the caller's reason. A proposal has one reason for all of its steps; that one is returned.
+fn sign(caller: &Caller, release: &mut Release) -> Result<String> {
+    let reason = &caller.routing.reason;
+    if caller.routing.proposal.is_some() {
+        if !caller.routing.emergency.is_empty() {
+            return Err(Error::Invalid(
+                "an emergency is published at once: it cannot be a proposal or have a time".to_owned(),
+            ));
+        }
+        release.prepare_for_proposal();
+        let mut reason = reason.clone();
+        for step in &mut release.steps {
+            let own = std::mem::take(&mut step.authorship_mut().message);
+            if reason.is_empty() {
+                reason = own;
+            }
+        }
+        return Ok(reason);
+    }
+    if reason.chars().count() > REASON_MAX {
+        return Err(Error::Invalid(format!("too long message, over {REASON_MAX}")));
+    }
+    if !reason.is_empty() {
+        for step in &mut release.steps {
+            step.authorship_mut().message.clone_from(reason);
+        }
+    }
+    Ok(String::new())
+}
+
+/// What a refusal of the state is about. The release itself is in the log by then.
+struct Names {
+    steps: Vec<ConfigKey>,
+    resource: String,
+}
+
+impl Names {
+    fn of(release: &Release) -> Names {
+        let (mut steps, mut resource) = (Vec::new(), String::new());
+        match &release.form {
+            Form::Together => steps.extend(release.steps.iter().map(|step| step.key().clone())),
+            Form::Resource(put) => resource = format!("{} {}", put.key.kind.as_str(), put.key.name),
+            Form::Plain | Form::Listed(_) => {}
+        }
+        Names { steps, resource }
+    }
+
+    fn error(&self, refusal: Outcome) -> Error {
+        match refusal {
+            Outcome::CasMismatch => Error::CasMismatch,
+            Outcome::GrayRefused(error)
+            | Outcome::BatchRefused {
+                reason: StepRefusal::Gray(error),
+                ..
+            } => gray_error(error),
+            Outcome::BatchRefused { position, reason } => {
+                let key = usize::try_from(position).ok().and_then(|at| self.steps.get(at));
+                let name = key.map(name).unwrap_or_default();
+                Error::Conflict(format!("{name}: {reason}; nothing was changed"))
+            }
+            Outcome::ResourceRefused => {
+                Error::Conflict(format!("somebody else is changing the {}", self.resource))
+            }
+            other => unexpected(other),
+        }
+    }
+}
+
+fn name(key: &ConfigKey) -> String {
+    format!("{}/{}", key.group(), key.data_id())
+}
+
+pub(super) fn gray_error(refusal: GrayError) -> Error {
+    let code = match refusal {
+        GrayError::TooMany => 20_010,
+        GrayError::RuleFormat => 20_011,
+        GrayError::RuleVersion => 20_012,
+        GrayError::RuleKind => 20_013,
+    };
+    Error::Gray {
+        code,
+        text: refusal.to_string(),
+    }
+}

@@ -1,0 +1,202 @@
+//! A release as a value: steps, each with what it expects to find. Making one has no effect.
+
+use domain::ai::resource::Put;
+use domain::config::batch::{Expected, Step, StepChange};
+use domain::config::{ConfigId, EarlierChange, Expectation, Publish, Removal};
+use domain::model::{Md5, NamespaceId};
+use domain::state::{BATCH_STEPS_MAX, Command};
+
+/// Maximum size of the texts in one part of a large release, in bytes. A log entry has 12 MiB.
+const PART_BYTES_MAX: usize = 8 << 20;
+
+/// A validated publish request.
+#[derive(Debug)]
+pub struct Publication {
+    pub(in crate::service) publish: Box<Publish>,
+    /// Whether the text comes from a registry or backup where applications have read it. Then a syntax error is no reason to
+    /// refuse it.
+    pub(in crate::service) is_copy: bool,
+}
+
+impl Publication {
+    /// Adds what another registry knows of the config's past.
+    pub(in crate::service) fn with_earlier(mut self, earlier: Vec<EarlierChange>) -> Publication {
+        self.publish.earlier = earlier;
+        self
+    }
+
+    /// Says that applications elsewhere read this text already.
+    pub(in crate::service) fn into_copy(mut self) -> Publication {
+        self.is_copy = true;
+        self
+    }
+}
+
+/// Changes that are made together: all of them, or none. The default has no step yet.
+#[derive(Debug, Default)]
+pub struct Release {
+    pub(super) steps: Vec<Step>,
+    pub(super) form: Form,
+    /// As [`Publication::is_copy`], for all steps.
+    pub(super) is_copy: bool,
+    /// The MCP server, agent, prompt or skill that is changed. Its permission counts, and not those of its configs.
+    pub(super) subject: Option<(NamespaceId, String)>,
+}
+
+/// The kind of log entry that a release becomes.
+#[derive(Debug, Default)]
+pub(super) enum Form {
+    /// Any steps.
+    #[default]
+    Together,
+    /// One publish or removal, as the SDKs make it. Every feature level has it.
+    Plain,
+    /// Removals of configs that still have these ids. Every feature level has it.
+    Listed(Vec<ConfigId>),
+    /// A change of a prompt or a skill, without steps.
+    Resource(Box<Put>),
+}
+
+impl From<Publication> for Release {
+    fn from(Publication { publish, is_copy }: Publication) -> Release {
+        Release {
+            is_copy,
+            ..Release::plain(StepChange::Publish(publish))
+        }
+    }
+}
+
+impl From<Removal> for Release {
+    fn from(removal: Removal) -> Release {
+        Release::plain(StepChange::Remove(removal))
+    }
+}
+
+impl From<Put> for Release {
+    fn from(put: Put) -> Release {
+        Release {
+            subject: Some((put.key.namespace.clone(), put.key.name.to_string())),
+            form: Form::Resource(Box::new(put)),
+            ..Release::default()
+        }
+    }
+}
+
+impl Release {
+    fn plain(change: StepChange) -> Release {
+        Release {
+            steps: vec![Step {
+                change,
+                expected: Expected::Anything,
+            }],
+            form: Form::Plain,
+            ..Release::default()
+        }
+    }
+
+    /// Removes configs that were chosen from a list. One that was deleted and created again since then stays.
+    pub(in crate::service) fn of_listed(chosen: impl Iterator<Item = (Removal, ConfigId)>) -> Release {
+        let steps = chosen.map(|(removal, id)| (Step::remove(removal, Expected::Anything), id));
+        let (steps, ids) = steps.unzip();
+        Release {
+            steps,
+            form: Form::Listed(ids),
+            ..Release::default()
+        }
+    }
+
+    /// Begins a release of the configs that make up an MCP server or an agent.
+    pub(in crate::service) fn of_ai(namespace: &NamespaceId, name: &str) -> Release {
+        Release {
+            subject: Some((namespace.clone(), name.to_owned())),
+            ..Release::default()
+        }
+    }
+
+    /// Adds a publish. Its own condition (`casMd5`) gives way to `expected`.
+    pub fn publish(&mut self, publication: Publication, expected: Expected) {
+        let publish = Publish {
+            expectation: Expectation::None,
+            earlier: Vec::new(),
+            ..*publication.publish
+        };
+        self.steps.push(Step::publish(publish, expected));
+    }
+
+    /// Adds a removal. It is not an error if there is nothing to remove, unless something is expected.
+    pub fn remove(&mut self, removal: Removal, expected: Expected) {
+        self.steps.push(Step::remove(removal, expected));
+    }
+
+    /// Whether it changes nothing.
+    pub fn is_empty(&self) -> bool {
+        self.steps.is_empty() && !matches!(self.form, Form::Resource(_))
+    }
+
+    /// Splits the steps into releases that fit one log entry each.
+    pub(in crate::service) fn into_parts(self) -> Vec<Release> {
+        let (mut parts, mut bytes) = (Vec::<Release>::new(), 0);
+        for step in self.steps {
+            let size = match &step.change {
+                StepChange::Publish(publish) => publish.content.len(),
+                StepChange::Remove(_) => 0,
+            };
+            bytes += size;
+            match parts.last_mut() {
+                Some(part) if part.steps.len() < BATCH_STEPS_MAX && bytes <= PART_BYTES_MAX => {
+                    part.steps.push(step)
+                }
+                _ => {
+                    bytes = size;
+                    parts.push(Release {
+                        steps: vec![step],
+                        form: Form::Together,
+                        is_copy: self.is_copy,
+                        subject: self.subject.clone(),
+                    });
+                }
+            }
+        }
+        parts
+    }
+
+    /// Gives the release the form that a proposal can hold: the condition of a plain publish becomes that of its step.
+    pub(super) fn prepare_for_proposal(&mut self) {
+        for step in &mut self.steps {
+            let StepChange::Publish(publish) = &mut step.change else {
+                continue;
+            };
+            publish.earlier.clear();
+            if let Expectation::Md5(md5) = std::mem::replace(&mut publish.expectation, Expectation::None) {
+                step.expected = match md5 {
+                    md5 if md5 == Md5([0; 16]) => Expected::Nothing,
+                    md5 => Expected::Content(md5),
+                };
+            }
+        }
+        if !matches!(self.form, Form::Resource(_)) {
+            self.form = Form::Together;
+        }
+    }
+
+    /// The log entry.
+    pub(super) fn into_command(mut self) -> Command {
+        match self.form {
+            Form::Resource(put) => Command::Resource(put),
+            Form::Together => Command::ConfigBatch(self.steps),
+            Form::Plain => match self.steps.pop().map(|step| step.change) {
+                Some(StepChange::Publish(publish)) => Command::ConfigPut(publish),
+                Some(StepChange::Remove(removal)) => Command::ConfigRemove(removal),
+                None => Command::ConfigBatch(Vec::new()),
+            },
+            Form::Listed(ids) => {
+                let first = self.steps.first_mut().map(|step| step.authorship_mut().clone());
+                let keys = self.steps.iter().map(|step| step.key().clone());
+                Command::ConfigRemoveBatch {
+                    configs: keys.zip(ids).collect(),
+                    authorship: first.unwrap_or_default(),
+                }
+            }
+        }
+    }
+}

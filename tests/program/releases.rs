@@ -1,0 +1,111 @@
+//! Every command that changes configs has every route: a dry run, a proposal, a given time and an emergency.
+
+use std::path::Path;
+use std::process::{Command, Output, Stdio};
+
+use serde_json::Value;
+use support::accounts::{guarded, post, token};
+use support::door::Door;
+
+/// The administrator, who also has the role for emergencies, in a folder with files.
+struct Operator<'a> {
+    door: &'a Door,
+    token: &'a str,
+    folder: &'a Path,
+}
+
+impl Operator<'_> {
+    fn try_run(&self, arguments: &str) -> Output {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_rnacos"));
+        command.env_clear().current_dir(self.folder).stdin(Stdio::null());
+        command.env("RNACOS_URL", format!("http://{}", self.door.address()));
+        command.env("RNACOS_TOKEN", self.token).args(arguments.split(' '));
+        command.output().expect("it runs")
+    }
+
+    #[track_caller]
+    fn run(&self, arguments: &str) -> String {
+        let output = self.try_run(arguments);
+        assert!(output.status.success(), "{arguments}: {output:?}");
+        String::from_utf8(output.stdout).expect("text")
+    }
+
+    #[track_caller]
+    fn json(&self, arguments: &str) -> Value {
+        serde_json::from_str(&self.run(&format!("{arguments} --json"))).expect("JSON")
+    }
+
+    fn live(&self) -> String {
+        String::from_utf8(self.try_run("config get a -n prod").stdout).expect("text")
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_command_has_every_route() {
+    let (door, folder) = (guarded().await, tempfile::tempdir().expect("a folder"));
+    let token = token(&door, "nacos").await;
+    post(
+        &door,
+        "/nacos/v1/auth/roles",
+        "role=ROLE_EMERGENCY&username=nacos",
+        &token,
+    )
+    .await;
+    let me = Operator {
+        door: &door,
+        token: &token,
+        folder: folder.path(),
+    };
+    for text in ["old", "new"] {
+        std::fs::write(folder.path().join(text), text).expect("a file");
+    }
+    for command in [
+        "namespace add prod",
+        "config put a old",
+        "config put a old -n prod",
+        "config pull copy -n prod",
+        "backup all.backup",
+        "namespace approvals prod 1",
+    ] {
+        me.run(command);
+    }
+    let version = me.json("config history a -n prod")[0]["id"].take();
+    let commands = [
+        ("config put a old -n prod".to_owned(), "old"),
+        (
+            format!(
+                "config rollback a {} -n prod",
+                version.as_str().expect("a number")
+            ),
+            "old",
+        ),
+        ("config undo --yes --release ID".to_owned(), "old"),
+        ("config undo prod --yes -m again".to_owned(), "old"),
+        ("config promote public prod --yes".to_owned(), "old"),
+        ("config push copy -n prod --yes".to_owned(), "old"),
+        ("restore all.backup --configs-of prod --yes".to_owned(), "old"),
+        ("config rm a -n prod".to_owned(), ""),
+    ];
+    for (command, after) in commands {
+        let id = me.json("config put a new -n prod -m again --emergency test")["release"].to_string();
+        let command = command.replace("ID", &id);
+        for refused in [command.clone(), format!("{command} --dry-run")] {
+            let output = me.try_run(&refused);
+            let why = String::from_utf8_lossy(&output.stderr);
+            assert!(
+                why.contains("--propose") && !output.status.success(),
+                "{refused}: {output:?}"
+            );
+        }
+        me.run(&format!("{command} --dry-run --emergency fire"));
+        me.run(&format!("{command} --dry-run --propose"));
+        for later in ["--propose", "--at 2096-01-01T02:00+08:00"] {
+            let number = me.json(&format!("{command} {later}"))["proposal"].take();
+            me.run(&format!("config withdraw {number}"));
+        }
+        assert_eq!(me.live(), "new", "{command}");
+        me.run(&format!("{command} --emergency fire"));
+        assert_eq!(me.live(), after, "{command}");
+    }
+    door.close().await;
+}

@@ -1,0 +1,172 @@
+//! The route for releases: dry runs, proposals, emergencies, and taking a release back.
+
+mod dry_runs;
+mod undo;
+
+use serde_json::{Value, json};
+use support::accounts::{guarded, post, token, user};
+use support::door::Door;
+
+/// A server that requires logins, with the namespaces `test` and `prod`.
+struct Site {
+    door: Door,
+    admin: String,
+}
+
+impl Site {
+    async fn open() -> Site {
+        let door = guarded().await;
+        let admin = token(&door, "nacos").await;
+        let site = Site { door, admin };
+        for id in ["test", "prod"] {
+            let form = format!("namespaceId={id}&namespaceName={id}");
+            site.ask("POST", "/v3/admin/core/namespace", &form).await;
+        }
+        site
+    }
+
+    async fn user(&self, name: &str, resource: &str, action: &str) -> String {
+        user(&self.door, &self.admin, name, resource, action).await
+    }
+
+    async fn allow_emergencies(&self, name: &str) {
+        let form = format!("role=ROLE_EMERGENCY&username={name}");
+        let answer = post(&self.door, "/nacos/v1/auth/roles", &form, &self.admin).await;
+        assert_eq!(answer.status, 200);
+    }
+
+    async fn send(&self, token: &str, verb: &str, target: &str, body: &str) -> (u16, Value) {
+        let request = format!(
+            "{verb} /nacos{target} HTTP/1.1\r\nhost: x\r\naccessToken: {token}\r\ncontent-type: application/json\r\n\
+             content-length: {}\r\n\r\n{body}",
+            body.len()
+        );
+        let answer = self.door.raw(request).await;
+        let mut body: Value = serde_json::from_str(&answer.body).unwrap_or_else(|_| panic!("{answer:?}"));
+        (answer.status, body["data"].take())
+    }
+
+    /// The data in the answer to the administrator.
+    async fn ask(&self, verb: &str, path: &str, query: &str) -> Value {
+        let (status, data) = self.send(&self.admin, verb, &format!("{path}?{query}"), "").await;
+        assert!([200, 404].contains(&status), "{verb} {path}?{query}: {data}");
+        if status == 200 { data } else { Value::Null }
+    }
+
+    async fn try_release(&self, token: &str, body: &Value) -> (u16, Value) {
+        self.send(token, "POST", "/v3/console/rnacos/releases", &body.to_string())
+            .await
+    }
+
+    async fn release(&self, body: Value) -> Value {
+        let (status, data) = self.try_release(&self.admin, &body).await;
+        assert_eq!(status, 200, "{data}");
+        data
+    }
+
+    /// What clients can read of a config: text and attributes, and its variants.
+    async fn config(&self, namespace: &str, name: &str) -> Value {
+        let query = format!("namespaceId={namespace}&groupName=g&dataId={name}");
+        let formal = self.ask("GET", "/v3/admin/cs/config", &query).await;
+        let variants = self.ask("GET", "/v3/admin/cs/config/gray", &query).await;
+        let variants = variants.as_array().expect("a list").iter();
+        let variants: Vec<_> = variants
+            .map(|it| json!([it["grayName"], it["grayRule"], it["content"]]))
+            .collect();
+        let fields = ["content", "type", "desc", "configTags", "appName", "schema"];
+        json!([fields.map(|field| formal[field].clone()), variants])
+    }
+}
+
+fn change(namespace: &str, name: &str, content: Option<&str>) -> Value {
+    json!({"namespaceId": namespace, "groupName": "g", "dataId": name, "content": content})
+}
+
+fn with(mut object: Value, more: Value) -> Value {
+    for (name, value) in more.as_object().expect("an object") {
+        object[name] = value.clone();
+    }
+    object
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn history_and_audit_have_the_id_of_a_release_of_several_entries() {
+    let site = Site::open().await;
+    let first = site
+        .release(json!({"changes": [change("prod", "a", Some("1"))]}))
+        .await;
+    let id = &first["release"];
+    let second = site
+        .release(json!({"changes": [change("prod", "b", Some("1"))], "partOf": id}))
+        .await;
+    assert!(id.is_u64() && second["release"] == *id, "{first} {second}");
+    let history = site
+        .ask(
+            "GET",
+            "/v3/admin/cs/history/list",
+            "namespaceId=prod&groupName=g&dataId=b&pageNo=1&pageSize=9",
+        )
+        .await;
+    assert_eq!(history["pageItems"][0]["release"], *id);
+    let audit = site.ask("GET", "/v3/console/rnacos/audit", "pageSize=3").await;
+    let ids = [0, 1, 2].map(|row| &audit["items"][row]["release"]);
+    assert_eq!(ids, [id, id, &Value::Null]);
+    site.door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_that_is_unclear_is_refused() {
+    let site = Site::open().await;
+    let changes = json!({"changes": [change("prod", "a", Some("1"))]});
+    for more in [
+        json!({"dryrun": true}),
+        json!({"changes": []}),
+        json!({"undo": {"releases": [1]}}),
+        json!({"propose": true, "emergencyReason": "fire"}),
+        json!({"atMs": 1}),
+        json!({"reason": "x".repeat(1_025)}),
+    ] {
+        let (status, why) = site
+            .try_release(&site.admin, &with(changes.clone(), more.clone()))
+            .await;
+        assert_eq!(status, 400, "{more}: {why}");
+    }
+    assert_eq!(site.config("prod", "a").await[0][0], Value::Null);
+    site.door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reader_can_propose_to_clone_configs() {
+    let site = Site::open().await;
+    let reader = site.user("rita", "*:*:*", "r").await;
+    let changes = ["a", "b"].map(|name| change("test", name, Some("new")));
+    site.release(json!({"changes": changes})).await;
+    let mut chosen = Vec::new();
+    for name in ["a", "b"] {
+        let query = format!("namespaceId=test&groupName=g&dataId={name}");
+        chosen.push(json!({"cfgId": site.ask("GET", "/v3/admin/cs/config", &query).await["id"]}));
+    }
+    let (target, chosen) = (
+        "/v3/console/cs/config/clone?targetNamespaceId=prod",
+        json!(chosen).to_string(),
+    );
+    assert_eq!(site.send(&reader, "POST", target, &chosen).await.0, 403);
+    let (_, done) = site
+        .send(
+            &reader,
+            "POST",
+            &format!("{target}&propose=true&reason=r7"),
+            &chosen,
+        )
+        .await;
+    assert_eq!(site.config("prod", "b").await[0][0], Value::Null);
+    let id = &done["proposal"];
+    site.ask(
+        "PUT",
+        "/v3/console/rnacos/proposals",
+        &format!("action=publish&id={id}&revision={id}"),
+    )
+    .await;
+    assert_eq!(site.config("prod", "b").await[0][0], "new");
+    site.door.close().await;
+}

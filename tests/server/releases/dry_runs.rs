@@ -1,0 +1,133 @@
+//! For random releases, rights and rules: a dry run answers what the real run answers, and neither a dry run nor a refused
+//! release changes anything.
+
+use std::collections::BTreeSet;
+
+use domain::model::Md5;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom as _;
+use rand::{RngExt as _, SeedableRng as _};
+use serde_json::{Value, json};
+
+use super::{Site, change, with};
+
+const NAMESPACES: [&str; 2] = ["test", "prod"];
+const NAMES: [&str; 2] = ["a.json", "b.json"];
+const TEXTS: [&str; 3] = ["1", "2", "{"];
+const ROUNDS: usize = 150;
+
+fn pick<T: Clone>(dice: &mut StdRng, from: &[T]) -> T {
+    from.choose(dice).expect("a choice").clone()
+}
+
+fn random_change(dice: &mut StdRng) -> Value {
+    let content = dice.random_bool(0.8).then(|| pick(dice, &TEXTS));
+    let change = change(pick(dice, &NAMESPACES), pick(dice, &NAMES), content);
+    let md5 = Md5::of(pick(dice, &TEXTS).as_bytes()).to_string();
+    let variant = |kind| json!({"grayName": "v", "grayType": kind, "grayRuleExp": "10.0.0.1"});
+    let more = match dice.random_range(0..12) {
+        0 => json!({"md5": ""}),
+        1 => json!({"md5": md5}),
+        2 | 3 => variant("beta"),
+        4 => variant("unknown"),
+        _ => json!({}),
+    };
+    with(change, more)
+}
+
+fn random_request(dice: &mut StdRng, made: &[Value]) -> Value {
+    let what = match made.last().filter(|_| dice.random_bool(0.15)) {
+        Some(id) => json!({"undo": {"releases": [id]}}),
+        None => json!({"changes": Vec::from_iter((0..dice.random_range(1..3)).map(|_| random_change(dice)))}),
+    };
+    // In the year 2096.
+    let at_ms = 4_000_000_000_000_i64 + dice.random_range(0..3);
+    let routes = [
+        json!({}),
+        json!({}),
+        json!({"emergencyReason": "fire"}),
+        json!({"propose": true}),
+        json!({"atMs": at_ms}),
+    ];
+    with(what, pick(dice, &routes))
+}
+
+async fn everything(site: &Site) -> Vec<Value> {
+    let mut all = vec![
+        site.ask("GET", "/v3/console/rnacos/audit", "pageSize=1").await,
+        site.ask("GET", "/v3/console/rnacos/proposals", "").await,
+    ];
+    for namespace in NAMESPACES {
+        for name in NAMES {
+            let query = format!("namespaceId={namespace}&groupName=g&dataId={name}&pageNo=1&pageSize=1");
+            all.push(site.ask("GET", "/v3/admin/cs/history/list", &query).await);
+            all.push(site.config(namespace, name).await);
+        }
+    }
+    all
+}
+
+/// An answer without what only a real run can know: ids, and what stands in the way of the proposal that it has opened.
+fn comparable((status, mut data): (u16, Value)) -> (u16, Value) {
+    if let Some(data) = data.as_object_mut() {
+        data.retain(|name, _| !["release", "proposal", "isDryRun"].contains(&name.as_str()));
+        let warnings = data["warnings"].as_array_mut().expect("warnings");
+        warnings.retain(|warning| warning.as_str().is_some_and(|text| text.contains("JSON")));
+    }
+    (status, data)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dry_run_answers_what_the_real_run_answers() {
+    let seed = std::env::var("SEED").map_or(1, |seed| seed.parse().expect("a number"));
+    let (site, mut dice) = (Site::open().await, StdRng::seed_from_u64(seed));
+    let users = [
+        site.admin.clone(),
+        site.user("rita", "*:*:*", "r").await,
+        site.user("tess", "test:*:*", "rw").await,
+        site.user("nina", "*:*:*", "rw").await,
+    ];
+    site.allow_emergencies("nina").await;
+    let (mut made, mut seen) = (Vec::new(), BTreeSet::new());
+    for round in 0..ROUNDS {
+        if round % 25 == 0 {
+            let (namespace, mode) = (
+                pick(&mut dice, &NAMESPACES),
+                pick(&mut dice, &["off", "warn", "refuse"]),
+            );
+            site.ask(
+                "PUT",
+                "/v3/console/rnacos/syntax",
+                &format!("namespaceId={namespace}&mode={mode}"),
+            )
+            .await;
+        }
+        if round == ROUNDS / 3 {
+            let rule = "namespaceId=prod&rules=%5B%7B%22dataId%22%3A%22a*%22%2C%22approvals%22%3A1%7D%5D";
+            site.ask("PUT", "/v3/console/rnacos/approvals", rule).await;
+        }
+        let (user, request) = (pick(&mut dice, &users), random_request(&mut dice, &made));
+        let about = format!("seed {seed}, round {round}: {request}");
+        let before = everything(&site).await;
+        let foreseen = site
+            .try_release(&user, &with(request.clone(), json!({"dryRun": true})))
+            .await;
+        assert_eq!(everything(&site).await, before, "{about}");
+        let answer = site.try_release(&user, &request).await;
+        if answer.0 != 200 {
+            assert_eq!(everything(&site).await, before, "{about}");
+        }
+        made.extend(Some(answer.1["release"].clone()).filter(Value::is_u64));
+        seen.insert((answer.0, answer.1["proposal"].is_u64()));
+        assert_eq!(comparable(foreseen), comparable(answer), "{about}");
+    }
+    let expected = [
+        (200, false),
+        (200, true),
+        (400, false),
+        (403, false),
+        (409, false),
+    ];
+    assert!(seen.is_superset(&expected.into()), "{seen:?}");
+    site.door.close().await;
+}

@@ -1,0 +1,129 @@
+//! Taking back a release.
+
+use serde_json::{Value, json};
+
+use super::{Site, change, with};
+
+const NAMES: [&str; 4] = ["changed", "removed", "new", "tried"];
+
+async fn all(site: &Site) -> Vec<Value> {
+    let mut all = Vec::new();
+    for name in NAMES {
+        all.push(site.config("prod", name).await);
+    }
+    all
+}
+
+fn variant(name: &str, content: Option<&str>, address: &str) -> Value {
+    let rule = json!({"grayName": "v", "grayType": "beta", "grayRuleExp": address});
+    with(change("prod", name, content), rule)
+}
+
+/// Makes a release with every kind of change. Returns its id, and what was there before it.
+async fn release_everything(site: &Site) -> (Value, Vec<Value>) {
+    let attributes =
+        json!({"type": "yaml", "desc": "ask the shop team", "configTags": "t", "appName": "shop"});
+    let first = [
+        with(change("prod", "changed", Some("a: 1")), attributes.clone()),
+        with(change("prod", "removed", Some("b: 1")), attributes),
+        change("prod", "tried", Some("1")),
+        variant("tried", Some("2"), "10.0.0.1"),
+    ];
+    site.release(json!({"changes": first})).await;
+    let before = all(site).await;
+    let changes = [
+        with(
+            change("prod", "changed", Some("a: 2")),
+            json!({"configTags": "u", "schema": "s"}),
+        ),
+        change("prod", "changed", Some("a: 3")),
+        change("prod", "removed", None),
+        change("prod", "new", Some("1")),
+        variant("tried", Some("3"), "10.0.0.2"),
+        variant("changed", Some("a: 4"), "10.0.0.2"),
+    ];
+    let mut released = site.release(json!({"changes": changes, "reason": "r7"})).await;
+    (released["release"].take(), before)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn texts_attributes_variants_and_removals_come_back() {
+    let site = Site::open().await;
+    let (id, before) = release_everything(&site).await;
+    let after = all(&site).await;
+    let undone = site
+        .release(json!({"undo": {"namespaceId": "prod", "reason": "r7"}}))
+        .await;
+    assert_eq!(undone["undoes"], json!([id]));
+    assert_eq!(all(&site).await, before);
+    site.release(json!({"undo": {"releases": [undone["release"]]}}))
+        .await;
+    assert_eq!(all(&site).await, after);
+    for unknown in [
+        json!({"releases": [0]}),
+        json!({"releases": [u64::MAX]}),
+        json!({"reason": "r"}),
+    ] {
+        assert_eq!(site.release(json!({"undo": unknown})).await, Value::Null);
+    }
+    site.door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_was_changed_since_stays() {
+    let site = Site::open().await;
+    let (id, mut expected) = release_everything(&site).await;
+    site.release(json!({"changes": [change("prod", "new", Some("mine"))]}))
+        .await;
+    expected[2] = site.config("prod", "new").await;
+    let undone = site.release(json!({"undo": {"releases": [id]}})).await;
+    let changes = undone["changes"].as_array().expect("a list").iter();
+    let kept: Vec<_> = changes
+        .filter(|it| it["action"] == "keep")
+        .map(|it| &it["dataId"])
+        .collect();
+    assert_eq!(kept, ["new"]);
+    assert_eq!(all(&site).await, expected);
+    site.door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn under_a_rule_it_needs_an_emergency_and_always_the_permissions() {
+    let site = Site::open().await;
+    let (id, before) = release_everything(&site).await;
+    let after = all(&site).await;
+    let partly = site.user("paul", "prod:g:config/changed", "rw").await;
+    let night = site.user("nina", "prod:*:*", "rw").await;
+    site.allow_emergencies("nina").await;
+    let undo = json!({"undo": {"releases": [id]}});
+    assert_eq!(site.try_release(&partly, &undo).await.0, 403);
+    let rule = "namespaceId=prod&rules=%5B%7B%22approvals%22%3A1%7D%5D";
+    site.ask("PUT", "/v3/console/rnacos/approvals", rule).await;
+    assert_ne!(site.try_release(&night, &undo).await.0, 200);
+    assert_eq!(all(&site).await, after);
+    let (status, _) = site
+        .try_release(&night, &with(undo, json!({"emergencyReason": "down"})))
+        .await;
+    assert_eq!((status, all(&site).await), (200, before));
+    site.door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_release_of_several_entries_is_taken_back_whole() {
+    let site = Site::open().await;
+    let mut id = Value::Null;
+    for part in 0..2 {
+        let changes = (0..600).map(|number| change("prod", &format!("c{part}-{number}"), Some("1")));
+        id = site
+            .release(json!({"changes": Vec::from_iter(changes), "partOf": id}))
+            .await["release"]
+            .take();
+    }
+    let undone = site.release(json!({"undo": {"releases": [id]}})).await;
+    assert_eq!(undone["entries"], 2);
+    let namespace = site
+        .ask("GET", "/v3/admin/core/namespace", "namespaceId=prod")
+        .await;
+    assert_eq!(namespace["configCount"], 0);
+    site.door.close().await;
+}
