@@ -306,8 +306,8 @@ async fn a_chat_gets_sentences_in_its_language_and_no_part_of_a_text() {
     add(&door, &receiver.url, "&form=slack&language=zh").await;
     publish(&door, "a.yaml", "sk-live%3A%201%0Ask-live%3A%202").await;
     for sentence in [
-        "127.0.0.1 published the config a.yaml (public / g). Reason: why; no valid YAML, line 2, column 1\n",
-        "127.0.0.1 发布了配置 a.yaml（public / g）。原因：why; no valid YAML, line 2, column 1\n",
+        "127.0.0.1 published the config a.yaml (public / g). Reason: why; no valid YAML, line 2, column 1",
+        "127.0.0.1 发布了配置 a.yaml（public / g）。原因：why; no valid YAML, line 2, column 1",
     ] {
         receiver
             .message(|one| {
