@@ -340,7 +340,12 @@ impl Follower {
                 && let Err(error) = self
                     .parts
                     .namespaces
-                    .create(id.as_str(), &namespace.name, "", &Caller::follower())
+                    .create(
+                        id.as_str(),
+                        &namespace.name,
+                        &namespace.description,
+                        &Caller::follower(),
+                    )
                     .await
             {
                 failures.push((id.clone(), error.to_string()));

@@ -23,6 +23,13 @@ pub(super) struct Grants {
 }
 
 impl Grants {
+    /// Whether the user has roles that become one of the fixed roles of r-nacos.
+    pub(super) fn has_own_roles(&self, user: &str) -> bool {
+        self.roles
+            .iter()
+            .any(|role| role.user == user && role.role != ADMINISTRATOR)
+    }
+
     /// The role there, the flags, and the ids of the namespaces that the user may use.
     pub(super) fn of(&self, user: &str) -> Result<(&'static str, u32, Vec<String>), String> {
         let roles: Vec<_> = self.roles.iter().filter(|role| role.user == user).collect();

@@ -151,8 +151,12 @@ impl<W: Write> TransferWriter<W> {
                         allowed,
                         ..User::default()
                     };
+                    let lost = self
+                        .grants
+                        .has_own_roles(&user)
+                        .then_some("the names of its roles");
                     self.record(USERS, user.into_bytes(), row.encode_to_vec())?;
-                    Written::Without(Vec::new())
+                    Written::Without(lost.into_iter().collect())
                 }
                 Err(why) => Written::Left(left(shown.clone(), &why)),
             };
