@@ -2,6 +2,7 @@
 
 mod commands;
 mod gathering;
+mod kinds;
 mod logins;
 mod process;
 mod proposals;

@@ -1,0 +1,480 @@
+//! Crosses every kind of stored thing with every way to write, copy and back it up, against real servers.
+//!
+//! Each test compares what happens with the answers of `domain::kinds`, and with a table in `tests/fixtures`.
+
+mod samples;
+mod site;
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+use std::sync::Arc;
+
+use domain::kinds::{Copier, Copying, Covered, InBackups, Place, Secret, StoredKind, Writer};
+use domain::model::ConfigKey;
+use serde_json::json;
+use support::accounts::{is_reviewed, user};
+use support::wait::until;
+
+use samples::{Probe, sample};
+use site::{Answered, FIRST, Site, Thing};
+
+const SOURCE: &str = "source";
+
+/// Cells by kind and way, and those that contradict the list.
+#[derive(Default)]
+struct Table {
+    cells: Vec<(StoredKind, &'static str, String)>,
+    wrong: Vec<String>,
+    /// What the copiers have said.
+    reports: String,
+}
+
+impl Table {
+    fn add(&mut self, kind: StoredKind, way: &'static str, cell: &str, is_right: bool) {
+        if !is_right {
+            self.wrong.push(format!("{}, {way}: {cell}", kind.name()));
+        }
+        self.cells.push((kind, way, cell.to_owned()));
+    }
+
+    /// Adds an answer that must be a success, or else a refusal with this word.
+    fn answer(&mut self, kind: StoredKind, way: &'static str, answered: &Answered, refusal: Option<&str>) {
+        match (answered, refusal) {
+            (Ok(_), _) => self.add(kind, way, "done", refusal.is_none()),
+            (Err(text), Some(word)) if text.contains(word) => self.add(kind, way, "refused", true),
+            (Err(text), _) => self.add(kind, way, text, false),
+        }
+    }
+
+    fn check(mut self, file: &str) {
+        assert!(
+            self.wrong.is_empty(),
+            "these contradict the list of kinds:\n{}\n{}",
+            self.wrong.join("\n"),
+            self.reports
+        );
+        self.cells.sort_by_key(|(kind, ..)| *kind);
+        let mut text = String::new();
+        for (kind, way, cell) in &self.cells {
+            writeln!(text, "{:<26}{way:<34}{cell}", kind.name()).expect("a text");
+        }
+        is_reviewed(file, &text);
+    }
+}
+
+fn things(version: &str) -> impl Iterator<Item = Thing<'_>> {
+    StoredKind::ALL.iter().map(move |&kind| Thing {
+        kind,
+        namespace: SOURCE,
+        version,
+    })
+}
+
+async fn filled() -> Site {
+    let site = Site::open().await;
+    site.fill(SOURCE).await;
+    for thing in things(FIRST) {
+        let has_probe = !matches!(sample(thing.kind).probe, Probe::None);
+        assert_eq!(site.has(thing).await, has_probe, "{}", thing.name());
+        if thing.kind.is_in_namespace() {
+            assert!(site.count(thing.kind, SOURCE).await > 0, "{}", thing.name());
+            assert_eq!(site.count(thing.kind, "public").await, 0, "{}", thing.name());
+        }
+    }
+    site
+}
+
+/// Number and action of the newest rows of the audit log.
+async fn audit(site: &Site) -> Vec<(u64, String)> {
+    let page = site.data("/v3/console/rnacos/audit?pageSize=20").await;
+    let rows = page["items"].as_array().expect("rows").iter();
+    rows.map(|row| {
+        (
+            row["number"].as_u64().expect("a number"),
+            row["action"].as_str().expect("a text").to_owned(),
+        )
+    })
+    .collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_kind_is_written_only_with_its_permission_and_audited() {
+    let (site, mut table) = (filled().await, Table::default());
+    let stranger = user(&site.door, &site.admin, "stranger", "other:*:*", "rw").await;
+    let member = user(&site.door, &site.admin, "member", "source:*:*", "rw").await;
+    for thing in things("second") {
+        let (kind, Some(write)) = (thing.kind, sample(thing.kind).write) else {
+            continue;
+        };
+        let refused = site.ask(&stranger, write, thing).await;
+        table.answer(
+            kind,
+            "write without the permission",
+            &refused,
+            Some("authorization failed"),
+        );
+        if kind == StoredKind::ApprovalRule {
+            // It would replace the first rule, which needs an approval.
+            continue;
+        }
+        let newest = audit(&site).await[0].0;
+        let by_member = site.ask(&member, write, thing).await;
+        let is_for_administrators = kind.writer() == Writer::Administrator;
+        table.answer(
+            kind,
+            "write with it for the namespace",
+            &by_member,
+            is_for_administrators.then_some("authorization failed"),
+        );
+        if is_for_administrators {
+            table.answer(
+                kind,
+                "write as an administrator",
+                &site.ask(&site.admin, write, thing).await,
+                None,
+            );
+        }
+        let rows = audit(&site)
+            .await
+            .into_iter()
+            .filter(|(number, _)| *number > newest);
+        let actions: BTreeSet<_> = rows.map(|(_, action)| action).collect();
+        let is_listed = |name: &String| kind.actions().iter().any(|action| action.name() == name);
+        let is_right = actions.iter().all(is_listed) && actions.is_empty() == kind.actions().is_empty();
+        let cell = actions.into_iter().reduce(|all, one| format!("{all}, {one}"));
+        table.add(kind, "audit log", cell.as_deref().unwrap_or("no row"), is_right);
+    }
+    table.check("kinds_rights.txt");
+    site.door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rules_hold_for_the_kinds_that_they_cover() {
+    let mut table = Table::default();
+    for (is_named, [on_write, on_removal]) in [
+        (
+            false,
+            ["write under a rule for all", "remove under a rule for all"],
+        ),
+        (true, ["write under a rule for it", "remove under a rule for it"]),
+    ] {
+        let site = filled().await;
+        let mut groups = vec![String::new(), format!("of-approvalrule-{FIRST}")];
+        for kind in StoredKind::ALL
+            .iter()
+            .filter(|kind| is_named && kind.covered() == Covered::IfNamed)
+        {
+            match kind.place() {
+                Place::Groups(names) => groups.extend(names.iter().map(|name| (*name).to_owned())),
+                Place::Prefix(_, name) => groups.push(name.to_owned()),
+                Place::Tables(_) => panic!("no rule can name {kind:?}"),
+            }
+        }
+        let rules: Vec<_> = groups
+            .iter()
+            .map(|group| format!("%7B%22groupName%22:%22{group}%22,%22approvals%22:1%7D"))
+            .collect();
+        let set = format!(
+            "PUT /v3/console/rnacos/approvals?namespaceId={SOURCE}&rules=%5B{}%5D",
+            rules.join(",")
+        );
+        site.http(&site.admin, &set, "").await.expect("rules");
+        for thing in things("second").filter(|thing| !is_named || thing.kind.covered() == Covered::IfNamed) {
+            let (kind, sample) = (thing.kind, sample(thing.kind));
+            let is_covered =
+                kind.covered() == Covered::Yes || (kind.covered() == Covered::IfNamed && is_named);
+            let refusal = is_covered.then_some("must approve");
+            if let Some(write) = sample.write {
+                // A namespace can be renamed.
+                let refusal = refusal.filter(|_| kind != StoredKind::Namespace);
+                table.answer(
+                    kind,
+                    on_write,
+                    &site.ask(&site.admin, write, thing).await,
+                    refusal,
+                );
+            }
+            if let Some(remove) = sample.remove {
+                let first = Thing {
+                    version: FIRST,
+                    ..thing
+                };
+                table.answer(
+                    kind,
+                    on_removal,
+                    &site.ask(&site.admin, remove, first).await,
+                    refusal,
+                );
+                assert!(
+                    !is_covered || kind == StoredKind::Namespace || site.has(first).await,
+                    "{kind:?} is gone"
+                );
+            }
+        }
+        site.door.close().await;
+    }
+    table.check("kinds_rules.txt");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_disk_refuses_writes_and_accepts_removals() {
+    let (site, mut table) = (filled().await, Table::default());
+    site.add_namespace("spare").await;
+    let folder = Arc::clone(&site.folder);
+    site.door.close().await;
+    let free = storage::statvfs(folder.path())().expect("the volume").free_bytes;
+    let site = Site::open_in(folder, &[("RNACOS_DISK_RESERVE", &(2 * free).to_string())]).await;
+    until("writes are refused", async || {
+        let answered = site
+            .http(
+                &site.admin,
+                "POST /v1/cs/configs?group=g&dataId=probe&content=x",
+                "",
+            )
+            .await;
+        answered.is_err_and(|text| text.contains("disk"))
+    })
+    .await;
+    for thing in things("second") {
+        if let Some(write) = sample(thing.kind).write {
+            table.answer(
+                thing.kind,
+                "write on a full disk",
+                &site.ask(&site.admin, write, thing).await,
+                Some("disk"),
+            );
+        }
+    }
+    for thing in things(FIRST) {
+        let Some(remove) = sample(thing.kind).remove else {
+            continue;
+        };
+        // A rule guards the namespace of the samples.
+        let namespace = if thing.kind == StoredKind::Namespace {
+            "spare"
+        } else {
+            SOURCE
+        };
+        let thing = Thing { namespace, ..thing };
+        let answered = site.ask(&site.admin, remove, thing).await;
+        assert!(
+            answered.is_err() || !site.has(thing).await,
+            "{} is still there",
+            thing.name()
+        );
+        let refusal = (!thing.kind.is_removable_on_full_disk()).then_some("disk");
+        table.answer(thing.kind, "remove on a full disk", &answered, refusal);
+    }
+    table.check("kinds_disk.txt");
+    site.door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backups_have_the_kinds_that_the_list_names() {
+    let (site, mut table) = (filled().await, Table::default());
+    let folder = tempfile::tempdir().expect("a folder");
+    for (way, flag, has_users, has_secrets) in [
+        ("backup", "", true, true),
+        ("backup --without-secrets", " --without-secrets", true, false),
+        ("backup --without-users", " --without-users", false, false),
+    ] {
+        let path = folder.path().join(way.replace(' ', ""));
+        site.program(&site.admin, &format!("backup {}{flag}", path.display()), "")
+            .expect("a backup");
+        let mut found = BTreeSet::new();
+        let file = storage::backup::BackupFile::open(&path).expect("it opens");
+        for row in file.rows().expect("rows") {
+            let (table, key, _) = row.expect("a row");
+            found.insert(match StoredKind::of_row(table, &key).expect("a kind") {
+                StoredKind::Config => {
+                    StoredKind::of_group(ConfigKey::from_bytes(&key).expect("a key").group())
+                }
+                kind => kind,
+            });
+        }
+        // The site has no locks, and follows nobody.
+        for &kind in StoredKind::ALL
+            .iter()
+            .filter(|kind| ![StoredKind::Lock, StoredKind::Follow].contains(kind))
+        {
+            let is_included = kind.in_backups() == InBackups::All
+                || (kind.in_backups() == InBackups::WithUsers && has_users);
+            let is_expected = is_included && (has_secrets || kind.secret() != Secret::Whole);
+            let cell = if found.contains(&kind) {
+                "included"
+            } else {
+                "left out"
+            };
+            table.add(kind, way, cell, found.contains(&kind) == is_expected);
+        }
+        let text = String::from_utf8_lossy(&std::fs::read(&path).expect("the file")).into_owned();
+        let has_hash = text.contains("$2a$") || text.contains("$2b$");
+        assert_eq!(
+            [text.contains("token-of-the-chat"), has_hash],
+            [has_secrets; 2],
+            "{way}"
+        );
+    }
+    table.check("kinds_backups.txt");
+    site.door.close().await;
+}
+
+/// Adds what a copier has done with each kind. `report` is all that it has said.
+async fn copied(
+    table: &mut Table,
+    copier: Copier,
+    way: &'static str,
+    target: &Site,
+    namespace: &str,
+    report: &str,
+) {
+    let stays_in_namespace = matches!(copier, Copier::Promote | Copier::Clone) || way == "export zip";
+    // Lines with `+` list what was created, unless they say what it lacks.
+    let says = |words: &str| {
+        report
+            .lines()
+            .any(|line| (!line.starts_with('+') || line.contains(": without ")) && line.contains(words))
+    };
+    for thing in things(FIRST).filter(|thing| thing.kind.copying(copier) != Copying::Internal) {
+        let kind = thing.kind;
+        let other_words = match kind {
+            StoredKind::History => "earlier versions of configs",
+            StoredKind::Variant => "variant beta of",
+            StoredKind::Namespace => "namespace source: without",
+            _ => kind.name(),
+        };
+        if stays_in_namespace && (kind == StoredKind::Namespace || !kind.is_in_namespace()) {
+            table.add(kind, way, "no content of a namespace", true);
+        } else if target.has(Thing { namespace, ..thing }).await {
+            table.add(kind, way, "copied", kind.copying(copier) == Copying::Copied);
+        } else if says(kind.name()) || says(other_words) || says(&thing.name()) {
+            table.add(kind, way, "named", true);
+        } else {
+            table.add(kind, way, "SILENTLY NOTHING", false);
+        }
+    }
+    table.reports += &format!("\n{way}:\n{report}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn copiers_copy_each_kind_or_name_it() {
+    let (source, mut table) = (filled().await, Table::default());
+    let folder = tempfile::tempdir().expect("a folder");
+    let (zip, data) = (folder.path().join("a.zip"), folder.path().join("a.data"));
+    let (zip, data) = (zip.display(), data.display());
+    for (copier, way, export, import) in [
+        (
+            Copier::Import,
+            "import nacos",
+            String::new(),
+            format!("import nacos {}", source.url()),
+        ),
+        (
+            Copier::Export,
+            "export nacos",
+            "export nacos TARGET".to_owned(),
+            String::new(),
+        ),
+        (
+            Copier::Export,
+            "export r-nacos FILE",
+            format!("export r-nacos {data}"),
+            format!("import r-nacos {data}"),
+        ),
+        (
+            Copier::Export,
+            "export zip",
+            format!("export zip {zip} -n {SOURCE}"),
+            format!("import zip {zip} -n {SOURCE}"),
+        ),
+    ] {
+        let target = Site::open().await;
+        // The exit code is 1 if the target cannot hold something.
+        let run = |site: &Site, arguments: &str| {
+            site.program(&site.admin, arguments, "")
+                .unwrap_or_else(|text| text)
+        };
+        let exported = (!export.is_empty()).then(|| run(&source, &export.replace("TARGET", &target.url())));
+        let imported = (!import.is_empty()).then(|| run(&target, &import));
+        copied(
+            &mut table,
+            copier,
+            way,
+            &target,
+            SOURCE,
+            &exported.or(imported).expect("a report"),
+        )
+        .await;
+        target.door.close().await;
+    }
+
+    let target = Site::open().await;
+    let follow = format!("follow rnacos {} --namespaces {SOURCE}", source.url());
+    let mut report = target.program(&target.admin, &follow, "").expect("it follows");
+    for thing in things(FIRST).filter(|thing| thing.kind.copying(Copier::Follow) == Copying::Copied) {
+        until(&thing.name(), async || target.has(thing).await).await;
+    }
+    report += &until("the status names what is left out", async || {
+        let status = target
+            .program(&target.admin, "follow status", "")
+            .unwrap_or_else(|text| text);
+        if status.contains(StoredKind::Webhook.name()) {
+            Ok(status)
+        } else {
+            Err(status)
+        }
+    })
+    .await;
+    copied(
+        &mut table,
+        Copier::Follow,
+        "follow rnacos",
+        &target,
+        SOURCE,
+        &report,
+    )
+    .await;
+    target.door.close().await;
+
+    let report = source
+        .program(
+            &source.admin,
+            &format!("config promote {SOURCE} promoted --yes"),
+            "",
+        )
+        .expect("promoted");
+    copied(
+        &mut table,
+        Copier::Promote,
+        "promote",
+        &source,
+        "promoted",
+        &report,
+    )
+    .await;
+
+    source.add_namespace("cloned").await;
+    let list = source
+        .data(&format!(
+            "/v3/admin/cs/config/list?namespaceId={SOURCE}&pageNo=1&pageSize=99"
+        ))
+        .await;
+    let chosen = list["pageItems"]
+        .as_array()
+        .expect("configs")
+        .iter()
+        .map(|config| json!({"cfgId": config["id"]}));
+    let clone = "POST /v3/admin/cs/config/clone?namespaceId=cloned&policy=OVERWRITE";
+    let report = source
+        .http(
+            &source.admin,
+            clone,
+            &json!(chosen.collect::<Vec<_>>()).to_string(),
+        )
+        .await
+        .expect("cloned");
+    copied(&mut table, Copier::Clone, "clone", &source, "cloned", &report).await;
+
+    table.check("kinds_copiers.txt");
+    source.door.close().await;
+}

@@ -1,0 +1,134 @@
+//! How one thing of each kind is written, found and removed. `NS`, `NAME` and `ID` stand for its namespace, name and number.
+
+use domain::kinds::StoredKind;
+
+/// A request to a server.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Ask {
+    /// Method, path and parameters.
+    Http(&'static str),
+    /// Arguments of the program, and its input. `DIR` stands for the folder of a skill.
+    Program(&'static str, &'static str),
+}
+
+/// How to see that a thing exists.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) enum Probe {
+    /// The answer has its name.
+    Names(Ask),
+    /// Its namespace has one of its kind.
+    Counted,
+    /// There is no request for it.
+    #[default]
+    None,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Sample {
+    pub(super) write: Option<Ask>,
+    pub(super) probe: Probe,
+    pub(super) remove: Option<Ask>,
+}
+
+const SERVER: &str = r#"{"name": "NAME", "protocol": "stdio", "versionDetail": {"version": "1.0.0"}}"#;
+const CARD: &str = r#"{"name": "NAME", "version": "1.0.0", "protocolVersion": "0.3.0", "url": "http://agent.invalid/",
+    "preferredTransport": "JSONRPC"}"#;
+
+/// Every namespace has a config and a service named `base`, and the cluster a user and a role of that name.
+#[rustfmt::skip]
+pub(super) fn sample(kind: StoredKind) -> Sample {
+    use Ask::{Http, Program};
+    use StoredKind as K;
+    let http = |write, probe: &'static str, remove: &'static str| Sample {
+        write: Some(Http(write)),
+        probe: if probe.is_empty() { Probe::Counted } else { Probe::Names(Http(probe)) },
+        remove: (!remove.is_empty()).then_some(Http(remove)),
+    };
+    let program = |write, input, probe, remove| Sample {
+        write: Some(Program(write, input)),
+        probe: Probe::Names(Program(probe, "")),
+        remove: Some(Program(remove, "")),
+    };
+    match kind {
+        K::Namespace => http(
+            "PUT /v3/admin/core/namespace?namespaceId=NS&namespaceName=NS&namespaceDesc=NAME",
+            "GET /v3/admin/core/namespace?namespaceId=NS",
+            "DELETE /v3/admin/core/namespace?namespaceId=NS",
+        ),
+        K::Config => http(
+            "POST /v1/cs/configs?tenant=NS&group=g&dataId=NAME&content=NAME",
+            "GET /v1/cs/configs?tenant=NS&group=g&dataId=NAME",
+            "DELETE /v1/cs/configs?tenant=NS&group=g&dataId=NAME",
+        ),
+        K::Variant => http(
+            "POST /v1/cs/configs?tenant=NS&group=g&dataId=base&content=NAME&betaIps=10.0.0.1",
+            "GET /v3/admin/cs/config/beta?namespaceId=NS&groupName=g&dataId=base",
+            "DELETE /v3/admin/cs/config/beta?namespaceId=NS&groupName=g&dataId=base",
+        ),
+        K::History => Sample {
+            probe: Probe::Names(Http("GET /v3/admin/cs/history/list?namespaceId=NS&groupName=g&dataId=base&pageNo=1&pageSize=9")),
+            ..Sample::default()
+        },
+        K::McpServer => program("mcp put -n NS", SERVER, "mcp get NAME -n NS", "mcp rm NAME -n NS"),
+        K::Agent => program("agent put -n NS", CARD, "agent get NAME -n NS", "agent rm NAME -n NS"),
+        K::Prompt => program("prompt put NAME -n NS", "NAME", "prompt get NAME -n NS", "prompt rm NAME -n NS"),
+        K::Skill => program("skill push DIR -n NS", "", "skill ls -n NS", "skill rm NAME -n NS"),
+        K::Service => http(
+            "POST /v1/ns/service?namespaceId=NS&serviceName=NAME&protectThreshold=0.5",
+            "GET /v1/ns/service?namespaceId=NS&serviceName=NAME",
+            "DELETE /v1/ns/service?namespaceId=NS&serviceName=NAME",
+        ),
+        K::Instance => http(
+            "POST /v1/ns/instance?namespaceId=NS&serviceName=NAME&ip=10.0.0.2&port=80&ephemeral=false",
+            "GET /v1/ns/instance?namespaceId=NS&serviceName=NAME&ip=10.0.0.2&port=80&ephemeral=false",
+            "DELETE /v1/ns/instance?namespaceId=NS&serviceName=NAME&ip=10.0.0.2&port=80&ephemeral=false",
+        ),
+        K::Override => http(
+            "PUT /v1/ns/instance?namespaceId=NS&serviceName=base&ip=10.0.0.1&port=80&ephemeral=false&metadata=by%3DNAME",
+            "",
+            "",
+        ),
+        K::Proposal => Sample {
+            write: Some(Program("config propose NAME -n NS -m NS-NAME", "text")),
+            probe: Probe::Counted,
+            remove: Some(Http("PUT /v3/console/rnacos/proposals?id=ID&action=withdraw")),
+        },
+        K::ApprovalRule => http(
+            "PUT /v3/console/rnacos/approvals?namespaceId=NS&rules=%5B%7B%22groupName%22:%22NAME%22,%22approvals%22:1%7D%5D",
+            "",
+            "",
+        ),
+        K::SyntaxRule => http("PUT /v3/console/rnacos/syntax?namespaceId=NS&mode=warn", "", ""),
+        K::Quota => http("POST /v3/admin/cs/capacity?namespaceId=NS&quota=7", "", ""),
+        K::Switch => http("PUT /v1/ns/operator/switches?entry=masters&value=NAME", "GET /v1/ns/operator/switches", ""),
+        // It is off, so nothing is sent.
+        K::Webhook => http(
+            "POST /v3/console/rnacos/webhooks?name=NAME&url=http://receiver.invalid/token-of-the-chat&on=false",
+            "GET /v3/console/rnacos/webhooks",
+            "DELETE /v3/console/rnacos/webhooks?number=ID",
+        ),
+        K::User => http(
+            "POST /v1/auth/users?username=NAME&password=correct-horse-9",
+            "GET /v1/auth/users?pageNo=1&pageSize=99&search=accurate",
+            "DELETE /v1/auth/users?username=NAME",
+        ),
+        K::Role => http(
+            "POST /v1/auth/roles?role=NAME&username=base",
+            "GET /v1/auth/roles?pageNo=1&pageSize=99&search=accurate",
+            "DELETE /v1/auth/roles?role=NAME&username=base",
+        ),
+        K::Permission => http(
+            "POST /v1/auth/permissions?role=of-base&resource=NAME:*:*&action=r",
+            "GET /v1/auth/permissions?pageNo=1&pageSize=99&search=accurate",
+            "DELETE /v1/auth/permissions?role=of-base&resource=NAME:*:*&action=r",
+        ),
+        K::Token => http(
+            "POST /v3/console/rnacos/access/tokens?name=NAME&role=of-base&days=1",
+            "GET /v3/console/rnacos/access/tokens",
+            "DELETE /v3/console/rnacos/access/tokens?name=NAME",
+        ),
+        // The server writes the first four. The others would change how all further requests are answered, or end with a
+        // connection; tests of their own write them.
+        K::Membership | K::Session | K::SigningSecret | K::Audit | K::LoginSetting | K::Follow | K::Lock => Sample::default(),
+    }
+}

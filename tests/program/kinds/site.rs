@@ -1,0 +1,202 @@
+//! A server, and the requests of the samples to it.
+
+use std::io::{Seek as _, Write as _};
+use std::process::Command;
+use std::sync::Arc;
+
+use domain::kinds::StoredKind;
+use serde_json::Value;
+use support::accounts::{PASSWORD, administrator, user};
+use support::door::Door;
+use tempfile::TempDir;
+
+use super::samples::{Ask, Probe, sample};
+
+/// The version of the samples that [`Site::fill`] writes.
+pub(super) const FIRST: &str = "first";
+
+pub(super) struct Site {
+    pub(super) door: Door,
+    pub(super) folder: Arc<TempDir>,
+    pub(super) admin: String,
+}
+
+/// One thing of a kind.
+#[derive(Clone, Copy)]
+pub(super) struct Thing<'a> {
+    pub(super) kind: StoredKind,
+    pub(super) namespace: &'a str,
+    /// Tells it from others of its kind.
+    pub(super) version: &'a str,
+}
+
+impl Thing<'_> {
+    pub(super) fn name(&self) -> String {
+        format!("of-{:?}-{}", self.kind, self.version).to_lowercase()
+    }
+}
+
+/// What a request has answered, whether it was carried out or not.
+pub(super) type Answered = Result<String, String>;
+
+impl Site {
+    pub(super) async fn open() -> Site {
+        Site::open_in(Arc::new(tempfile::tempdir().expect("a folder")), &[]).await
+    }
+
+    pub(super) async fn open_in(folder: Arc<TempDir>, more: &[(&str, &str)]) -> Site {
+        let settings = [
+            ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
+            ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
+            ("RNACOS_NAMING_KEEP_EMPTY_SERVICES", "true"),
+        ];
+        let door = Door::open_in(Arc::clone(&folder), &[&settings, more].concat()).await;
+        let admin = administrator(&door).await;
+        Site { door, folder, admin }
+    }
+
+    pub(super) fn url(&self) -> String {
+        format!("http://{}", self.door.address())
+    }
+
+    /// Creates a namespace with one thing of each kind that a request can write.
+    pub(super) async fn fill(&self, namespace: &str) {
+        user(&self.door, &self.admin, "base", "other:*:*", "r").await;
+        let config = format!("POST /v3/admin/cs/config?namespaceId={namespace}&groupName=g&dataId=base");
+        self.add_namespace(namespace).await;
+        for request in [
+            format!("{config}&content=old&srcUser=of-history-{FIRST}"),
+            format!("{config}&content=new"),
+            format!(
+                "POST /v1/ns/instance?namespaceId={namespace}&serviceName=base&ip=10.0.0.1&port=80&ephemeral=false"
+            ),
+        ] {
+            self.http(&self.admin, &request, "").await.expect(&request);
+        }
+        for &kind in StoredKind::ALL {
+            let thing = Thing {
+                kind,
+                namespace,
+                version: FIRST,
+            };
+            if let Some(write) = sample(kind).write {
+                self.ask(&self.admin, write, thing).await.expect(&thing.name());
+            }
+        }
+    }
+
+    pub(super) async fn add_namespace(&self, id: &str) {
+        let request = format!("POST /v3/admin/core/namespace?namespaceId={id}&namespaceName={id}");
+        self.http(&self.admin, &request, "").await.expect("a namespace");
+    }
+
+    /// Sends a request such as `GET /v1/…`, with a body in JSON unless that is empty.
+    pub(super) async fn http(&self, token: &str, request: &str, body: &str) -> Answered {
+        let (method, target) = request.split_once(' ').expect("a method and a path");
+        let kind = if body.is_empty() {
+            ""
+        } else {
+            "content-type: application/json\r\n"
+        };
+        let length = body.len();
+        let request = format!(
+            "{method} /nacos{target} HTTP/1.1\r\nhost: x\r\naccessToken: {token}\r\n{kind}content-length: {length}\r\n\r\n{body}"
+        );
+        let answer = self.door.raw(request).await;
+        if answer.status == 200 {
+            Ok(answer.body)
+        } else {
+            Err(answer.body)
+        }
+    }
+
+    /// The data that an administrator gets from a route of v3.
+    pub(super) async fn data(&self, path: &str) -> Value {
+        let answer = self
+            .http(&self.admin, &format!("GET {path}"), "")
+            .await
+            .expect(path);
+        serde_json::from_str::<Value>(&answer).expect("JSON")["data"].take()
+    }
+
+    /// Runs the program against this server. Other servers have the same administrator.
+    pub(super) fn program(&self, token: &str, arguments: &str, input: &str) -> Answered {
+        let mut file = tempfile::tempfile().expect("a file");
+        file.write_all(input.as_bytes()).expect("room");
+        file.rewind().expect("its beginning");
+        let mut command = Command::new(env!("CARGO_BIN_EXE_rnacos"));
+        command
+            .env_clear()
+            .env("RNACOS_URL", self.url())
+            .env("RNACOS_TOKEN", token);
+        command
+            .env("RNACOS_REMOTE_USER", "nacos")
+            .env("RNACOS_REMOTE_PASSWORD", PASSWORD);
+        let output = command
+            .args(arguments.split(' '))
+            .stdin(file)
+            .output()
+            .expect("it runs");
+        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        if output.status.success() {
+            Ok(text)
+        } else {
+            Err(text)
+        }
+    }
+
+    pub(super) async fn ask(&self, token: &str, ask: Ask, thing: Thing<'_>) -> Answered {
+        let name = thing.name();
+        let filled = |text: &str| text.replace("NAME", &name).replace("NS", thing.namespace);
+        match ask {
+            Ask::Http(request) if request.contains("=ID") => {
+                let request = filled(request).replace("=ID", &format!("={}", self.number_of(thing).await));
+                self.http(token, &request, "").await
+            }
+            Ask::Http(request) => self.http(token, &filled(request), "").await,
+            Ask::Program(arguments, input) => {
+                let folder = tempfile::tempdir().expect("a folder");
+                let skill = folder.path().join(&name);
+                std::fs::create_dir(&skill).expect("a folder");
+                let text = format!("---\nname: {name}\ndescription: A sample\n---\nDo nothing.\n");
+                std::fs::write(skill.join("SKILL.md"), text).expect("a file");
+                self.program(
+                    token,
+                    &filled(arguments).replace("DIR", &skill.to_string_lossy()),
+                    &filled(input),
+                )
+            }
+        }
+    }
+
+    /// The number of a webhook or a proposal.
+    async fn number_of(&self, thing: Thing<'_>) -> Value {
+        let (list, field) = match thing.kind {
+            StoredKind::Webhook => ("/v3/console/rnacos/webhooks", "number"),
+            _ => ("/v3/console/rnacos/proposals", "id"),
+        };
+        let list = self.data(list).await;
+        let mut all = list.as_array().expect("a list").iter();
+        all.find(|one| one.to_string().contains(&thing.name()))
+            .expect("it is listed")[field]
+            .clone()
+    }
+
+    pub(super) async fn count(&self, kind: StoredKind, namespace: &str) -> usize {
+        let path = format!("/v3/console/rnacos/namespaces/holdings?namespaceId={namespace}");
+        let counts: std::collections::BTreeMap<StoredKind, usize> =
+            serde_json::from_value(self.data(&path).await).expect("counts");
+        counts[&kind]
+    }
+
+    pub(super) async fn has(&self, thing: Thing<'_>) -> bool {
+        match sample(thing.kind).probe {
+            Probe::Names(ask) => self
+                .ask(&self.admin, ask, thing)
+                .await
+                .is_ok_and(|text| text.contains(&thing.name())),
+            Probe::Counted => self.count(thing.kind, thing.namespace).await > 0,
+            Probe::None => false,
+        }
+    }
+}
