@@ -27,6 +27,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
+            "proposal",
             "kinds",
             "ai",
             "follow",

@@ -130,7 +130,8 @@ async fn set_approvals(
     let params = [("namespaceId", id)];
     let found = context.client.own(Method::GET, APPROVALS, &params).await?;
     let mut rules = found["rules"].as_array().cloned().unwrap_or_default();
-    for group in AI_GROUPS.iter().copied().filter(|_| more.with_ai).chain([group]) {
+    let with_ai = if more.with_ai { AI_GROUPS } else { &[] };
+    for group in [group].iter().chain(with_ai) {
         rules.retain(|rule| (&rule["groupName"], &rule["dataId"]) != (&json!(group), &json!(name)));
         if count > 0 {
             rules.push(json!({"groupName": group, "dataId": name, "approvals": count}));
@@ -141,7 +142,7 @@ async fn set_approvals(
     let meant = context.client.own(Method::GET, APPROVALS, &params).await?;
     let outlook = match count {
         0 => String::new(),
-        _ => outlook(&meant, rules.len() - 1, &format!("{id} {count}")),
+        _ => outlook(&meant, rules.len() - 1 - with_ai.len(), &format!("{id} {count}")),
     };
     context.confirm_write(&format!("have {count} others approve changes in {id}{outlook}"))?;
     if let Some(reason) = &more.propose {

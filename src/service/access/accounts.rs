@@ -9,12 +9,14 @@ use crate::service::log::ReplicatedLog;
 use crate::service::outcome::unexpected;
 use crate::service::shared::Shared;
 use domain::access::{
-    ADMINISTRATOR, Actions, Directory, DirectoryRefusal, Edit, NAME_BYTES_MAX, PasswordHash,
+    ADMINISTRATOR, Account, Actions, Directory, DirectoryRefusal, Edit, NAME_BYTES_MAX, PasswordHash,
 };
 use domain::model::{Page, PageRequest};
-use domain::state::{ACCESS_LEVEL, Command, LEVEL_3, Outcome, Reader};
+use domain::state::{ACCESS_LEVEL, Command, LEVEL_3, LEVEL_4, Outcome, Reader};
+use engine::clock;
 use engine::error::{Error, Result};
 use engine::settings::{self, Company};
+use engine::shutdown::Shutdown;
 
 /// Default name of the first administrator, as in Nacos.
 const FIRST: &str = "nacos";
@@ -28,6 +30,7 @@ pub struct Accounts {
     strong_passwords: bool,
     /// Names the roles that groups of the company give.
     company: Company,
+    stopping: Shutdown,
 }
 
 /// Filter for lists.
@@ -89,6 +92,7 @@ impl Accounts {
             state: Arc::clone(&shared.state),
             strong_passwords: settings.strong_passwords,
             company: settings.company.clone(),
+            stopping: shared.stopping.clone(),
         }
     }
 
@@ -368,6 +372,22 @@ impl Accounts {
     async fn propose_by(&self, caller: &Caller, edit: Edit) -> Result<Outcome> {
         self.log.needs_level(ACCESS_LEVEL, "users need")?;
         self.log.propose(caller, Command::Access(Box::new(edit))).await
+    }
+
+    /// Stores the time of a login, or without one that the account is gone, for the later checks of proposals. The login does not
+    /// wait for it.
+    pub(super) fn note_answer(&self, account: &Account, login_ms: Option<i64>) {
+        if self.state.feature_level() < LEVEL_4 {
+            return;
+        }
+        let (log, account) = (self.log.clone(), account.clone());
+        let command = Command::Access(Box::new(Edit::CompanyAnswer { account, login_ms }));
+        self.stopping.spawn_while_running(async move {
+            let deadline = clock::now() + log.write_timeout();
+            if let Err(error) = log.consensus().propose(command, deadline).await {
+                tracing::warn!(%error, "what the company has said of an account is stored at its next login");
+            }
+        });
     }
 
     pub(super) fn needs_company_level(&self) -> Result<()> {

@@ -19,7 +19,7 @@ use super::logins::LoginResult;
 use super::users::password_of;
 use super::{Access, Denied, Identity};
 use domain::access::{Account, CompanyLogin, DirectoryRefusal, Edit, LDAP};
-use domain::state::{Command, LEVEL_4, Outcome};
+use domain::state::Outcome;
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::settings;
@@ -161,7 +161,7 @@ impl Access {
                 Ok(Verdict::Silent) => return Some(Err(Denied::CompanySilent)),
                 Ok(verdict @ (Verdict::Refused | Verdict::Gone)) => {
                     if let (Verdict::Gone, Some(known)) = (verdict, &known) {
-                        self.note_answer(&known.account, None);
+                        self.accounts.note_answer(&known.account, None);
                     }
                     if is_new {
                         // As long as for a wrong password here. The time would tell which names have one.
@@ -207,7 +207,7 @@ impl Access {
             let known = user.and_then(|user| user.company.as_ref());
             if let Some(known) = known.filter(|known| known.is_same(&login.company)) {
                 if login.company.login_ms.saturating_sub(known.login_ms) > LOGIN_NOTED_EVERY_MS {
-                    self.note_answer(account, Some(login.company.login_ms));
+                    self.accounts.note_answer(account, Some(login.company.login_ms));
                 }
                 return Ok(Arc::clone(name));
             }
@@ -240,22 +240,6 @@ impl Access {
                 Err(Denied::NotStored)
             }
         }
-    }
-
-    /// Stores the time of a login, or without one that the account is gone, for the later checks of proposals. The login does not
-    /// wait for it.
-    fn note_answer(&self, account: &Account, login_ms: Option<i64>) {
-        if self.state.feature_level() < LEVEL_4 {
-            return;
-        }
-        let (log, account) = (self.log.clone(), account.clone());
-        let command = Command::Access(Box::new(Edit::CompanyAnswer { account, login_ms }));
-        self.stopping.spawn_while_running(async move {
-            let deadline = clock::now() + log.write_timeout();
-            if let Err(error) = log.consensus().propose(command, deadline).await {
-                tracing::warn!(%error, "what the company has said of an account is stored at its next login");
-            }
-        });
     }
 
     fn refuse_name(&self, login: &CompanyLogin) -> Denied {

@@ -41,7 +41,6 @@ use domain::access::{ADMINISTRATOR, Action, Directory, Kind, Resource, TokenErro
 use domain::state::{ACCESS_LEVEL, Reader};
 use engine::clock;
 use engine::settings::{self, Guarded};
-use engine::shutdown::Shutdown;
 use failures::Failures;
 use logins::Logins;
 use observed::Observed;
@@ -72,7 +71,6 @@ pub struct Access {
     tickets: tickets::Tickets,
     /// Logins with accounts of the company.
     company: company::CompanyLogins,
-    stopping: Shutdown,
 }
 
 /// What a client sends to identify itself, unchanged.
@@ -117,7 +115,6 @@ impl Access {
             logins: Logins::default(),
             tickets: tickets::Tickets::default(),
             company,
-            stopping: shared.stopping.clone(),
             settings,
         }
     }
