@@ -44,6 +44,7 @@ pub(super) fn entry(random: &mut Random, node: &Node, log: &mut Log) -> Entry {
             false => Standing::Person,
         },
         emergency: if random.once_in(10) { "outage" } else { "" }.into(),
+        ..Author::default()
     };
     log.session.counter += 1;
     let payload = command.encode_by(Some(&author), log.session, log.low_watermark);
