@@ -17,15 +17,14 @@ use self::edit::edit;
 use self::plan::{Desired, How, is_known, publish_noted};
 use self::text_file::read_text;
 use self::write::{Way, put_file, remove, rollback};
-use crate::ai::promotion::Promotion;
+use crate::ai::promotion::{Promotion, content_for};
 use crate::arguments::config::{ConfigCommand, ConfigName, PromoteCommand};
 use crate::arguments::server::Server;
 use crate::output::table_of;
 use crate::watch;
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Config, Route};
-use domain::ai::mcp;
-use domain::model::{NamespaceId, date_time};
+use domain::model::date_time;
 use engine::settings::Settings;
 use engine::terminal::complain;
 
@@ -156,12 +155,12 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
     for one in listed {
         // A config deleted after the list was made is skipped.
         if let Some(config) = context.client.config((from, &one.group, &one.data_id)).await? {
-            let (source, target) = (NamespaceId::new(from), NamespaceId::new(&command.to));
-            let moved = mcp::moved(&one.group, &config.content, Some(&source), &target);
+            let copy = (command.to.as_str(), one.group.as_str(), one.data_id.as_str());
+            let content = content_for(&mut context, from, copy, config.content).await?;
             wanted.push(Desired {
                 group: one.group.to_string(),
                 data_id: one.data_id.into(),
-                content: moved.unwrap_or(config.content),
+                content,
                 attributes: config.attributes,
                 file_md5: None,
             });
@@ -174,7 +173,9 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
         route: &command.route.route(),
         yes: command.yes,
     };
-    if !ai.is_empty() && !how.route.is_dry_run {
+    ai.check(&mut context, &message, how.route).await?;
+    let has_more = !ai.is_empty() && !how.route.is_dry_run;
+    if has_more {
         context.confirm_changes(&ai.describe(), how.yes)?;
     }
     let mut second = Context {
@@ -182,8 +183,8 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
         ..context
     };
     let output = publish_noted(context, &command.to, wanted, how, &ai.describe()).await?;
-    if !ai.is_empty() {
-        if !how.route.is_dry_run && !is_known(&mut second, &command.to).await? {
+    if has_more {
+        if !is_known(&mut second, &command.to).await? {
             second.client.add_namespace(&command.to, &command.to, "").await?;
         }
         ai.carry_out(&mut second, &message, how.route)

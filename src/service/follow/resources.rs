@@ -10,7 +10,6 @@ use tokio::time::sleep;
 use super::configs::first;
 use super::leader::Follower;
 use super::report::NAMES_MAX;
-use super::site::ONLY_HERE;
 use crate::service::caller::Caller;
 use client::{Client, ClientError};
 use domain::ai::copy::VersionCopy;
@@ -110,7 +109,7 @@ impl Follower {
         }
         only_here.extend(ours.into_keys().map(String::from));
         let why = match self.task.is_read_only {
-            true => ONLY_HERE,
+            true => "it exists only here",
             false => "it exists only here; `rnacos export nacos` copies it",
         };
         failures.extend(
@@ -121,7 +120,8 @@ impl Follower {
         Ok(())
     }
 
-    /// Adds a version here. One that differs is replaced only in a read-only copy.
+    /// Adds a version here. A read-only copy also takes over the state, labels and settings of one that is here. No
+    /// content is replaced: no history would keep it.
     async fn copy_version(&self, client: &mut Client, mut copy: VersionCopy) -> Result<(), String> {
         let (resources, overwrites) = (&self.parts.resources, self.task.is_read_only);
         match resources
@@ -129,7 +129,7 @@ impl Follower {
             .map_err(|error| error.to_string())?
         {
             Some(differences) if differences.is_empty() => return Ok(()),
-            Some(differences) if !overwrites => {
+            Some(differences) if !overwrites || differences.contains(&"content") => {
                 return Err(format!("it differs here: {}", differences.join(", ")));
             }
             _ => {}

@@ -165,6 +165,7 @@ fn another_site_gets_the_published_versions() {
     run(second, &["namespace", "add", "test"]);
     fs::write(second.join("own"), "mine").expect("a file");
     run(second, &["prompt", "put", "own", "own", "-n", "test"]);
+    put_prompt(second, "mine too", &["-n", "test"]);
     run(
         second,
         &[
@@ -183,13 +184,9 @@ fn another_site_gets_the_published_versions() {
         run(second, &["follow", "status"]).contains("prompt test/own: it exists only here")
     });
     assert_eq!(run(second, &["prompt", "get", "greeting", "-n", "test"]), "two");
-    assert_eq!(
-        run(
-            second,
-            &["prompt", "get", "greeting", "-n", "test", "--label", "stable"]
-        ),
-        "one"
-    );
+    let first = ["prompt", "get", "greeting", "-n", "test", "--release", "0.0.1"];
+    assert_eq!(run(second, &first), "mine too");
+    assert!(run(second, &["follow", "status"]).contains("greeting 0.0.1: it differs here: content"));
     assert_eq!(kept(&site)[2], kept(&node)[2]);
     site.stop();
     node.stop();
@@ -216,6 +213,30 @@ fn promote_publishes_the_latest_versions_once() {
     assert!(run(folder, &promote).contains("~ skill tidy"));
     assert!(run(folder, &["skill", "ls", "-n", "prod"]).contains("0.0.4"));
     assert!(!run(folder, &promote).contains("tidy"));
+
+    let server = "serverSpecification=%7B%22name%22:%22pay%22,%22version%22:%221%22%7D";
+    ask(&node, "POST", &format!("/mcp/version?namespaceId=test&{server}"));
+    run(folder, &promote);
+    ask(
+        &node,
+        "PUT",
+        "/mcp/status?namespaceId=prod&mcpName=pay&enabled=false",
+    );
+    run(folder, &promote);
+    assert_eq!(
+        ask(&node, "GET", "/mcp?namespaceId=prod&mcpName=pay")["enabled"],
+        false
+    );
+
+    // A rule refuses the skill, so the config is not promoted either.
+    push_skill(folder, "Sort a fourth time.", &["-n", "test"]);
+    run(folder, &["config", "put", "b.txt", "prompt", "-n", "test"]);
+    run(
+        folder,
+        &["namespace", "approvals", "prod", "1", "--of-group", "skill"],
+    );
+    assert!(refused(folder, &promote).contains("nothing was changed"));
+    refused(folder, &["config", "get", "b.txt", "-n", "prod"]);
     node.stop();
 }
 

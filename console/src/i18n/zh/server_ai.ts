@@ -16,6 +16,7 @@ export const ofAi: Record<string, string> = {
   'a resource can have {} versions: delete old ones with `rnacos prompt rm` or `skill rm` and --keep':
     '最多 {1} 个版本：请用 rnacos prompt rm 或 skill rm 加 --keep 删除旧版本',
   'a prompt cannot be read: {}': '无法读取提示词：{1}',
+  'it exists only here': '仅存在于此处',
   'it exists only here; `rnacos export nacos` copies it': '仅存在于此处；可用 rnacos export nacos 复制',
   'the other registry has no prompts and skills': '对方注册中心不支持提示词和技能',
   'each cluster has its own; set them up again': '每个集群各自独立，请重新设置',

@@ -1,15 +1,17 @@
 //! The prompts and skills in `rnacos config promote`: the latest version of each becomes the latest in the target.
 
-use super::publishing::NewVersion;
+use super::publishing::{NewVersion, has_routes};
 use crate::{Context, Failure};
 use client::{ClientError, Route};
 use domain::ai::copy::VersionCopy;
+use domain::ai::mcp::{self, Summary};
 use domain::ai::prompt::Prompt;
 use domain::ai::resource::{Kind, State};
 use domain::ai::skill::{self, Skill};
 use domain::ai::version;
 use domain::config::Pattern;
 use domain::kinds::Copier;
+use domain::model::NamespaceId;
 use migration::left_behind;
 
 /// What a promotion does beside the configs.
@@ -138,6 +140,22 @@ impl Promotion {
         steps.chain(left).collect()
     }
 
+    /// Asks the server whether it would refuse a version, so that a promotion does not end halfway.
+    pub(crate) async fn check(
+        &self,
+        context: &mut Context,
+        message: &str,
+        route: &Route,
+    ) -> Result<(), Failure> {
+        if self.is_empty() || (!route.needs_login() && !has_routes(context).await?) {
+            return Ok(());
+        }
+        let checked = self.carry_out(context, message, &route.dry_run()).await;
+        checked
+            .map(drop)
+            .map_err(|error| Failure::NotDone(format!("nothing was changed:\n{error}")))
+    }
+
     /// Publishes the versions, each as a release of its own. Returns a sentence for each.
     pub(crate) async fn carry_out(
         &self,
@@ -179,6 +197,33 @@ impl Promotion {
         }
         Ok(done)
     }
+}
+
+/// The content of a config of the namespace `from` for its copy `to`. An MCP server refers to the services of the target,
+/// and stays off if an operator has switched it off there.
+pub(crate) async fn content_for(
+    context: &mut Context,
+    from: &str,
+    to: client::Key<'_>,
+    content: String,
+) -> Result<String, Failure> {
+    let (namespace, group, _) = to;
+    let is_off = |summary: &Summary| {
+        summary
+            .0
+            .get(mcp::ENABLED)
+            .is_some_and(|enabled| *enabled == false)
+    };
+    if group == mcp::VERSIONS
+        && let Some(there) = context.client.config(to).await?
+        && Summary::read(there.content.as_bytes()).is_some_and(|there| is_off(&there))
+        && let Some(mut summary) = Summary::read(content.as_bytes()).filter(|summary| !is_off(summary))
+    {
+        summary.0.insert(mcp::ENABLED.to_owned(), false.into());
+        return Ok(summary.write());
+    }
+    let (source, target) = (NamespaceId::new(from), NamespaceId::new(namespace));
+    Ok(mcp::moved(group, &content, Some(&source), &target).unwrap_or(content))
 }
 
 /// Whether two versions have the same content. The files of a skill may name different versions.

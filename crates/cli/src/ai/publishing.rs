@@ -25,16 +25,10 @@ impl Change<'_> {
         reason: &str,
         route: &Route,
     ) -> Result<(Value, Released), Failure> {
-        let client = &mut context.client;
-        if *route != Route::default() {
-            let known = client
-                .modern(Method::GET, "/v3/client/ai/capabilities", &[])
-                .await?;
-            // Other servers would ignore the route, and make the change now.
-            if known.is_none_or(|known| known["capabilities"]["releaseRoutes"] != true) {
-                return Err(lacks_route());
-            }
+        if *route != Route::default() && !has_routes(context).await? {
+            return Err(lacks_route());
         }
+        let client = &mut context.client;
         let routed = route.params(reason);
         let routed = routed.iter().map(|(name, value)| (*name, value.as_str()));
         let params: Vec<_> = self.params.iter().copied().chain(routed).collect();
@@ -52,6 +46,15 @@ impl Change<'_> {
         let released = serde_json::from_value(answer).map_err(|error| Failure::NotDone(error.to_string()))?;
         Ok((result, released))
     }
+}
+
+/// Whether the server knows routes for the AI registry. Others would ignore the route, and make the change now.
+pub(super) async fn has_routes(context: &mut Context) -> Result<bool, Failure> {
+    let known = context
+        .client
+        .modern(Method::GET, "/v3/client/ai/capabilities", &[])
+        .await?;
+    Ok(known.is_some_and(|known| known["capabilities"]["releaseRoutes"] == true))
 }
 
 /// What has become of a change. `verbs` are the infinitive and the past tense, such as `publish` and `published`.
