@@ -92,6 +92,10 @@ impl Releases {
         match caller.routing.proposal {
             None => released.release = self.commit(caller, release).await?,
             Some(proposing) => {
+                if self.state.feature_level() < LEVEL_4 {
+                    // Older nodes know only the permissions for the configs.
+                    release.subject = None;
+                }
                 let edit = proposal(proposing, reason, release);
                 // Boxed, so that the future of every plain publish stays small.
                 Box::pin(self.propose(caller, edit, &mut released)).await?;
@@ -190,6 +194,7 @@ fn proposal(proposing: Proposing, reason: String, release: Release) -> ProposalE
             reason,
             rules: None,
             time,
+            subject: release.subject.map(|(_, name)| name),
         },
         Some(seen) => Edit::Revise {
             id: seen.id,

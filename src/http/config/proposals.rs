@@ -82,7 +82,16 @@ fn save(call: Call<'_>) -> Result<Answer> {
         return call.reply_later(async move {
             let id = services
                 .proposals
-                .edit(&caller, Edit::Open { reason, rules, time }.into())
+                .edit(
+                    &caller,
+                    Edit::Open {
+                        reason,
+                        rules,
+                        time,
+                        subject: None,
+                    }
+                    .into(),
+                )
                 .await?;
             Ok(json!({"id": id, "warnings": services.proposals.warnings(id).await}))
         });

@@ -8,7 +8,7 @@ use super::mcp::{McpServers, no_server, no_version};
 use super::store::{Document, check_version, key_of, refused, while_others_change};
 use crate::service::caller::Caller;
 use crate::service::release::{Release, Released};
-use domain::access::Action;
+use domain::access::{Action, Resource};
 use domain::ai::mcp::{self, Summary, Turn};
 use domain::ai::resource::State;
 use domain::ai::{Object, text, version};
@@ -94,13 +94,13 @@ impl McpServers {
         let (namespace, now_ms, given_id) = (&new.namespace, clock::wall_ms(), text(&new.server, "id"));
         let mut known = self.index.find(namespace, name);
         if let (ReleaseAs::Change { .. }, None, Some(id)) = (how, &known, given_id) {
-            // The server gets another name.
+            // The server gets another name. A proposal knows only the new one, so reading the old one is not enough.
             known = self.index.with_id(namespace, id);
-            self.store.allow_change(
-                caller,
+            let before = Resource::ai(
                 namespace,
-                known.as_ref().map_or(name, |it| it.summary.name()),
-            )?;
+                Some(known.as_ref().map_or(name, |it| it.summary.name())),
+            );
+            self.store.releases.allow(caller, before, Action::Write)?;
         }
         let id = match &known {
             Some(known) => known.id().to_owned(),

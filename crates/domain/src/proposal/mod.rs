@@ -155,6 +155,9 @@ pub enum Edit {
         rules: Option<ProposedRules>,
         /// When it is published by itself.
         time: Option<Time>,
+        /// The MCP server or agent whose configs it changes. Needs feature level 4.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        subject: Option<String>,
     },
     /// Replaces the texts and the time.
     Revise {

@@ -35,6 +35,9 @@ pub struct Proposed {
     /// Set for a prompt or a skill: the revision that the change was made from.
     #[serde(skip_serializing_if = "is_default")]
     pub resource_revision: Option<u64>,
+    /// Set if the AI registry has made the change: the MCP server or agent whose permission counts for this config.
+    #[serde(skip_serializing_if = "is_default")]
+    pub subject: Option<String>,
 }
 
 /// A version of a config as it is published now.
@@ -136,9 +139,10 @@ impl Proposed {
 
     /// Calls `ask` with the name that permissions know it by.
     pub fn as_permission<Answer>(&self, ask: impl FnOnce(&Resource<'_>) -> Answer) -> Answer {
-        match self.resource() {
-            Some(key) => ask(&Resource::ai(&key.namespace, Some(&key.name))),
-            None => ask(&Resource::config(&self.key())),
+        match (self.resource(), &self.subject) {
+            (Some(key), _) => ask(&Resource::ai(&key.namespace, Some(&key.name))),
+            (None, Some(name)) => ask(&Resource::ai(&self.namespace(), Some(name))),
+            (None, None) => ask(&Resource::config(&self.key())),
         }
     }
 

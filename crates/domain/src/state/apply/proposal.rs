@@ -143,7 +143,10 @@ impl State {
             resource,
         } = edit;
         let texts = rows::texts(&steps, resource.as_deref());
-        let Edit::Open { reason, rules, time } = edit else {
+        let Edit::Open {
+            reason, rules, time, ..
+        } = edit
+        else {
             return match edit {
                 Edit::SetRules(wanted) => self.set_rules(pending, &wanted),
                 edit => self.change_proposal(pending, edit, (configs, texts), who, index),

@@ -34,12 +34,27 @@ impl ProposalEdit {
     pub fn proposed(&self) -> Vec<Proposed> {
         match &self.resource {
             Some(put) => vec![Proposed::of_resource(put)],
-            None => self.steps.iter().map(Proposed::of_step).collect(),
+            None => {
+                let of_step = |step| Proposed {
+                    subject: self.subject().map(str::to_owned),
+                    ..Proposed::of_step(step)
+                };
+                self.steps.iter().map(of_step).collect()
+            }
+        }
+    }
+
+    fn subject(&self) -> Option<&str> {
+        match &self.edit {
+            Edit::Open { subject, .. } => subject.as_deref(),
+            _ => None,
         }
     }
 
     pub(super) fn is_of_level_4(&self) -> bool {
-        self.resource.is_some() || matches!(self.edit, Edit::Close { .. } | Edit::DropTexts { .. })
+        self.resource.is_some()
+            || self.subject().is_some()
+            || matches!(self.edit, Edit::Close { .. } | Edit::DropTexts { .. })
     }
 
     /// Whether a nearly full disk accepts it: it ends a proposal or takes a time back, or is a step towards a removal. An

@@ -128,6 +128,7 @@ fn proposal(random: &mut Random, node: &Node) -> ProposalEdit {
     };
     let edit = match random.below(16) {
         0..=2 => Edit::Open {
+            subject: None,
             reason: text,
             rules: random.once_in(5).then_some(rules),
             time,

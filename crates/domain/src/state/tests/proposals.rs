@@ -196,6 +196,7 @@ pub(super) fn opened(node: &mut Node, log: &mut Log, author: &str, content: &str
         Expected::Content(Md5::of(text(node).as_bytes())),
     );
     let open = Edit::Open {
+        subject: None,
         reason: "why".to_owned(),
         rules: None,
         time: None,
@@ -419,6 +420,7 @@ fn a_rule_is_lowered_by_an_approved_proposal() {
         );
     }
     let open = Edit::Open {
+        subject: None,
         reason: "enough".to_owned(),
         rules: Some(rules(0)),
         time: None,
@@ -469,6 +471,7 @@ fn pages_show_the_approvals_that_publishing_asks_for() {
     };
     // Whoever only adds to the rules needs no approval.
     let open = Edit::Open {
+        subject: None,
         reason: "more".to_owned(),
         rules: Some(rules(2)),
         time: None,

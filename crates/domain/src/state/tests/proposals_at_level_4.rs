@@ -89,6 +89,7 @@ impl Cluster {
 
 fn open(at_ms: Option<i64>) -> Edit {
     Edit::Open {
+        subject: None,
         reason: "why".to_owned(),
         rules: None,
         time: at_ms.map(|at_ms| Time {
