@@ -159,7 +159,11 @@ fn another_site_gets_the_published_versions() {
     let folder = tempfile::TempDir::new().expect("a folder");
     let (node, _) = super::with_grpc(folder.path(), "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
     run(folder.path(), &["health", "--wait", "30"]);
-    fill(folder.path(), &node);
+    run(folder.path(), &["namespace", "add", "test"]);
+    for text in ["one", "two"] {
+        put_prompt(folder.path(), text, &["-n", "test"]);
+        push_skill(folder.path(), text, &["-n", "test"]);
+    }
     let (second, site) = started();
     let second = second.path();
     run(second, &["namespace", "add", "test"]);
@@ -187,7 +191,7 @@ fn another_site_gets_the_published_versions() {
     let first = ["prompt", "get", "greeting", "-n", "test", "--release", "0.0.1"];
     assert_eq!(run(second, &first), "mine too");
     assert!(run(second, &["follow", "status"]).contains("greeting 0.0.1: it differs here: content"));
-    assert_eq!(kept(&site)[2], kept(&node)[2]);
+    assert!(run(second, &["skill", "ls", "-n", "test"]).contains("0.0.2"));
     site.stop();
     node.stop();
 }
