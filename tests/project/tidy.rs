@@ -254,8 +254,6 @@ const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
     ("service::webhooks", &["access", "backup"]),
-    ("service::release", &["access", "proposals", "syntax"]),
-    ("service::proposals", &["access", "syntax"]),
     (
         "service::imports",
         &["access", "ai", "config", "follow", "namespace", "naming"],
@@ -266,6 +264,8 @@ const ARROWS: &[(&str, &[&str])] = &[
         "service::config",
         &["access", "clients", "namespace", "quota", "release"],
     ),
+    ("service::release", &["access", "proposals", "syntax"]),
+    ("service::proposals", &["access", "syntax"]),
     ("service::naming", &["access"]),
     ("service::syntax", &["namespace"]),
     ("service::quota", &[]),

@@ -87,6 +87,7 @@ fn ways(id: &str, other: &str) -> Vec<Way> {
     let form = "multipart/form-data; boundary=b";
     let clone = || format!(r#"[{{"cfgId":"{other}"}}]"#).into_bytes();
     let item = br#"[{"item":"config","namespace":"prod","group":"g","name":"a","content":"restored"}]"#;
+    let release = br#"{"changes":[{"namespaceId":"prod","groupName":"g","dataId":"a","content":"x"}]}"#;
     vec![
         way("console, rollback", "POST", "/v3/console/cs/config", &*new),
         way("v3", "POST", "/v3/admin/cs/config", &*new),
@@ -149,6 +150,16 @@ fn ways(id: &str, other: &str) -> Vec<Way> {
         ),
         way("batch, promote", "POST", "/v3/admin/cs/config/batch", BATCH),
         way("batch, console", "POST", "/v3/console/cs/config/batch", BATCH),
+        sent(
+            way("release", "POST", "/v3/admin/rnacos/releases", ""),
+            "application/json",
+            release.to_vec(),
+        ),
+        sent(
+            way("release, console", "POST", "/v3/console/rnacos/releases", ""),
+            "application/json",
+            release.to_vec(),
+        ),
         sent(
             way("zip import", "POST", "/v3/admin/cs/config/import", into),
             form,
@@ -510,10 +521,16 @@ fn every_route_for_configs_is_tried() {
     let all = rights.lines().filter_map(|line| {
         let mut words = line.split_whitespace();
         let (verb, path) = (words.next()?, words.next()?);
-        let concerns = ["/cs/", "/namespace", "/rnacos/import", "/rnacos/approvals"];
+        let concerns = [
+            "/cs/",
+            "/namespace",
+            "/rnacos/import",
+            "/rnacos/approvals",
+            "/rnacos/releases",
+        ];
         let is_change =
             ["POST", "PUT", "DELETE"].contains(&verb) && concerns.iter().any(|part| path.contains(part));
-        // What comes from another registry is written by a job without an author, as the test of the state shows.
+        // The job of an import writes as `/rnacos/import` does.
         (is_change && !path.ends_with("/import/job")).then(|| format!("{verb} {path}"))
     });
     let tried = ways("", "")

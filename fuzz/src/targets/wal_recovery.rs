@@ -542,9 +542,6 @@ mod tests {
                 Outcome::Refused => seen[2] += 1,
             }
         }
-        assert!(
-            seen[0] > 0 && seen[1] > 0,
-            "healthy, suspect, refused: {seen:?}"
-        );
+        assert!(seen[0] > 0 && seen[1] > 0, "healthy, suspect, refused: {seen:?}");
     }
 }

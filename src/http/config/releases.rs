@@ -36,7 +36,7 @@ struct ReleaseJson {
     /// The open proposal that gets these changes, and its revision that they were made from.
     proposal: Option<u64>,
     revision: u64,
-    emergency_reason: String,
+    emergency_reason: Option<String>,
     /// Id of the release that this request goes on with.
     part_of: Option<u64>,
 }
@@ -77,18 +77,18 @@ fn release(call: Call<'_>) -> Result<Answer> {
         id,
         revision: body.revision,
     });
-    let caller = Caller {
-        routing: Routing {
-            reason: body.reason,
-            emergency: body.emergency_reason,
-            proposal: is_proposed.then_some(Proposing {
-                at_ms: body.at_ms,
-                replaces,
-            }),
-            is_dry_run: body.dry_run,
-            series: Some(Series::of(body.part_of)),
-        },
-        ..call.caller()
+    let mut caller = call.caller();
+    // Every other route takes the emergency as a parameter.
+    let emergency = body.emergency_reason.unwrap_or(caller.routing.emergency);
+    caller.routing = Routing {
+        reason: body.reason,
+        emergency,
+        proposal: is_proposed.then_some(Proposing {
+            at_ms: body.at_ms,
+            replaces,
+        }),
+        is_dry_run: body.dry_run,
+        series: Some(Series::of(body.part_of)),
     };
     let configs = Arc::clone(&call.services.configs);
     match (body.undo, body.changes.is_empty()) {

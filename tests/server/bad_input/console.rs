@@ -183,6 +183,13 @@ pub(crate) fn rows() -> Vec<Row> {
         case("namespaceId=nosuch&mode=off", 404, "not exist"),
     ];
     row("PUT", syntax, modes);
+    for releases in ["/v3/admin/rnacos/releases", "/v3/console/rnacos/releases"] {
+        row(
+            "POST",
+            releases,
+            vec![case("", 400, "the body is not a JSON object with changes")],
+        );
+    }
     let proposals = "/v3/console/rnacos/proposals";
     row("GET", proposals, vec![]);
     row(

@@ -151,13 +151,13 @@ pub fn resource_text<E>(
         versions,
     } = resource;
     let labels = resource.labels_with_latest();
-    let mut text = format!(
+    let mut listing = format!(
         "description: {description:?}\ndisabled: {is_disabled}\npublic: {is_public}\nowner: {owner:?}\ntags: {tags:?}\n\
          labels: {labels:?}\n"
     );
     for one in versions {
         let _infallible = writeln!(
-            text,
+            listing,
             "version {}: {}, MD5 {}",
             one.version,
             one.state.as_str(),
@@ -182,9 +182,9 @@ pub fn resource_text<E>(
             Kind::Prompt => lossy_text(&content),
             Kind::Skill => files_text(&content),
         };
-        let _infallible = writeln!(text, "\ncontent of version {}:\n{shown}", one.version);
+        let _infallible = writeln!(listing, "\ncontent of version {}:\n{shown}", one.version);
     }
-    Ok(text)
+    Ok(listing)
 }
 
 fn files_text(packed: &[u8]) -> String {
