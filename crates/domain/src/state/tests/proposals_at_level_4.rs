@@ -316,6 +316,10 @@ fn roles_from_the_company_count_for_30_days_and_not_for_who_has_left() {
         login_ms,
     };
     let (mut cluster, at_ms) = (Cluster::at(LEVEL_4), COMPANY_ROLES_MS + 100);
+    cluster.access(AccessEdit::Begin {
+        user: "nacos".into(),
+        password: PasswordHash::stored("$2a$10$first"),
+    });
     cluster.access(login.clone());
     let id = cluster.approved("lin", publish("two"), Some(at_ms));
     let refused = Outcome::ProposalRefused(ProposalRefusal::NotAllowed);
