@@ -80,7 +80,9 @@ impl Site {
                 version: FIRST,
             };
             if let Some(write) = sample(kind).write {
-                self.ask(&self.admin, write, thing).await.expect(&thing.name());
+                self.ask(&self.admin, write, thing)
+                    .await
+                    .unwrap_or_else(|why| panic!("{}: {why:?}", thing.name()));
             }
         }
     }

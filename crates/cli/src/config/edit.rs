@@ -76,8 +76,7 @@ async fn publish(
             full_name(name),
             difference(content(there), text)
         ))?;
-        let refusal;
-        match publish_over(context, name, how, there.as_ref(), text).await {
+        let refusal = match publish_over(context, name, how, there.as_ref(), text).await {
             Ok(released) => {
                 let mut sentence = how.sentence(name, Verb::Publish, &released);
                 if was_merged {
@@ -85,9 +84,9 @@ async fn publish(
                 }
                 return Ok(Published::Done(sentence, released));
             }
-            Err(Failure::Client(ClientError::Conflict(why))) => refusal = why,
+            Err(Failure::Client(ClientError::Conflict(why))) => why,
             Err(failure) => return Err(failure),
-        }
+        };
         let now = context.client.config(key(name)).await?;
         if now == *there {
             return Err(ClientError::Conflict(refusal).into());
