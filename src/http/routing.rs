@@ -4,9 +4,25 @@
 use super::routes::Call;
 use crate::service::Caller;
 use crate::service::routing::{Proposing, Series};
-use engine::error::Result;
+use engine::error::{Error, Result};
 
 impl Call<'_> {
+    /// The client of a route that only publishes at once. Ignoring another route would publish what was meant as a dry run.
+    pub(super) fn immediate_caller(&self) -> Result<Caller> {
+        let is_set = |name| {
+            self.params
+                .get(name)
+                .is_some_and(|value| !["", "false"].contains(&value))
+        };
+        if ["dryRun", "propose", "atMs"].into_iter().any(is_set) {
+            return Err(Error::Invalid(
+                "this route publishes at once: /v3/console/rnacos/releases has dry runs, proposals and given times"
+                    .to_owned(),
+            ));
+        }
+        Ok(self.caller())
+    }
+
     /// The client, with the route that it asks for: `dryRun`, `propose`, `atMs`, `emergencyReason`, `reason` and `partOf`.
     pub(super) fn routed_caller(&self) -> Result<Caller> {
         let (params, mut caller) = (&self.params, self.caller());

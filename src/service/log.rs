@@ -47,7 +47,7 @@ impl ReplicatedLog {
         command: Command,
     ) -> Result<Outcome> {
         self.check_owner(caller, &command)?;
-        let mut id = series.0.lock().await;
+        let mut id = series.id.lock().await;
         let author = Author {
             release: Some(id.unwrap_or_default()),
             ..caller.author()

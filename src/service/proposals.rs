@@ -76,6 +76,12 @@ impl Proposals {
     }
 
     async fn prepare(&self, caller: &Caller, change: &mut ProposalEdit) -> Result<()> {
+        // An open area does not ask who the client is.
+        if caller.address.is_some() && self.access.guards(Area::Access) && !self.access.guards(caller.area) {
+            return Err(Error::Invalid(
+                "proposals need a login: send this request to its path below /v3/console".to_owned(),
+            ));
+        }
         // A change that does not say what it was made from was made from what is published now.
         for step in change
             .steps
@@ -218,6 +224,19 @@ impl Proposals {
                 "proposal {} changes this prompt or skill at a given time: withdraw it, or wait until it is published",
                 other.id
             ))),
+            // Each version comes with a list of all versions, which would lack the other one.
+            Some(other)
+                if other
+                    .configs
+                    .iter()
+                    .chain(&proposed)
+                    .any(|one| one.subject.is_some()) =>
+            {
+                Err(Error::Invalid(format!(
+                    "proposal {} changes this MCP server or agent at a given time: withdraw it, or wait until it is published",
+                    other.id
+                )))
+            }
             Some(_) => self
                 .log
                 .needs_level(LEVEL_4, "two given times for one config need"),

@@ -12,6 +12,7 @@
 
 mod value;
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use serde::Serialize;
@@ -21,7 +22,7 @@ pub use self::value::{Publication, Release};
 use super::access::{Access, Needs};
 use super::caller::Caller;
 use super::log::ReplicatedLog;
-use super::outcome::unexpected;
+use super::outcome::{unexpected, unreadable};
 use super::proposals::Proposals;
 use super::routing::Proposing;
 use super::shared::Shared;
@@ -36,6 +37,8 @@ use engine::error::{Error, Result};
 
 /// Maximum length of the reason that the history keeps with each change, in characters.
 const REASON_MAX: usize = 1_024;
+/// Number of the newest audit rows among which a release must have one, if somebody goes on with it.
+const RECENT_ROWS: usize = 100_000;
 
 /// Takes releases through their stations.
 #[derive(Debug)]
@@ -104,6 +107,11 @@ impl Releases {
         Ok(released)
     }
 
+    /// Whether every node of the cluster knows the routes of releases.
+    pub fn are_known_to_all_nodes(&self) -> bool {
+        self.state.feature_level() >= LEVEL_4
+    }
+
     /// Checks one permission of a caller, for what a plan reads or refers to.
     ///
     /// # Errors
@@ -133,6 +141,12 @@ impl Releases {
                 release.steps.len()
             )));
         }
+        // Deleting is the way to get the other site's content for a prompt or skill that differs.
+        if let Form::Resource(put) = &release.form
+            && put.resource.is_some()
+        {
+            self.log.check_owned_here(caller, &put.key.namespace)?;
+        }
         for step in &mut release.steps {
             self.log.check_owned_here(caller, &step.key().namespace_id())?;
             let StepChange::Publish(publish) = &mut step.change else {
@@ -157,6 +171,9 @@ impl Releases {
         let names = Names::of(&release);
         let command = release.into_command();
         let series = caller.routing.series.as_ref();
+        if let Some(id) = series.and_then(|series| series.claimed) {
+            Box::pin(self.check_own(caller, id)).await?;
+        }
         let outcome = if caller.routing.is_dry_run {
             Box::pin(self.log.foresee(caller, &command)).await?
         } else if let Some(series) = series.filter(|_| self.state.feature_level() >= LEVEL_4) {
@@ -169,6 +186,31 @@ impl Releases {
             None => Ok(None),
             Some(done) if done.is_released() => Ok(None),
             Some(refusal) => Err(names.error(refusal)),
+        }
+    }
+
+    /// Only its author may add to a release. An undo takes back all of it, and needs the permissions for all of it.
+    async fn check_own(&self, caller: &Caller, id: u64) -> Result<()> {
+        self.log.catch_up().await?;
+        let (state, user) = (Arc::clone(&self.state), caller.user().to_owned());
+        let found = tokio::task::spawn_blocking(move || {
+            let (mut is_own, mut rows) = (false, 0);
+            let read = state.audit(None, |_, record| {
+                rows += 1;
+                is_own = record.release == id && record.user == user;
+                match record.release == id || rows == RECENT_ROWS {
+                    true => ControlFlow::Break(()),
+                    false => ControlFlow::Continue(()),
+                }
+            });
+            read.map(|()| is_own && id != 0)
+        });
+        let found = found.await.map_err(|error| Error::Internal(error.to_string()))?;
+        match found.map_err(unreadable)? {
+            true => Ok(()),
+            false => Err(Error::Invalid(
+                "partOf must be the id of a recent release of yours".to_owned(),
+            )),
         }
     }
 

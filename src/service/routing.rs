@@ -56,16 +56,18 @@ pub struct Revision {
 
 /// Releases that share one id, the log index of the first. It is `None` until that one is committed.
 #[derive(Clone, Debug, Default)]
-pub struct Series(pub(super) Arc<Mutex<Option<u64>>>);
+pub struct Series {
+    pub(super) id: Arc<Mutex<Option<u64>>>,
+    /// The id that the caller has named.
+    pub(super) claimed: Option<u64>,
+}
 
 impl Series {
     /// Goes on with the release that has this id, or begins one.
     pub fn of(id: Option<u64>) -> Series {
-        Series(Arc::new(Mutex::new(id)))
-    }
-
-    /// The id, once a release of the series is committed.
-    pub async fn id(&self) -> Option<u64> {
-        *self.0.lock().await
+        Series {
+            id: Arc::new(Mutex::new(id)),
+            claimed: id,
+        }
     }
 }

@@ -325,3 +325,86 @@ async fn a_private_name_looks_like_a_missing_one() {
     }
     door.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_route_leaves_a_server_with_a_part_of_its_versions() {
+    let door = guarded().await;
+    let token = token(&door, "nacos").await;
+    let admin = Asker {
+        door: &door,
+        token: &token,
+    };
+    assert_eq!(
+        admin.release("POST", "mcp", "1", "10.0.0.1", &[]).await.status,
+        200
+    );
+    assert_eq!(
+        admin.release("PUT", "mcp", "2", "10.0.0.2", &[]).await.status,
+        200
+    );
+    let audit = admin
+        .data(
+            "GET",
+            "/nacos/v3/console/rnacos/audit",
+            &[("action", "config.publish")],
+        )
+        .await;
+    assert_eq!(
+        admin.release("PUT", "mcp", "3", "10.0.0.3", &[]).await.status,
+        200
+    );
+    let undo = json!({"undo": {"releases": [audit["items"][0]["release"]]}}).to_string();
+    let request = format!(
+        "POST /nacos/v3/console/rnacos/releases HTTP/1.1\r\nhost: x\r\naccessToken: {token}\r\n\
+         content-type: application/json\r\ncontent-length: {}\r\n\r\n{undo}",
+        undo.len()
+    );
+    let undone = door.raw(request).await.body;
+    assert!(undone.contains("keep") && !undone.contains("remove"), "{undone}");
+    let server = admin
+        .data("GET", "mcp", &[("mcpName", "pay"), ("version", "2")])
+        .await;
+
+    // In the year 2096.
+    let [first, second] = [[("atMs", "4000000000000")], [("atMs", "4000000001000")]];
+    assert_eq!(
+        admin.release("PUT", "mcp", "4", "10.0.0.4", &first).await.status,
+        200
+    );
+    let refused = admin.release("PUT", "mcp", "5", "10.0.0.5", &second).await;
+    assert!(refused.body.contains("at a given time"), "{refused:?}");
+
+    let renamed =
+        json!({"id": server["id"], "name": "other", "protocol": "stdio", "versionDetail": {"version": "2"}});
+    let fields = [
+        ("serverSpecification", &*renamed.to_string()),
+        ("propose", "true"),
+    ];
+    let refused = admin.send("PUT", "mcp", &fields).await;
+    assert!(refused.body.contains("cannot rename"), "{refused:?}");
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_open_area_takes_no_proposals_and_an_older_cluster_offers_no_routes() {
+    let settings = [
+        ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
+        ("RNACOS_FEATURE_LEVEL_MAX", "3"),
+    ];
+    let door = Door::open(&settings).await;
+    administrator(&door).await;
+    let stranger = Asker {
+        door: &door,
+        token: "",
+    };
+    let proposed = [("propose", "true")];
+    let refused = stranger
+        .release("POST", "/nacos/v3/client/ai/mcp", "1", "10.0.0.1", &proposed)
+        .await;
+    assert!(refused.body.contains("proposals need a login"), "{refused:?}");
+    let offered = stranger
+        .data("GET", "/nacos/v3/client/ai/capabilities", &[])
+        .await;
+    assert_eq!(offered["capabilities"]["releaseRoutes"], false);
+    door.close().await;
+}

@@ -111,6 +111,9 @@ async fn history_and_audit_have_the_id_of_a_release_of_several_entries() {
     let audit = site.ask("GET", "/v3/console/rnacos/audit", "pageSize=3").await;
     let ids = [0, 1, 2].map(|row| &audit["items"][row]["release"]);
     assert_eq!(ids, [id, id, &Value::Null]);
+    let other = site.user("tess", "test:*:*", "rw").await;
+    let joined = json!({"changes": [change("test", "a", Some("1"))], "partOf": id});
+    assert_eq!(site.try_release(&other, &joined).await.0, 400);
     site.door.close().await;
 }
 
@@ -121,6 +124,8 @@ async fn a_request_that_is_unclear_is_refused() {
     for more in [
         json!({"dryrun": true}),
         json!({"changes": []}),
+        json!({"changes": [{"groupName": "g", "dataId": "a", "contents": "1"}]}),
+        json!({"partOf": 1}),
         json!({"undo": {"releases": [1]}}),
         json!({"propose": true, "emergencyReason": "fire"}),
         json!({"atMs": 1}),
@@ -131,6 +136,13 @@ async fn a_request_that_is_unclear_is_refused() {
             .await;
         assert_eq!(status, 400, "{more}: {why}");
     }
+    let plain = "/v3/admin/cs/config?namespaceId=prod&groupName=g&dataId=a&content=1&dryRun=true";
+    assert_eq!(site.send(&site.admin, "POST", plain, "").await.0, 400);
+    let dry = "/v3/console/rnacos/releases?dryRun=true";
+    assert_eq!(
+        site.send(&site.admin, "POST", dry, &changes.to_string()).await.0,
+        200
+    );
     assert_eq!(site.config("prod", "a").await[0][0], Value::Null);
     site.door.close().await;
 }
@@ -168,5 +180,32 @@ async fn a_reader_can_propose_to_clone_configs() {
     )
     .await;
     assert_eq!(site.config("prod", "b").await[0][0], "new");
+    site.door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reader_cannot_outdate_the_timed_proposal_of_another() {
+    let site = Site::open().await;
+    let tess = site.user("tess", "test:*:*", "rw").await;
+    site.ask(
+        "POST",
+        "/v1/auth/permissions",
+        "role=of-tess&resource=prod:*:*&action=r",
+    )
+    .await;
+    // In the year 2096.
+    let timed =
+        |namespace, at_ms: i64| json!({"changes": [change(namespace, "a", Some("1"))], "atMs": at_ms});
+    let own = site.try_release(&tess, &timed("test", 4_000_000_000_000)).await.1["proposal"].take();
+    let other = site.release(timed("prod", 4_000_000_001_000)).await["proposal"].take();
+    let revised = json!({"changes": [change("prod", "a", Some("2"))], "proposal": own, "revision": own});
+    assert_eq!(site.try_release(&tess, &revised).await.0, 200);
+    let shown = site
+        .ask("GET", "/v3/console/rnacos/proposals", &format!("id={other}"))
+        .await;
+    assert_eq!(
+        [&shown[0]["isOutdated"], &shown[0]["configs"][0]["oldMd5"]],
+        [&json!(false), &json!("")]
+    );
     site.door.close().await;
 }

@@ -51,7 +51,7 @@ test('a row says what happened to an instance or a variant', () => {
 });
 
 test('every action of the server has words', () => {
-  const source = readFileSync('../crates/domain/src/state/audit.rs', 'utf8');
+  const source = readFileSync('../crates/domain/src/kinds/action.rs', 'utf8');
   const actions = [...source.matchAll(/"([a-z]+\.[a-z]+)"/g)].map(found => found[1]!);
   expect(actions.length).toBeGreaterThan(20);
   expect([...new Set(actions)].filter(action => !(action in ACTS))).toEqual([]);

@@ -34,6 +34,7 @@ export const ACTS: Record<string, string> = {
   'token.create': say('Token created'),
   'token.revoke': say('Token revoked'),
   'switch.set': say('Switch changed'),
+  'audit.lost': say('Row lost'),
   'proposal.open': say('Proposed'),
   'proposal.change': say('Proposal changed'),
   'proposal.schedule': say('Time of a proposal set'),

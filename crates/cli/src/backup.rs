@@ -288,6 +288,9 @@ async fn restore_configs(
         return Err(Failure::NotDone("the backup has no such config".to_owned()));
     }
     let context = Context::open(&command.server, settings)?;
+    complain(
+        "variants, prompts and skills are not restored; only a restore of the whole backup brings them back",
+    );
     let message = format!("from the backup of {} UTC", date_time(backup.manifest.made_ms));
     let how = How {
         message: &message,

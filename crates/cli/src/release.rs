@@ -25,6 +25,9 @@ pub(crate) fn output(context: &Context, sentence: String, released: &Released) -
         return Output::done(false, sentence);
     }
     let mut done = json!({"done": true, "message": sentence});
+    if released.is_dry_run {
+        done["dryRun"] = true.into();
+    }
     for (name, id) in [("release", released.release), ("proposal", released.proposal)] {
         if let Some(id) = id {
             done[name] = id.into();
@@ -35,8 +38,13 @@ pub(crate) fn output(context: &Context, sentence: String, released: &Released) -
 
 /// As [`output`], for a release of many things. `shown` has a line for each of them, and then their numbers.
 pub(crate) fn summary(context: &Context, mut shown: String, released: &Released, route: &Route) -> Output {
-    if released.proposal.is_some() {
-        shown.push_str(&format!("\nproposed{}", about_proposal(released, route)));
+    if released.proposal.is_some() || (released.is_dry_run && route.is_later()) {
+        let verb = if released.is_dry_run {
+            "would propose it"
+        } else {
+            "proposed"
+        };
+        shown.push_str(&format!("\n{verb}{}", about_proposal(released, route)));
     }
     if let Some(id) = released.release.filter(|_| !context.json) {
         complain(format!("`rnacos config undo --release {id}` takes it back"));
@@ -44,9 +52,23 @@ pub(crate) fn summary(context: &Context, mut shown: String, released: &Released,
     output(context, shown, released)
 }
 
+/// The result of a dry run on a server that has none.
+pub(crate) fn unchecked(route: &Route) -> Result<Released, Failure> {
+    if route.needs_login() {
+        return Err(lacks_route());
+    }
+    Ok(Released {
+        is_dry_run: true,
+        warnings: vec![
+            "that server has no dry runs, so its rules and its syntax check were not asked".to_owned(),
+        ],
+        ..Released::default()
+    })
+}
+
 /// The failure for a route that the server does not have.
 pub(crate) fn lacks_route() -> Failure {
     Failure::NotDone(
-        "nothing was changed: that server cannot do this. It needs rnacos 0.4, with all nodes at 0.3 or later".to_owned(),
+        "nothing was changed: that server cannot do this. It needs rnacos with feature level 4".to_owned(),
     )
 }

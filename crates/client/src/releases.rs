@@ -65,8 +65,10 @@ impl Route {
 
 /// What has become of a release.
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
+#[serde(default, rename_all = "camelCase")]
 pub struct Released {
+    /// True if nothing was changed, because only the answer was asked for.
+    pub is_dry_run: bool,
     /// Id of the release, if it has taken effect. Clusters below feature level 4 give none.
     pub release: Option<u64>,
     /// Number of the proposal that it has become.

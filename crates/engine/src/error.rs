@@ -59,7 +59,7 @@ pub enum Error {
     Conflict(String),
     /// A rule asks others to approve the change first.
     #[error(
-        "others must approve this change first: propose it in the console, or add --propose to the command"
+        "others must approve this change first: propose it in the console, or add --propose to the command; --emergency needs the role ROLE_EMERGENCY"
     )]
     NeedsApproval,
     /// A variant cannot be published.

@@ -33,8 +33,8 @@ fn capabilities(call: Call<'_>) -> Result<Answer> {
         "schemaVersion": 1,
         "capabilities": {
             "radV1": false, "mcp": true, "skill": true, "prompt": true, "agentSpec": false,
-            // Only rnacos: changes can be dry runs and proposals.
-            "releaseRoutes": true,
+            // Only rnacos: changes can be dry runs and proposals. A node of version 0.3 would carry them out at once.
+            "releaseRoutes": call.services.configs.releases.are_known_to_all_nodes(),
         },
     }))
 }

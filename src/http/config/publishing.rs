@@ -14,7 +14,7 @@ use engine::error::Result;
 /// Publishes a config. Some parameters have different names in v1 and later versions; all are accepted everywhere.
 pub(super) fn publish(mut call: Call<'_>) -> Result<Answer> {
     let content = call.params.take("content");
-    let (caller, request, params) = (call.caller(), call.request, &call.params);
+    let (caller, request, params) = (call.immediate_caller()?, call.request, &call.params);
     // Nacos reads these two from headers. They are also accepted as parameters, which are easier to send and used by
     // clients of r-nacos.
     let header_or = |name: &str| {

@@ -1,9 +1,11 @@
 //! The route by which the console and the command line release changes of configs: now, as a dry run, as a proposal, at a
 //! given time or in an emergency.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 
 use super::together::ChangeJson;
 use crate::http::answer::Answer;
@@ -11,7 +13,7 @@ use crate::http::routes::{Call, Route, rows};
 use crate::service::Caller;
 use crate::service::config::undo::Target;
 use crate::service::release::Release;
-use crate::service::routing::{Proposing, Revision, Routing, Series};
+use crate::service::routing::{Proposing, Revision, Series};
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
@@ -36,7 +38,7 @@ struct ReleaseJson {
     /// The open proposal that gets these changes, and its revision that they were made from.
     proposal: Option<u64>,
     revision: u64,
-    emergency_reason: Option<String>,
+    emergency_reason: String,
     /// Id of the release that this request goes on with.
     part_of: Option<u64>,
 }
@@ -48,6 +50,8 @@ pub(super) struct PlacedJson {
     namespace: String,
     #[serde(flatten)]
     change: ChangeJson,
+    #[serde(flatten)]
+    unknown: BTreeMap<String, IgnoredAny>,
 }
 
 /// The releases to take back: by their ids, or the last one with a reason.
@@ -63,33 +67,49 @@ struct UndoJson {
 /// The steps for the changes in a request.
 pub(super) fn steps(call: &Call<'_>, changes: &[PlacedJson], caller: &Caller) -> Result<Release> {
     let mut release = Release::default();
-    for PlacedJson { namespace, change } in changes {
+    for PlacedJson {
+        namespace, change, ..
+    } in changes
+    {
         change.add_to(&mut release, &call.services.configs, Some(namespace), caller)?;
     }
     Ok(release)
 }
 
+/// The client with its route, which may be in the body or in parameters.
+fn caller(call: &Call<'_>, body: &ReleaseJson) -> Result<Caller> {
+    let mut caller = call.routed_caller()?;
+    let routing = &mut caller.routing;
+    for (given, text) in [
+        (&body.reason, &mut routing.reason),
+        (&body.emergency_reason, &mut routing.emergency),
+    ] {
+        if !given.is_empty() {
+            text.clone_from(given);
+        }
+    }
+    if body.propose || body.at_ms.is_some() || body.proposal.is_some() {
+        let revision = body.revision;
+        routing.proposal = Some(Proposing {
+            at_ms: body.at_ms.or(routing.proposal.and_then(|given| given.at_ms)),
+            replaces: body.proposal.map(|id| Revision { id, revision }),
+        });
+    }
+    routing.is_dry_run |= body.dry_run;
+    if body.part_of.is_some() {
+        routing.series = Some(Series::of(body.part_of));
+    }
+    Ok(caller)
+}
+
 fn release(call: Call<'_>) -> Result<Answer> {
     let body: ReleaseJson = serde_json::from_slice(&call.request.body)
         .map_err(|error| Error::Invalid(format!("the body is not a JSON object with changes: {error}")))?;
-    let is_proposed = body.propose || body.at_ms.is_some() || body.proposal.is_some();
-    let replaces = body.proposal.map(|id| Revision {
-        id,
-        revision: body.revision,
-    });
-    let mut caller = call.caller();
-    // Every other route takes the emergency as a parameter.
-    let emergency = body.emergency_reason.unwrap_or(caller.routing.emergency);
-    caller.routing = Routing {
-        reason: body.reason,
-        emergency,
-        proposal: is_proposed.then_some(Proposing {
-            at_ms: body.at_ms,
-            replaces,
-        }),
-        is_dry_run: body.dry_run,
-        series: Some(Series::of(body.part_of)),
-    };
+    // A change with a misspelled `content` would delete its config.
+    if let Some(name) = body.changes.iter().find_map(|one| one.unknown.keys().next()) {
+        return Err(Error::Invalid(format!("a change has no field {name:.64}")));
+    }
+    let caller = caller(&call, &body)?;
     let configs = Arc::clone(&call.services.configs);
     match (body.undo, body.changes.is_empty()) {
         (None, false) => {

@@ -37,7 +37,7 @@ fn remove_v1(call: Call<'_>) -> Result<Answer> {
     if params.get("beta") != Some("true") {
         return remove(call);
     }
-    let (caller, services) = (call.caller(), Arc::clone(call.services));
+    let (caller, services) = (call.immediate_caller()?, Arc::clone(call.services));
     let stopped = RestResult {
         code: 200,
         message: Some("stop beta ok"),
@@ -60,7 +60,7 @@ fn stop_beta(call: Call<'_>) -> Result<Answer> {
 }
 
 pub(super) fn remove_variant(call: &Call<'_>, variant: Variant) -> Result<Answer> {
-    let (key, caller) = (call.config()?, call.caller());
+    let (key, caller) = (call.config()?, call.immediate_caller()?);
     let services = Arc::clone(call.services);
     call.done_after(
         async move { services.configs.remove(key, variant, &caller).await },
@@ -80,7 +80,7 @@ fn remove_by_ids(call: &Call<'_>, done: impl Serialize + Send + 'static) -> Resu
         kind: "List",
     })?)?;
     let ids = chosen(call, &ids, Action::Write)?;
-    let (caller, services) = (call.caller(), Arc::clone(call.services));
+    let (caller, services) = (call.immediate_caller()?, Arc::clone(call.services));
     call.done_after(
         async move { services.configs.remove_by_ids(&ids, &caller).await },
         done,

@@ -133,7 +133,7 @@ fn change_together(mut call: Call<'_>) -> Result<Answer> {
     let changes = call.params.take("changes").filter(|text| !text.trim().is_empty());
     let changes: Vec<ChangeJson> = serde_json::from_str(&changes.ok_or(Error::missing("changes"))?)
         .map_err(|error| Error::Invalid(format!("changes is not a JSON list of changes: {error}")))?;
-    let (mut caller, configs) = (call.caller(), &call.services.configs);
+    let (mut caller, configs) = (call.immediate_caller()?, &call.services.configs);
     let namespace = names::config(&call.params).namespace;
     let message = call.params.any(&["message", "publishMessage", "changeMessage"]);
     message.unwrap_or_default().clone_into(&mut caller.routing.reason);

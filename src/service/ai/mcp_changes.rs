@@ -94,8 +94,14 @@ impl McpServers {
         let (namespace, now_ms, given_id) = (&new.namespace, clock::wall_ms(), text(&new.server, "id"));
         let mut known = self.index.find(namespace, name);
         if let (ReleaseAs::Change { .. }, None, Some(id)) = (how, &known, given_id) {
-            // The server gets another name. A proposal knows only the new one, so reading the old one is not enough.
+            // The server gets another name. Those who approve a proposal would need only the permission for the new one.
             known = self.index.with_id(namespace, id);
+            if known.is_some() && caller.routing.proposal.is_some() {
+                return Err(Error::Invalid(
+                    "a proposal cannot rename an MCP server: propose a new one, and to delete the old one"
+                        .to_owned(),
+                ));
+            }
             let before = Resource::ai(
                 namespace,
                 Some(known.as_ref().map_or(name, |it| it.summary.name())),

@@ -13,11 +13,13 @@ use crate::service::release::{Release, Released};
 use domain::access::{Action, Resource};
 use domain::config::batch::{Expected, StepRefusal};
 use domain::config::{History, HistoryId, Operation, Variant, has_reason};
+use domain::kinds::StoredKind;
 use domain::model::{ConfigKey, NamespaceId, PageRequest};
 use domain::state::LEVEL_4;
 use engine::error::{Error, Result};
 
-/// Maximum time between releases with the same reason that count as one, ms. Scripts publish one config after the other.
+/// Maximum time between releases with the same reason and author that count as one, ms. Scripts publish one config after the
+/// other.
 const PAUSE_MS: i64 = 2_000;
 
 /// The releases to take back.
@@ -69,7 +71,9 @@ pub struct Undone {
 struct Changed {
     /// The first one. It has the text before the release, unless it has created the version.
     first: Option<History>,
-    /// Whether the version was changed after the release.
+    /// The change of another release that follows the row that is read next.
+    next: Option<History>,
+    /// Whether an undo would overwrite what another release has changed.
     is_superseded: bool,
     /// The newest change of any version of the config.
     newest: HistoryId,
@@ -129,11 +133,17 @@ impl Configs {
         };
         let reason = format!("undo: release {oldest}");
         let (mut release, mut changes) = (Release::default(), Vec::new());
-        for ((key, gray_name), changed) in self.changed_by(namespace, &ids)? {
+        let all = self.changed_by(namespace, &ids)?;
+        // The configs of an MCP server or an agent refer to each other, so none of them goes back without the others.
+        let is_of_ai = |key: &ConfigKey| StoredKind::of_group(key.group()) != StoredKind::Config;
+        let keeps_ai = all
+            .iter()
+            .any(|((key, _), changed)| changed.is_superseded && is_of_ai(key));
+        for ((key, gray_name), changed) in all {
             let Some(first) = changed.first else { continue };
             self.releases
                 .allow(caller, Resource::config(&key), Action::Read)?;
-            let action = match changed.is_superseded {
+            let action = match changed.is_superseded || keeps_ai && is_of_ai(&key) {
                 true => Effect::Keep,
                 false => self.take_back(caller, &first, &reason, &mut release)?,
             };
@@ -165,12 +175,17 @@ impl Configs {
             if !has_reason(&row.message, reason) {
                 return ControlFlow::Continue(());
             }
-            times.insert(row.id, (row.release, row.at_ms));
+            times.insert(row.id, (row.release, row.at_ms, row.user));
             ControlFlow::Break(())
         });
         read.map_err(unreadable)?;
         let (mut ids, mut later_ms) = (BTreeSet::new(), None);
-        for (release, at_ms) in times.into_values().rev() {
+        let author = times.last_key_value().map(|(_, (.., user))| user.clone());
+        for (release, at_ms, _) in times
+            .into_values()
+            .rev()
+            .filter(|(.., user)| Some(user) == author.as_ref())
+        {
             if later_ms.is_some_and(|later_ms: i64| later_ms - at_ms > PAUSE_MS) {
                 break;
             }
@@ -194,18 +209,42 @@ impl Configs {
             let version = (row.key.clone(), row.variant.gray_name().to_owned());
             let changed = found.entry(version).or_insert(Changed {
                 first: None,
+                next: None,
                 is_superseded: false,
                 newest: *newest.entry(row.key.clone()).or_insert(row.id),
             });
             if ids.contains(&row.release) {
+                if let Some(next) = changed.next.take() {
+                    // Later changes do not count if they were taken back.
+                    changed.is_superseded = changed.first.is_some() || !self.is_as_before(&next);
+                }
                 changed.first = Some(row);
-            } else if changed.first.is_none() {
-                changed.is_superseded = true;
+            } else {
+                changed.next = Some(row);
             }
             ControlFlow::Continue(())
         });
         read.map_err(unreadable)?;
         Ok(found)
+    }
+
+    /// Whether a version is now what it was before this change.
+    fn is_as_before(&self, change: &History) -> bool {
+        let (key, before) = (&change.key, (change.md5, &change.attributes));
+        let is_same = match &change.variant {
+            Variant::Formal => self
+                .state
+                .get(key)
+                .map(|now| (now.md5, &now.attributes) == before),
+            Variant::Gray { name, rule } => {
+                let now = self.state.gray(key, name);
+                now.map(|now| (now.md5, &now.attributes) == before && now.rule == *rule)
+            }
+        };
+        match change.operation {
+            Operation::Insert => is_same.is_none(),
+            Operation::Update | Operation::Delete => is_same == Some(true),
+        }
     }
 
     /// The steps expect the texts that were there after the history was read. Those must be the texts that the history told of.

@@ -84,6 +84,12 @@ async fn what_was_changed_since_stays() {
         .collect();
     assert_eq!(kept, ["new"]);
     assert_eq!(all(&site).await, expected);
+    let again = site
+        .release(json!({"changes": [change("prod", "new", Some("again"))]}))
+        .await;
+    site.release(json!({"undo": {"releases": [id, again["release"]]}}))
+        .await;
+    assert_eq!(site.config("prod", "new").await[0][0], "again");
     site.door.close().await;
 }
 
@@ -125,5 +131,25 @@ async fn a_release_of_several_entries_is_taken_back_whole() {
         .ask("GET", "/v3/admin/core/namespace", "namespaceId=prod")
         .await;
     assert_eq!(namespace["configCount"], 0);
+    site.door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn it_goes_back_step_by_step_and_leaves_the_releases_of_others() {
+    let site = Site::open().await;
+    let other = site.user("olga", "prod:*:*", "rw").await;
+    let release =
+        |name, text, reason| json!({"changes": [change("prod", name, Some(text))], "reason": reason});
+    assert_eq!(
+        site.try_release(&other, &release("hers", "1", "first")).await.0,
+        200
+    );
+    site.release(release("a", "1", "first")).await;
+    site.release(release("a", "2", "second")).await;
+    for (reason, text) in [("second", json!("1")), ("first", Value::Null)] {
+        site.release(json!({"undo": {"reason": reason}})).await;
+        assert_eq!(site.config("prod", "a").await[0][0], text);
+    }
+    assert_eq!(site.config("prod", "hers").await[0][0], "1");
     site.door.close().await;
 }

@@ -85,6 +85,7 @@ export const access: Record<string, string> = {
   Older: '更早',
   'Otherwise everybody who logged in with the old password is logged out at once, also running applications.': '否则使用旧密码登录的会话会立即失效，包括正在运行的应用。',
   Password: '密码',
+  'Row lost': '记录已丢失',
   'Password changed': '修改密码',
   'Permission added': '添加权限',
   'Permission revoked': '撤销权限',

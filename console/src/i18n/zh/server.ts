@@ -8,8 +8,11 @@ import { ofAi } from './server_ai';
 export const server: Record<string, string> = {
   ...registry,
   ...ofAi,
-  'others must approve this change first: propose it in the console, or add --propose to the command': '此变更须先由他人批准：请在控制台提交提案',
+  'others must approve this change first: propose it in the console, or add --propose to the command; --emergency needs the role ROLE_EMERGENCY': '此变更须先由他人批准：请在控制台提交提案',
   'undo needs either releases or reason': '撤销需要指定 releases 或 reason 之一',
+  'a change has no field {}': '变更中没有字段 {}',
+  'this route publishes at once: /v3/console/rnacos/releases has dry runs, proposals and given times': '该接口会立即发布：试运行、提案和定时发布请使用 /v3/console/rnacos/releases',
+  'partOf must be the id of a recent release of yours': 'partOf 必须是你最近一次发布的 ID',
   'a release has either changes or undo': '一次发布只能包含 changes 或 undo 之一',
   'users and services cannot be proposed: import into another namespace, and propose to promote it': '用户和服务不能通过提案变更：请先导入到另一个命名空间，再提交同步提案',
   'an emergency is published at once: it cannot be a proposal or have a time': '紧急变更会立即发布：不能作为提案，也不能定时',
@@ -29,6 +32,9 @@ export const server: Record<string, string> = {
   'whoever has set the time or has approved will lack the rights then: API tokens expire, and roles from the company count for 30 days after a login. Log in again before that time, or set an earlier one':
     '届时设定时间或批准的人将不再有权限：API 令牌会过期，企业账号的角色在登录后 30 天内有效。请在该时间前重新登录，或改为更早的时间',
   'proposal {} changes the same config at an earlier time: this one is made from its text, and may fail if it does': '提案 {1} 会在更早的时间修改同一配置：本提案以其内容为基础，若它失败，本提案也可能失败',
+  'proposals need a login: send this request to its path below /v3/console': '提案需要登录：请将请求发送到 /v3/console 下的对应路径',
+  'the rule for the group {} covers only configs. For prompts and skills, set it again once the cluster has feature level 4': '分组 {1} 的规则仅适用于配置。如需覆盖提示词和技能，请在集群达到功能级别 4 后重新设置',
+  'proposal {} changes this MCP server or agent at a given time: withdraw it, or wait until it is published': '提案 {1} 将定时修改该 MCP 服务器或智能体：请撤回它，或等它发布',
   'proposal {} changes this prompt or skill at a given time: withdraw it, or wait until it is published': '提案 {1} 将定时修改该提示词或技能：请撤回它，或等它发布',
   'a proposal changes configs, or a prompt or a skill: withdraw it and open another one': '提案只能修改配置，或修改一个提示词或技能：请撤回后另建提案',
   'there is no namespace with the id {}: `rnacos namespace ls` shows the ids': '不存在 ID 为 {1} 的命名空间',

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::config::tree::is_file_name;
 use crate::progress::{Progress, Unit};
-use crate::release::{lacks_route, summary};
+use crate::release::{lacks_route, summary, unchecked};
 use crate::{CommandResult, Context, Failure};
 use client::{
     Attributes, ClientError, Condition, Config, Listed, NO_PLACE_FOR_KEYS, NewConfig, Released, Route,
@@ -372,7 +372,7 @@ async fn write(
             .release(&mut context, namespace, how.message, &route.dry_run())
             .await?;
         if all == 0 || route.is_dry_run {
-            return Ok(done(&context, &foreseen.unwrap_or_default()));
+            return Ok(done(&context, &foreseen.map_or_else(|| unchecked(route), Ok)?));
         }
     } else if all == 0 {
         return Ok(done(&context, &Released::default()));

@@ -31,7 +31,7 @@ pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> Command
         .unwrap_or_default();
     let unknown = || {
         Failure::NotDone(
-            "the history has no change of a config by this release; `rnacos config history` shows the ids"
+            "the history has no change of a config by this release. Ids need feature level 4; `rnacos config history` shows them"
                 .to_owned(),
         )
     };
@@ -109,7 +109,8 @@ async fn undo_by_message(
     let released = last_release(&mut context, namespace, message).await?;
     if released.is_empty() {
         return Err(Failure::NotDone(format!(
-            "no config of {namespace} was changed with the message {message:?}"
+            "no config of {namespace} was changed with the message {message:?}. For a prompt or a skill, publish the \
+             earlier version"
         )));
     }
     let mut back = TakenBack::default();

@@ -7,7 +7,7 @@ use super::proposals::escape_lines;
 use super::text_file::read_config;
 use super::{arrival, difference, find, full_name, key};
 use crate::arguments::config::{ConfigName, PutCommand};
-use crate::release::{self, about_proposal, lacks_route};
+use crate::release::{self, about_proposal, lacks_route, unchecked};
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Attributes, ClientError, Condition, Config, ConfigChange, NewConfig, Released, Route};
 use domain::archive::kind_of;
@@ -50,7 +50,7 @@ impl<'a> Way<'a> {
         self.release(context, name, change).await?.ok_or_else(lacks_route)
     }
 
-    /// `None` if the server has no releases. It then has nothing to add to a dry run.
+    /// `None` if the server has no releases. A dry run then says so.
     async fn release(
         self,
         context: &mut Context,
@@ -62,7 +62,10 @@ impl<'a> Way<'a> {
             .client
             .release(namespace, &changes, self.message, self.route)
             .await?;
-        Ok(released.or_else(|| self.route.is_dry_run.then(Released::default)))
+        match released {
+            None if self.route.is_dry_run => unchecked(self.route).map(Some),
+            released => Ok(released),
+        }
     }
 
     /// What has happened to a config.

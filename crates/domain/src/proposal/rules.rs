@@ -102,6 +102,13 @@ impl Outlook {
                 );
                 outlook.warnings.push(text);
             }
+            if rule.approvals > 0 && !rule.covers_resources && Kind::parse(group).is_some() {
+                let text = format!(
+                    "the rule for the group {group} covers only configs. For prompts and skills, set it again once the \
+                     cluster has feature level 4"
+                );
+                outlook.warnings.push(text);
+            }
             outlook.approvers.push(found);
         }
         let strictest = rules.iter().map(|rule| rule.approvals).max().unwrap_or_default();

@@ -68,6 +68,7 @@ impl PublishPlan {
             )));
         }
         let (mut route, mut all) = (route.clone(), Released::default());
+        all.is_dry_run = route.is_dry_run && !parts.is_empty();
         for (position, part) in parts.iter().enumerate() {
             let is_alone = parts.len() == 1;
             let mut released = match part.send(context, namespace, message, &route, is_alone).await {

@@ -191,6 +191,8 @@ impl State {
         };
         let (due_ms, was_open) = (proposal.due_ms(), proposal.phase == Phase::Open);
         let has_texts = !configs.is_empty();
+        // Later proposals were made from these. New texts need only the permission to read, and must not affect them.
+        let timed_configs = due_ms.map(|_| proposal.configs.clone()).unwrap_or_default();
         let changed = match edit {
             Edit::Publish { revision, is_due, .. } => {
                 match self.publish_proposal(pending, &mut proposal, revision, is_due, who, index)? {
@@ -232,6 +234,7 @@ impl State {
         }
         self.keep_proposal(pending, &mut proposal, was_open)?;
         if let Some(due_ms) = due_ms.filter(|_| self.level >= LEVEL_4 && proposal.schedule.is_none()) {
+            proposal.configs = timed_configs;
             self.hand_over(pending, &proposal, due_ms)?;
         }
         Ok(Outcome::ProposalDone(id))
