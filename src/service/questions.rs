@@ -154,7 +154,7 @@ pub(super) enum Question {
     EndedLogins {},
     /// Removes a service from the list of lost ones. The answer is null.
     DismissLost(NamedService),
-    /// What is wrong that only this node knows? The answer is a set of [`Trouble`](super::webhooks::Trouble)s.
+    /// What is wrong that only this node knows? The answer is a set of troubles, for webhooks.
     Troubles {},
     /// Which import has the node carried out, or is it carrying out? The answer is a
     /// [`JobStatus`](super::imports::JobStatus), or null.

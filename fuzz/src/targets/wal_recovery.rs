@@ -513,14 +513,13 @@ mod tests {
 
     /// A member heals from most damage, so random inputs seldom lead to a refusal.
     #[test]
-    fn a_damaged_format_file_is_refused() {
+    fn a_folder_without_format_file_and_mark_is_refused() {
         for image in images() {
             let mut files = image.files.clone();
-            let format = files.iter_mut().find(|file| file.name == Path::new("FORMAT"));
-            format.expect("a format file").bytes[0] ^= 1;
+            files.retain(|file| file.name != Path::new("FORMAT") && file.name != Path::new("mark"));
             let dir = super::super::temp_dir();
             image.write(dir.path(), &files);
-            assert_eq!(image.open(dir.path(), &files, Some(image.mark)), Outcome::Refused);
+            assert_eq!(image.open(dir.path(), &files, None), Outcome::Refused);
         }
     }
 
