@@ -1,5 +1,4 @@
-//! The route by which the console and the command line release changes of configs: now, as a dry run, as a proposal, at a
-//! given time or in an emergency.
+//! The one route that releases changes of configs: now, as a dry run, as a proposal, at a given time or in an emergency.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

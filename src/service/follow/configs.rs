@@ -347,6 +347,8 @@ impl Follower {
                         &Caller::follower(),
                     )
                     .await
+                // The loops for configs, services and prompts may each try to create it.
+                && !matches!(error, engine::error::Error::NamespaceTaken { .. })
             {
                 failures.push((id.clone(), error.to_string()));
             }
