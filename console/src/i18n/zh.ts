@@ -5,6 +5,7 @@ import { cluster } from './zh/cluster';
 import { company } from './zh/company';
 import { configs } from './zh/configs';
 import { migration } from './zh/migration';
+import { namespaces } from './zh/namespaces';
 import { pages } from './zh/pages';
 import { services } from './zh/services';
 import { shared } from './zh/shared';
@@ -18,6 +19,7 @@ export const zh: Record<string, string> = {
   ...company,
   ...configs,
   ...migration,
+  ...namespaces,
   ...pages,
   ...services,
   ...shared,

@@ -1,0 +1,2 @@
+/** Namespaces, their stages, and covered passwords. */
+export const namespaces: Record<string, string> = {};
