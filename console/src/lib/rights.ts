@@ -9,7 +9,7 @@ export interface Permission {
 }
 
 export type Action = 'r' | 'w';
-export type Kind = 'config' | 'naming';
+export type Kind = 'config' | 'naming' | 'ai';
 
 /** Whether `pattern` matches the whole text. `*` stands for any number of characters. */
 export function matches(pattern: string, text: string): boolean {
@@ -38,6 +38,11 @@ export class Rights {
   /** For one config or service. */
   one(action: Action, kind: Kind, namespaceId: string, groupName: string, name: string): boolean {
     return this.some(action, resource => matches(resource, `${namespaceId}:${groupName}:${kind}/${name}`));
+  }
+
+  /** For one MCP server, agent, prompt or skill. */
+  ai(action: Action, namespaceId: string, name: string): boolean {
+    return this.one(action, 'ai', namespaceId, 'DEFAULT_GROUP', name);
   }
 
   /** For something in a namespace, or in any. */

@@ -1,5 +1,9 @@
 /** The AI registry. */
 export const ai: Record<string, string> = {
+  Agent: '智能体',
+  'MCP server': 'MCP 服务',
+  Prompt: '提示词',
+  Skill: '技能',
   Agents: '智能体',
   'Agents that other programs find and talk to.': '供其他程序发现并调用的智能体。',
   'All its versions are deleted. Programs that use it no longer find it.': '将删除其所有版本。使用它的程序将无法再找到它。',
