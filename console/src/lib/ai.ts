@@ -56,3 +56,6 @@ export const AI_GROUPS: Partial<Record<string, AiKind>> = {
   'agent': 'agent',
   'agent-version': 'agent',
 };
+
+/** The group under which the browser keeps drafts of prompts. No config can have it. */
+export const PROMPT_DRAFTS = 'ai/prompt';
