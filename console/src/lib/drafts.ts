@@ -1,4 +1,5 @@
-// Unpublished texts, kept on this computer until they are published or discarded.
+// Unpublished texts, kept on this computer until they are published or discarded, or their author logs out. A session
+// that has merely expired leaves them.
 //
 // Each tab has its own draft of a config, so that two tabs with the same config do not overwrite each other. A tab
 // reads it back from `sessionStorage`, which survives a reload. `localStorage` has the drafts of all tabs, each under a
@@ -123,6 +124,7 @@ const ofAllTabs = (at: string): number[] =>
     .sort((one, other) => one - other);
 
 export function keep(name: DraftName, draft: Draft | null): void {
+  if (hasLoggedOut(name.user)) return;
   const at = key(name);
   const packed = draft && pack(draft);
   attempt(() => {
@@ -143,6 +145,7 @@ export function keep(name: DraftName, draft: Draft | null): void {
 }
 
 export function kept(name: DraftName): Draft | null {
+  dropOutlived(name.user);
   const at = key(name);
   const read = (storage: Storage, key: string): Draft | null => {
     const stored = JSON.parse(storage.getItem(key) ?? 'null') as Stored | null;
@@ -153,3 +156,61 @@ export function kept(name: DraftName): Draft | null {
   if (draft) shown.set(at, draft.at);
   return draft;
 }
+
+const ofUser = (storage: Storage, user: string | null): string[] => Object.keys(storage).filter(one => one.startsWith(`draft:[${JSON.stringify(user)},`));
+
+/** The configs of which this user has a draft in this browser. */
+export function draftsOf(user: string | null): DraftName[] {
+  dropOutlived(user);
+  const keys = attempt(() => [localStorage, sessionStorage].flatMap(storage => ofUser(storage, user).filter(one => storage.getItem(one) !== 'null'))) ?? [];
+  const names = keys.map(one => JSON.parse(one.slice('draft:'.length, one.lastIndexOf(']') + 1)) as [string | null, string, string, string, string]);
+  return [...new Map(names.map(([, namespaceId, groupName, dataId, variant]) => [JSON.stringify([namespaceId, groupName, dataId]), { user, namespaceId, groupName, dataId, variant }])).values()];
+}
+
+/** In `localStorage`: when a user has last logged out. In `sessionStorage`: the last logout that this tab has followed. */
+const LOGOUT = 'logout:';
+
+/** In `localStorage` from a logout to the next login. A page that is left writes its draft once more, also in other tabs. */
+const AWAY = 'away:';
+
+const hasLoggedOut = (user: string | null): boolean => attempt(() => localStorage.getItem(AWAY + JSON.stringify(user))) !== null;
+
+function drop(storage: Storage, user: string | null): void {
+  for (const one of ofUser(storage, user)) storage.removeItem(one);
+  dropBases(storage);
+}
+
+/** Removes the drafts of this tab if their author has logged out in any tab since. */
+function dropOutlived(user: string | null): void {
+  attempt(() => {
+    const at = LOGOUT + JSON.stringify(user);
+    const last = localStorage.getItem(at);
+    if (last === null || sessionStorage.getItem(at) === last) return;
+    drop(sessionStorage, user);
+    sessionStorage.setItem(at, last);
+  });
+}
+
+/** Removes the drafts of a user who logs out, in all tabs. None are kept until `keepDraftsOf`. */
+export function forgetDrafts(user: string | null): void {
+  attempt(() => {
+    drop(localStorage, user);
+    localStorage.setItem(AWAY + JSON.stringify(user), '');
+    localStorage.setItem(LOGOUT + JSON.stringify(user), String(Date.now()));
+  });
+  dropOutlived(user);
+}
+
+/** This user is logged in. */
+export function keepDraftsOf(user: string | null): void {
+  dropOutlived(user);
+  attempt(() => localStorage.removeItem(AWAY + JSON.stringify(user)));
+}
+
+/** Follows the logouts of other tabs: at once, or when this tab is loaded again. */
+function followLogouts(): void {
+  for (const one of attempt(() => Object.keys(localStorage)) ?? []) if (one.startsWith(LOGOUT)) attempt(() => dropOutlived(JSON.parse(one.slice(LOGOUT.length)) as string | null));
+}
+
+followLogouts();
+addEventListener('storage', event => event.key?.startsWith(LOGOUT) && followLogouts());
