@@ -1,7 +1,9 @@
 // Namespaces by the names that people have given them. Their ids are for applications.
 
 import type { Namespace } from '../api';
+import { useNamespaceSettings } from '../lib/namespaces';
 import { useNamespaces } from '../session';
+import '../styles/namespaces.css';
 import { Colons } from './parts';
 
 export function useNamespaceName(): (id: string) => string {
@@ -9,10 +11,15 @@ export function useNamespaceName(): (id: string) => string {
   return id => data?.find(one => one.namespace === id)?.namespaceShowName || id;
 }
 
-/** The name; pointing at it shows the id. */
+/** The name, after a dot in the colour of the namespace if it has one. Pointing at it shows the id. */
 export function NamespaceName({ id }: { id: string }) {
   const name = useNamespaceName()(id);
-  return <span title={name === id ? undefined : id}>{name}</span>;
+  const { colour } = useNamespaceSettings()(id);
+  return (
+    <span title={name === id ? undefined : id} className={colour ? `coloured ${colour}` : undefined}>
+      {name}
+    </span>
+  );
 }
 
 /** Options of a select, one for each namespace. */

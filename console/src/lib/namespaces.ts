@@ -1,0 +1,45 @@
+// What is set for each namespace beside its name: colour, rules for approvals, syntax check, keys that may differ.
+
+import { useQuery } from '@tanstack/react-query';
+import { get, put } from '../api';
+import { pathOf } from './paths';
+import type { Rule } from './proposals';
+import { matches } from './rights';
+
+export const SETTINGS = 'v3/console/rnacos/namespaces';
+
+export const COLOURS = ['red', 'orange', 'green', 'blue', 'purple'] as const;
+export type Colour = (typeof COLOURS)[number];
+
+export type SyntaxMode = 'off' | 'warn' | 'refuse';
+
+export interface NamespaceSettings {
+  namespaceId: string;
+  colour: Colour | null;
+  /** Keys that keep their values when a text comes to this namespace. */
+  mayDiffer: string[];
+  syntax: { mode: SyntaxMode; patterns: { dataId: string; mode: SyntaxMode }[] };
+  rules: Rule[];
+}
+
+export const namespacePath = (id: string): string => pathOf('namespaces', 'id', id);
+
+export const readSettings = (): Promise<NamespaceSettings[]> => get(SETTINGS);
+
+/** `isFresh`: for a page that shows the settings themselves. */
+export const useSettingsQuery = (isFresh = false) => useQuery({ queryKey: ['namespace settings'], queryFn: readSettings, staleTime: isFresh ? 0 : 30_000 });
+
+export const settingsIn = (all: NamespaceSettings[] | undefined, namespaceId: string): NamespaceSettings =>
+  all?.find(one => one.namespaceId === namespaceId) ?? { namespaceId, colour: null, mayDiffer: [], syntax: { mode: 'off', patterns: [] }, rules: [] };
+
+/** Until they are loaded, each namespace has nothing set. */
+export function useNamespaceSettings(): (namespaceId: string) => NamespaceSettings {
+  const { data } = useSettingsQuery();
+  return namespaceId => settingsIn(data, namespaceId);
+}
+
+/** The first pattern that matches counts. */
+export const syntaxModeOf = ({ syntax }: NamespaceSettings, dataId: string): SyntaxMode => syntax.patterns.find(one => matches(one.dataId, dataId))?.mode ?? syntax.mode;
+
+/** Adds keys to those that may differ in a namespace, or takes them away. What others have set meanwhile stays. */
+export const letDiffer = (namespaceId: string, keys: string[], may: boolean): Promise<unknown> => put(SETTINGS, { namespaceId, [may ? 'allow' : 'forbid']: JSON.stringify(keys) });
