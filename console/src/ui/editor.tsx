@@ -1,4 +1,5 @@
-// The editor and the view of differences. In a chunk of their own: most pages do not need them.
+// The editor and the view of differences. Both cover passwords until the text is edited. In a chunk of their own:
+// most pages do not need them.
 
 import { defaultKeymap, history, historyKeymap, indentLess, indentMore } from '@codemirror/commands';
 import { html } from '@codemirror/lang-html';
@@ -9,9 +10,9 @@ import { HighlightStyle, StreamLanguage, bracketMatching, foldGutter, foldKeymap
 import { properties } from '@codemirror/legacy-modes/mode/properties';
 import { toml } from '@codemirror/legacy-modes/mode/toml';
 import { lintGutter, setDiagnostics } from '@codemirror/lint';
-import { MergeView, unifiedMergeView } from '@codemirror/merge';
+import { MergeView, getOriginalDoc, originalDocChangeEffect, unifiedMergeView } from '@codemirror/merge';
 import { highlightSelectionMatches, search, searchKeymap } from '@codemirror/search';
-import { Annotation, Compartment, EditorState, type Extension } from '@codemirror/state';
+import { Annotation, ChangeSet, Compartment, EditorState, type Extension } from '@codemirror/state';
 import { EditorView, highlightActiveLine, highlightSpecialChars, keymap, lineNumbers } from '@codemirror/view';
 import { tags } from '@lezer/highlight';
 import { type RefObject, useEffect, useMemo, useRef } from 'react';
@@ -19,6 +20,9 @@ import { useTranslation } from 'react-i18next';
 import { inOwnWords } from '../i18n/server';
 import type { Mistake } from '../lib/checker';
 import { HIDDEN, markOf } from '../lib/hidden';
+import { hasSecrets, secretsIn } from '../lib/secrets';
+import { CoverBar, useShown } from './covered';
+import { cover, covers, coversOf, docOf, forOneColumn } from './editor/cover';
 
 /** Puts what is in the editor into a text. Large ones take milliseconds, so this is not done for each key. */
 export type Read = () => string;
@@ -80,6 +84,7 @@ const basics = (type: string): Extension[] => [
   foldGutter(),
   bracketMatching(),
   hiddenCharacters,
+  covers,
   syntaxHighlighting(colours),
   language.of(inLanguage(type)),
   // Nothing is out of sight, also where two texts share the window.
@@ -132,6 +137,18 @@ function mark(view: EditorView, mistake: Mistake | null | undefined): void {
   view.dispatch(setDiagnostics(view.state, found.map(({ from, to }) => ({ from, to, severity: 'error', message: inOwnWords(mistake!.message) }))));
 }
 
+/** What is called for each key. The first one uncovers the passwords. */
+function useChange(onChange: ((read: Read) => void) | undefined, isShown: boolean, show: (isShown: boolean) => void): RefObject<((read: Read) => void) | undefined> {
+  const change = useRef(onChange);
+  useEffect(() => {
+    change.current = read => {
+      if (!isShown) show(true);
+      onChange?.(read);
+    };
+  });
+  return change;
+}
+
 export interface EditorProps {
   text: string;
   /** Grows when the page changes the text, for example to format it. What is typed is here already. */
@@ -148,12 +165,13 @@ export interface EditorProps {
 export function Editor({ text, edition = 0, type, label, mistake, autoFocus, onChange }: EditorProps) {
   const place = useRef<HTMLDivElement>(null);
   const view = useRef<EditorView | null>(null);
-  const change = useRef(onChange);
   const phrases = usePhrases();
   const canChange = onChange !== undefined;
-  useEffect(() => {
-    change.current = onChange;
-  });
+  // Not for each typed text: the line above the editor would come and go, and move what one is typing.
+  // eslint-disable-next-line react-hooks/exhaustive-deps
+  const hasPasswords = useMemo(() => hasSecrets(text, type), [edition, type]);
+  const [isShown, show] = useShown(label);
+  const change = useChange(onChange, isShown, show);
   useEffect(() => {
     const made = new EditorView({
       parent: place.current!,
@@ -178,8 +196,17 @@ export function Editor({ text, edition = 0, type, label, mistake, autoFocus, onC
     }
     // eslint-disable-next-line react-hooks/exhaustive-deps
   }, [edition]);
+  useEffect(() => {
+    const now = view.current!;
+    cover(now, isShown ? [] : secretsIn(now.state.doc.toString(), type));
+  }, [isShown, type, edition, label, phrases, canChange]);
   useEffect(() => mark(view.current!, mistake), [mistake]);
-  return <div className="editor" ref={place} />;
+  return (
+    <>
+      {hasPasswords && <CoverBar isShown={isShown} onChange={show} />}
+      <div className="editor" ref={place} />
+    </>
+  );
 }
 
 export interface DifferenceProps {
@@ -195,36 +222,64 @@ export interface DifferenceProps {
 
 /** Two texts side by side; on a narrow screen one below the other. */
 export function Difference({ before, after, edition = 0, type, labels, onChange }: DifferenceProps) {
+  const { t } = useTranslation();
   const place = useRef<HTMLDivElement>(null);
-  const change = useRef(onChange);
+  const view = useRef<EditorView | MergeView | null>(null);
   const phrases = usePhrases();
-  useEffect(() => {
-    change.current = onChange;
-  });
   const canChange = onChange !== undefined;
   const [first, second] = labels;
+  // The second text is the start of what is typed here.
+  const fixed = canChange ? '' : after;
+  const compared = useMemo(() => {
+    const [older, newer] = [docOf(before), docOf(after)];
+    return { older, newer, covers: coversOf(older, newer, type) };
+    // eslint-disable-next-line react-hooks/exhaustive-deps
+  }, [before, fixed, type, edition, phrases, first, second]);
+  const [isShown, show] = useShown(compared);
+  const change = useChange(onChange, isShown, show);
   useEffect(() => {
+    const { older, newer, covers } = compared;
     const parent = place.current!;
     const edited = [phrases, canChange ? writable(type, second, change) : readable(type, second)];
-    const collapseUnchanged = { margin: 3, minSize: 6 };
-    const view = matchMedia('(max-width: 719px)').matches
+    // The cover of a changed value of many lines could begin among the lines that are folded away.
+    const mayFold = [older, newer].every((doc, side) => covers[side]!.every(one => !one.isChanged || doc.lineAt(one.from).to >= one.to));
+    const collapseUnchanged = mayFold ? { margin: 3, minSize: 6 } : undefined;
+    const made = matchMedia('(max-width: 719px)').matches
       ? new EditorView({
           parent,
-          doc: after,
-          extensions: [edited, unifiedMergeView({ original: before, mergeControls: false, collapseUnchanged })],
+          doc: newer,
+          extensions: [edited, unifiedMergeView({ original: older, mergeControls: false, collapseUnchanged })],
         })
       : new MergeView({
           parent,
-          a: { doc: before, extensions: [phrases, readable(type, first)] },
-          b: { doc: after, extensions: edited },
+          a: { doc: older, extensions: [phrases, readable(type, first)] },
+          b: { doc: newer, extensions: edited },
           collapseUnchanged,
         });
-    return () => view.destroy();
-    // The second text is the start of what is typed here.
-    // eslint-disable-next-line react-hooks/exhaustive-deps
-  }, [before, type, first, second, canChange, phrases, edition, canChange ? '' : after]);
+    view.current = made;
+    return () => made.destroy();
+  }, [compared, type, first, second, canChange, phrases, change]);
+  useEffect(() => {
+    const { older, newer, covers } = compared;
+    const made = view.current!;
+    const edited = made instanceof MergeView ? made.b : made;
+    const { doc } = edited.state;
+    const [ofOlder, ofNewer] = isShown ? [[], []] : doc === newer ? covers : coversOf(older, doc, type);
+    cover(edited, ofNewer, older.length > 0 ? t('value changed') : t('new value'));
+    if (made instanceof MergeView) return cover(made.a, ofOlder, doc.length > 0 ? t('value changed') : '');
+    const [now, wanted] = [getOriginalDoc(made.state), ofOlder.length > 0 ? forOneColumn(older, doc, ofOlder) : older];
+    if (!now.eq(wanted)) made.dispatch({ effects: originalDocChangeEffect(made.state, ChangeSet.of({ from: 0, to: now.length, insert: wanted }, now.length)) });
+  }, [compared, isShown, type, canChange, t]);
+  const changed = Math.max(...compared.covers.map(side => side.filter(one => one.isChanged).length));
   return (
     <>
+      {compared.covers.some(side => side.length > 0) && (
+        <CoverBar isShown={isShown} onChange={show}>
+          {changed > 0 && !isShown && before !== '' && after !== '' && (
+            <strong className="warn">{t('{{count}} covered values have changed.', { count: changed, defaultValue_one: '1 covered value has changed.' })}</strong>
+          )}
+        </CoverBar>
+      )}
       {/* The signs have the colours of the lines below, which may be all that a narrow screen shows. */}
       <div className="heads" aria-hidden="true">
         <span>

@@ -1,0 +1,115 @@
+// Covers over the passwords in an editor or a difference. They are decorations: the text below them stays as it is.
+
+import { Chunk } from '@codemirror/merge';
+import { type Extension, StateEffect, StateField, Text } from '@codemirror/state';
+import { Decoration, type DecorationSet, EditorView, WidgetType } from '@codemirror/view';
+import { COVER, type Span, secretsIn, withCovers } from '../../lib/secrets';
+
+export interface Cover extends Span {
+  /** The other text of a difference does not have this value here. */
+  isChanged?: boolean;
+}
+
+class Dots extends WidgetType {
+  constructor(private readonly note: string) {
+    super();
+  }
+
+  override eq(other: Dots): boolean {
+    return other.note === this.note;
+  }
+
+  toDOM(): HTMLElement {
+    const dots = Object.assign(document.createElement('span'), { className: 'cm-cover', textContent: COVER });
+    if (this.note) dots.append(Object.assign(document.createElement('b'), { textContent: this.note }));
+    return dots;
+  }
+
+  /** A click puts the cursor beside it. */
+  override ignoreEvent(): boolean {
+    return false;
+  }
+}
+
+const setCovers = StateEffect.define<DecorationSet>();
+
+/** Any change of the text takes all covers away, so typing costs nothing here, and nobody types blindly. */
+export const covers: Extension = StateField.define<DecorationSet>({
+  create: () => Decoration.none,
+  update: (now, change) => change.effects.find(one => one.is(setCovers))?.value ?? (change.docChanged ? Decoration.none : now),
+  provide: field => [EditorView.decorations.from(field), EditorView.atomicRanges.of(view => view.state.field(field))],
+});
+
+/** `note` stands beside each changed value. */
+export function cover(view: EditorView, all: Cover[], note = ''): void {
+  const ranges = all.map(({ from, to, isChanged }) => Decoration.replace({ widget: new Dots(isChanged ? note : '') }).range(from, to));
+  view.dispatch({ effects: setCovers.of(Decoration.set(ranges)) });
+}
+
+/** A text as an editor has it. */
+export const docOf = (text: string): Text => Text.of(text.split(/\r\n?|\n/));
+
+/** The spans that touch the lines from `from` to `to`, or end just before them. */
+function near(spans: Cover[], from: number, to: number): Cover[] {
+  let [low, high] = [0, spans.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (spans[middle]!.to + 1 < from) low = middle + 1;
+    else high = middle;
+  }
+  while (high < spans.length && spans[high]!.from <= to) high += 1;
+  return spans.slice(low, high);
+}
+
+/** The covers of both texts of a difference. Whatever differs below a cover marks it as changed. */
+export function coversOf(before: Text, after: Text, type: string): [Cover[], Cover[]] {
+  const [a, b]: [Cover[], Cover[]] = [secretsIn(before.toString(), type), secretsIn(after.toString(), type)];
+  if (a.length + b.length === 0) return [a, b];
+  for (const chunk of Chunk.build(before, after, { scanLimit: 500 })) {
+    const sides = [
+      { doc: before, spans: near(a, chunk.fromA, chunk.toA), edits: chunk.changes.map(one => ({ from: chunk.fromA + one.fromA, to: chunk.fromA + one.toA })) },
+      { doc: after, spans: near(b, chunk.fromB, chunk.toB), edits: chunk.changes.map(one => ({ from: chunk.fromB + one.fromB, to: chunk.fromB + one.toB })) },
+    ];
+    const values = sides.map(({ doc, spans }) => spans.map(({ from, to }) => doc.sliceString(from, to)));
+    sides.forEach(({ spans, edits }, side) => {
+      const [own, others] = [values[side]!, values[1 - side]!];
+      const known = new Set(others);
+      spans.forEach((span, at) => {
+        // With as many on both sides, each has its counterpart. Otherwise an equal value may belong to another key.
+        const isSame = own.length === others.length ? own[at] === others[at] : known.has(own[at]!) && !edits.some(edit => edit.from < span.to && edit.to > span.from);
+        if (!isSame) span.isChanged = true;
+      });
+    });
+  }
+  return [a, b];
+}
+
+/** After so many tries, all passwords of the older text are replaced. */
+const TRIES = 3;
+
+/**
+ * The older text for a difference in one column. That view draws removed lines by itself, without decorations, so the
+ * passwords in those lines are replaced. The others stay, or their lines would count as changed.
+ */
+export function forOneColumn(before: Text, after: Text, all: Cover[]): Text {
+  const [text, newer] = [before.toString(), after.toString()];
+  // A newer text that has the dots themselves must still differ.
+  let dots = COVER;
+  while (newer.includes(dots)) dots += dots;
+  const replaced = new Set<Cover>();
+  for (let tries = 0; tries < TRIES; tries += 1) {
+    const doc = docOf(withCovers(text, all.filter(one => replaced.has(one)), dots));
+    const removed = Chunk.build(doc, after, { scanLimit: 500 }).filter(chunk => chunk.fromA < chunk.toA);
+    const count = replaced.size;
+    let [shift, next] = [0, 0];
+    for (const span of all) {
+      if (replaced.has(span)) shift += dots.length - (span.to - span.from);
+      else {
+        while (next < removed.length && removed[next]!.toA <= span.from + shift) next += 1;
+        if (next < removed.length && removed[next]!.fromA < span.to + shift) replaced.add(span);
+      }
+    }
+    if (replaced.size === count) return doc;
+  }
+  return docOf(withCovers(text, all, dots));
+}
