@@ -7,6 +7,14 @@ export const TYPES = ['text', 'json', 'xml', 'yaml', 'html', 'properties', 'toml
 
 export const canCheck = (type: string): boolean => ['json', 'xml', 'yaml', 'toml'].includes(type);
 
+/** The type by which a text is checked, as on the server: the extension decides for a plain text. An encrypted one has none. */
+export function syntaxOf(type: string, dataId: string, hasKey = false): string {
+  if (hasKey || dataId.startsWith('cipher-')) return 'text';
+  if (type !== 'text') return type;
+  const extension = /\.(\w+)$/.exec(dataId)?.[1]?.toLowerCase().replace(/^yml$/, 'yaml') ?? '';
+  return canCheck(extension) ? extension : type;
+}
+
 export const canFormat = (type: string): boolean => type === 'json' || type === 'yaml';
 
 export interface Mistake {

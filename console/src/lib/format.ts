@@ -48,3 +48,30 @@ function told(at: Date, language: string, now: Date, time: (at: Date) => string)
 
 /** The whole moment with its zone, for tooltips. */
 export const whole = (ms: number): string => (ms ? new Date(ms).toString() : '');
+
+const DAYS = ['Sun', 'Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat'];
+
+/** A time that somebody has set: with its day and zone, since its readers may be elsewhere, and how far away it is. */
+export function ahead(ms: number, language: string, now = new Date()): string {
+  const at = new Date(ms);
+  const east = -at.getTimezoneOffset();
+  const [hours, minutes] = [Math.floor(Math.abs(east) / 60), Math.abs(east) % 60];
+  const zone = east === 0 ? 'UTC' : `UTC${east > 0 ? '+' : '-'}${hours}${minutes ? `:${two(minutes)}` : ''}`;
+  const left = Math.round((ms - now.getTime()) / 60_000) || 1;
+  const [count, unit] = Math.abs(left) < 120 ? [left, 'minute' as const] : Math.abs(left) < 2_880 ? [left / 60, 'hour' as const] : [left / 1_440, 'day' as const];
+  const away = new Intl.RelativeTimeFormat(language).format(Math.round(count), unit);
+  const year = at.getFullYear() === now.getFullYear() ? '' : at.getFullYear();
+  if (language.startsWith('zh')) return `${year && `${year}年`}${at.getMonth() + 1}月${at.getDate()}日 周${'日一二三四五六'[at.getDay()]} ${clock(at)}（${zone}，${away}）`;
+  return `${DAYS[at.getDay()]} ${at.getDate()} ${MONTHS[at.getMonth()]}${year && ` ${year}`}, ${clock(at)} (${zone}), ${away}`;
+}
+
+/** A message of the server for a page: with a capital letter, unless it begins with a name, and with quotes for its backticks. */
+export const tidy = (said: string): string => said.replace(/`([^`]+|`)`/g, '“$1”').replace(/^[a-z](?=[a-z]*,? )(?<!^r(?=nacos))/, first => first.toUpperCase());
+
+/** The same as a whole sentence, so that another one can follow. */
+export function sentence(said: string): string {
+  const text = tidy(said.trim());
+  return text === '' || /[.!?。！？]$/.test(text) ? text : `${text}${/\p{Script=Han}/u.test(text) ? '。' : '.'}`;
+}
+
+export const messageOf = (error: unknown): string => sentence(error instanceof Error ? error.message : String(error));

@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest';
-import { type Proposal, type ProposedText, changesOf, renewed, waitsFor } from './proposals';
+import { type Proposal, type ProposedText, waitingFor, waitsFor } from './proposals';
+import { stepOf } from './release';
+import { changesOf, renewed } from './renewed';
 
 const proposal = (changes: Partial<Proposal>): Proposal => ({
   ...{ id: 7, revision: 7, author: 'ann', reason: '', openedMs: 0, configs: [], rules: null, oldRules: [], editors: ['ann'], approvals: [], comments: [] },
@@ -19,13 +21,23 @@ test('a proposal waits for whoever can do the next step', () => {
   expect(waits({ phase: 'published', isApproved: true })).toEqual([]);
 });
 
+test('a rejection waits for its author until it is read or old', () => {
+  const rejected = [proposal({ phase: 'rejected', endedBy: 'bob', endedMs: 1_000 })];
+  expect(waitingFor(rejected, 'ann', [], 2_000)).toEqual(rejected);
+  expect(waitingFor(rejected, 'bob', [], 2_000)).toEqual([]);
+  expect(waitingFor(rejected, 'ann', [7], 2_000)).toEqual([]);
+  expect(waitingFor(rejected, 'ann', [], 15 * 86_400_000)).toEqual([]);
+});
+
 test('an outdated text is made anew with what others have published', () => {
   const text: ProposedText = { content: 'a\nB\nc\n', type: 'text', live: 'a\r\nb\r\nc\r\nd\r\n', liveMd5: '5', base: 'a\nb\nc\n', attributes: { desc: 'x' }, isOutdated: true };
   const names = { mine: 'proposed', theirs: 'published' };
   expect(renewed(text, names)).toBe('a\nB\nc\nd\n');
   expect(renewed({ ...text, live: null }, names)).toBe('a\nB\nc\n');
   expect(renewed({ ...text, isOutdated: false }, names)).toBe('a\nB\nc\n');
-  const config = { namespaceId: 'public', groupName: 'g', dataId: 'a', grayName: '' };
-  expect(changesOf([config], [text], ['a\nB\nc\nd\n'])).toEqual([{ ...config, grayName: undefined, md5: '5', type: 'text', content: 'a\r\nB\r\nc\r\nd\r\n', desc: 'x' }]);
-  expect(changesOf([config], [{ ...text, content: null }], [''])).toEqual([{ ...config, grayName: undefined, md5: '5' }]);
+  const config = { namespaceId: 'public', groupName: 'g', dataId: 'a', grayName: '', oldMd5: '4', newMd5: '6' };
+  const name = { namespaceId: 'public', groupName: 'g', dataId: 'a', md5: '5' };
+  expect(changesOf([config], [text], ['a\nB\nc\nd\n']).map(stepOf)).toEqual([{ ...name, type: 'text', content: 'a\r\nB\r\nc\r\nd\r\n', desc: 'x' }]);
+  expect(changesOf([config], [{ ...text, content: null }], ['']).map(stepOf)).toEqual([name]);
+  expect(changesOf([config], [{ ...text, content: null, live: null }], [''])).toEqual([]);
 });

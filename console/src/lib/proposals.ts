@@ -1,14 +1,21 @@
-// Proposals: what waits for whom, and making an outdated one anew on what is published now.
+// Proposals as the server tells them, and what waits for whom.
 
 import type { ConfigName, Params } from '../api';
-import { plain, withEndsOf } from './ends';
-import { merge } from './merge';
+import type { AttributeChange } from './release';
 
 export const PROPOSALS = 'v3/console/rnacos/proposals';
 
 export interface Proposed extends ConfigName {
   /** Empty for the text that everybody else gets. */
   grayName: string;
+  /** Of the text that it was made from; empty if there was none. */
+  oldMd5: string;
+  /** Of the proposed text; empty for a removal. */
+  newMd5: string;
+  /** Set for a prompt or a skill. The group is `prompt` or `skill` then, and the data ID its name. */
+  resourceRevision?: number;
+  /** The MCP server or agent that this config stores a part of. */
+  subject?: string;
 }
 
 export interface Proposal {
@@ -40,6 +47,10 @@ export interface Proposal {
   isOutdated: boolean;
   /** Whether this user may write all that it changes. */
   canPublish: boolean;
+  /** When this revision was made. Missing below feature level 4. */
+  revisedMs?: number;
+  /** What stands in its way. Only in the answer for one proposal. */
+  warnings?: string[];
 }
 
 export interface Rule {
@@ -60,8 +71,12 @@ export interface ProposedText {
   base: string | null;
   attributes: Params | null;
   /** The attributes that get another value; an empty value is none. Nodes of version 0.3 do not send them. */
-  changedAttributes?: { name: string; live: string; proposed: string }[];
+  changedAttributes?: AttributeChange[];
   isOutdated: boolean;
+  /** The first one, also if the namespace checks nothing. */
+  syntaxError?: string;
+  /** The change of the same config at an earlier time, which this one goes on from. */
+  earlier?: { id: number; content: string | null };
 }
 
 export const canApprove = (one: Proposal, user: string | null): boolean =>
@@ -75,19 +90,14 @@ export function waitsFor(one: Proposal, user: string | null): boolean {
   return one.isApproved ? one.canPublish && one.schedule === null : canApprove(one, user);
 }
 
-/** The text for the next revision: what was proposed, with what others have published meanwhile. */
-export function renewed({ content, base, live, isOutdated }: ProposedText, names: { mine: string; theirs: string }): string {
-  const proposed = plain(content ?? '');
-  if (!isOutdated || live === null) return proposed;
-  return merge(proposed, plain(base ?? ''), plain(live), names).text;
-}
+/** A rejection that its author has not read is told for so long, ms. */
+const TOLD_MS = 14 * 86_400_000;
 
-/** The changes of a proposal with other texts, as the server takes them. `texts` are those of the editor. */
-export function changesOf(configs: readonly Proposed[], before: readonly ProposedText[], texts: readonly string[]): Params[] {
-  return configs.map(({ namespaceId, groupName, dataId, grayName }, at) => {
-    const { content, type, live, liveMd5, attributes } = before[at]!;
-    const name = { namespaceId, groupName, dataId, grayName: grayName || undefined, md5: liveMd5 };
-    if (content === null) return name;
-    return { ...attributes, ...name, type, content: withEndsOf(live ?? content, texts[at]!) };
-  });
-}
+/** The proposals that wait for a user, with own ones that were rejected, unless their ids are among those `read`. */
+export const waitingFor = (all: readonly Proposal[], user: string | null, read: readonly number[], nowMs: number): Proposal[] =>
+  all.filter(one => (one.phase === 'rejected' ? one.author === user && one.endedBy !== user && nowMs - one.endedMs < TOLD_MS && !read.includes(one.id) : waitsFor(one, user)));
+
+/** What a proposal changes, each once. The configs of an MCP server or agent go by its name. */
+export const namesOf = ({ configs }: Proposal): string[] => [...new Set(configs.map(one => one.subject ?? one.dataId))];
+
+export const namespacesOf = ({ configs, rules }: Proposal): string[] => (rules ? [rules.namespaceId] : [...new Set(configs.map(one => one.namespaceId))]);

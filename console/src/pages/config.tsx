@@ -1,19 +1,21 @@
-import { useQuery } from '@tanstack/react-query';
+// The page of a config: its tabs, its details, and deleting it.
+
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useNavigate, useParams } from 'react-router';
-import { type Config, type ConfigName, type Variant, get } from '../api';
-import { useRefresh } from '../session';
+import type { Config, ConfigName, Variant } from '../api';
+import { configPath } from '../lib/paths';
+import type { ConfigRights } from '../lib/published';
+import { changeOf } from '../lib/release';
 import { Empty, Loaded } from '../ui/loaded';
 import { NamespaceName, useNamespaceName } from '../ui/namespace';
-import { FormDialog, Head, Tabs, Time } from '../ui/parts';
+import { Head, Tabs, Time } from '../ui/parts';
+import { Release } from '../ui/release';
 import { Content } from './config/content';
 import { History } from './config/history';
-import { type ConfigRights, rightsTo, variantsOf } from './config/publish';
+import { OpenProposals } from './config/proposed';
+import { usePublished } from './config/published';
 import { Readers } from './config/readers';
-import { removeAll, useVariantName } from './config/variants';
-import { configPath } from './configs';
-import { doOrPropose } from './proposals/instead';
 
 export interface Published {
   /** `null`: nobody has published it, or it was deleted. */
@@ -29,19 +31,7 @@ export function ConfigPage() {
   const { namespaceId = '', groupName = '', dataId = '', tab = '' } = useParams();
   const name: ConfigName = { namespaceId, groupName, dataId };
   const [deleting, setDeleting] = useState(false);
-  const query = useQuery({
-    queryKey: ['config', name],
-    queryFn: async (): Promise<Published> => {
-      const [config, variants, rights] = await Promise.all([
-        get<Config | null>('v3/console/cs/config', { ...name }),
-        variantsOf(name),
-        rightsTo(name),
-      ]);
-      return { config, variants, canWrite: rights.write, rights };
-    },
-    // Somebody who writes is not disturbed; that another one has published is told when it matters.
-    refetchOnWindowFocus: false,
-  });
+  const query = usePublished(name);
   const path = configPath(name);
   return (
     <>
@@ -71,6 +61,7 @@ export function ConfigPage() {
           { to: `${path}/details`, name: t('Details') },
         ]}
       />
+      <OpenProposals name={name} />
       <Loaded query={query}>
         {published => {
           if (tab === 'history') return <History name={name} published={published} />;
@@ -87,30 +78,24 @@ export function ConfigPage() {
 function Delete({ name, published: { config, variants, rights }, onClose }: { name: ConfigName; published: Published; onClose: () => void }) {
   const { t } = useTranslation();
   const go = useNavigate();
-  const refresh = useRefresh();
-  const who = useVariantName();
-  const place = useNamespaceName()(name.namespaceId);
+  const facts = { name: name.dataId, place: useNamespaceName()(name.namespaceId) };
+  // With its variants: nobody would find those later.
+  const changes = [config, ...variants].filter(one => one !== null).map(one => changeOf(name, one, null));
   return (
-    <FormDialog
-      title={t('Delete {{name}} in {{place}}?', { name: name.dataId, place })}
-      action={rights.approvals > 0 ? t('Propose to delete it') : t('Delete {{name}}', { name: name.dataId })}
+    <Release
+      title={t('Delete {{name}} in {{place}}?', facts)}
+      action={t('Delete {{name}}', facts)}
       danger
+      changes={changes}
+      isReady={changes.length > 0}
+      allowed={rights}
+      reason={t('Delete {{name}}', facts)}
+      done={t('{{name}} in {{place}} was deleted.', facts)}
+      onDone={({ isProposed }) => !isProposed && go(`${configPath(name)}/history`)}
       onClose={onClose}
-      onDo={async () => {
-        const changes = [...variants.map(({ grayName, md5 }) => ({ ...name, grayName, md5 })), { ...name, md5: config?.md5 }];
-        const reason = t('Delete {{name}}', { name: name.dataId });
-        const proposed = await doOrPropose(
-          () => removeAll(name),
-          () => ({ reason, changes }),
-        );
-        await refresh();
-        await go(proposed ? `/proposals/${proposed}` : `${configPath(name)}/history`);
-      }}
     >
       <p className="second">{t('Applications that read it will find nothing. Its history stays, and brings it back.')}</p>
-      {rights.approvals > 0 && <p className="second">{t('Others must approve it first, so it becomes a proposal.')}</p>}
-      {variants.length > 0 && <p className="second">{t('Its variants end, too: {{variants}}', { variants: variants.map(who).join('; ') })}</p>}
-    </FormDialog>
+    </Release>
   );
 }
 

@@ -1,16 +1,20 @@
+// All configs that a user may read: searching, and work on many at once.
+
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useNavigate } from 'react-router';
 import { type ConfigHit, type Page, get } from '../api';
+import { AI_GROUPS } from '../lib/ai';
 import { TYPES } from '../lib/checker';
 import { configPath } from '../lib/paths';
 import type { Kind } from '../lib/rights';
-import { useReadable, useRefresh, useRights } from '../session';
+import { coveredLine } from '../lib/secrets';
+import { useReadable, useRights } from '../session';
 import { useAttempt } from '../ui/attempt';
 import { Empty, Loaded } from '../ui/loaded';
 import { Field, FormDialog, Head, Pager, SearchField, Time, useFilters } from '../ui/parts';
-import { useTell } from '../ui/told';
+import { Release } from '../ui/release';
 import { text } from '../lib/form';
 import { NamespaceName, NamespaceOptions, useNamespaceName } from '../ui/namespace';
 import { allFound, deleteConfigs, exportConfigs, exportNamespace } from './config/many';
@@ -33,6 +37,18 @@ export function NamespaceFilter({ kind }: { kind?: Kind }) {
   );
 }
 
+/** Lists leave out the configs that store MCP servers and agents, unless this is ticked. */
+export function AiFilter() {
+  const { t } = useTranslation();
+  const [filter, setFilters] = useFilters();
+  return (
+    <label className="pick second">
+      <input type="checkbox" checked={filter('ai') !== ''} onChange={event => setFilters({ ai: event.target.checked ? '1' : '' })} />
+      {t('With those of AI entries')}
+    </label>
+  );
+}
+
 type Asked = 'new' | 'import' | 'copy' | 'delete' | null;
 
 export function Configs() {
@@ -51,6 +67,7 @@ export function Configs() {
     tag: filter('tag'),
     type: filter('type'),
     namespaceId: filter('namespaceId'),
+    withoutAi: !filter('ai') && !AI_GROUPS[filter('group')],
     order: filter('order') || 'changed',
     pageNo: filter('page') || 1,
     pageSize: SIZE,
@@ -63,7 +80,7 @@ export function Configs() {
   const filters = ['name', 'content', 'group', 'tag', 'type', 'namespaceId'].filter(name => filter(name) !== '');
   const isFiltered = filters.length > 0;
   // A selection goes over all pages of a search. Another search begins anew, so that no unseen config is deleted.
-  const search = JSON.stringify(filters.map(name => [name, filter(name)]));
+  const search = JSON.stringify([...filters, 'ai'].map(name => [name, filter(name)]));
   const [choice, setChoice] = useState<{ search: string; hits: ReadonlyMap<string, ConfigHit> }>({ search, hits: new Map() });
   const chosen = choice.search === search ? choice.hits : new Map<string, ConfigHit>();
   const selected = [...chosen.values()];
@@ -71,8 +88,11 @@ export function Configs() {
   const toggle = (hit: ConfigHit): void => choose(chosen.has(hit.id) ? selected.filter(one => one.id !== hit.id) : [...selected, hit]);
   const canDelete = selected.every(hit => rights.one('w', 'config', hit.namespaceId, hit.groupName, hit.dataId));
   const exportAll = async (): Promise<void> => {
-    if (search === JSON.stringify([['namespaceId', params.namespaceId]])) return exportNamespace(params.namespaceId);
-    return exportConfigs(await allFound(params, query.data!.totalCount));
+    if (filters.join() === 'namespaceId') return exportNamespace(params.namespaceId);
+    if (isFiltered) return exportConfigs(await allFound(params, query.data!.totalCount));
+    // Like that of a namespace, an export of everything has the configs of AI entries.
+    const { totalCount } = await get<Page<ConfigHit>>('v3/console/rnacos/configs', { pageNo: 1, pageSize: 1 });
+    return exportConfigs(await allFound({}, totalCount));
   };
   const sort = (order: string, name: string) => (
     <button type="button" onClick={() => setFilters({ order })}>
@@ -120,6 +140,7 @@ export function Configs() {
             <option key={type}>{type}</option>
           ))}
         </select>
+        <AiFilter />
       </div>
       {(filter('group') || filter('tag')) && (
         <div className="found row">
@@ -208,7 +229,7 @@ export function Configs() {
                         <Link to={configPath(hit)}>{hit.dataId}</Link>
                         {hit.line && (
                           <span className="under mono">
-                            {hit.line.number}: <Marked text={hit.line.text} part={params.content} />
+                            {hit.line.number}: <Marked text={coveredLine(hit.line, hit.type)} part={params.content} />
                           </span>
                         )}
                         <span className="under only-phone">
@@ -327,32 +348,30 @@ function NewConfig({ onClose }: { onClose: () => void }) {
 
 function Delete({ chosen, onClose, onDone }: { chosen: ConfigHit[]; onClose: () => void; onDone: () => void }) {
   const { t } = useTranslation();
-  const refresh = useRefresh();
   const place = useNamespaceName();
-  const tell = useTell();
+  // The selection ends before the dialog does.
+  const [all] = useState(chosen);
+  const count = all.length;
   return (
-    <FormDialog
-      title={t('Delete {{count}} configs?', { count: chosen.length })}
-      action={t('Delete {{count}} configs', { count: chosen.length })}
+    <Release
+      title={t('Delete {{count}} configs?', { count })}
+      action={t('Delete {{count}} configs', { count })}
       danger
+      send={route => deleteConfigs(all, route)}
+      reason={t('Delete {{count}} configs', { count })}
+      done={t('{{count}} configs were deleted. You can restore them under “Deleted”.', { count })}
+      onDone={onDone}
       onClose={onClose}
-      onDo={async () => {
-        await deleteConfigs(chosen);
-        onDone();
-        tell({ text: t('{{count}} configs were deleted. You can restore them under “Deleted”.', { count: chosen.length }) });
-        await refresh();
-      }}
     >
       <p className="second">{t('Applications that read them will find nothing. Their history stays: each can be brought back from there.')} {t('Their variants end, too.')}</p>
       <ul className="mono">
-        {chosen.slice(0, 20).map(hit => (
+        {all.slice(0, 20).map(hit => (
           <li key={hit.id}>
             {place(hit.namespaceId)} / {hit.groupName} / {hit.dataId}
           </li>
         ))}
-        {chosen.length > 20 && <li>…</li>}
+        {count > 20 && <li>{t('and {{count}} more', { count: count - 20 })}</li>}
       </ul>
-    </FormDialog>
+    </Release>
   );
 }
-

@@ -1,3 +1,5 @@
+// Configs that were deleted and are still in the history.
+
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
@@ -6,15 +8,14 @@ import { Columns } from '../ui/columns';
 import { Empty, Loaded } from '../ui/loaded';
 import { Head, Pager, Time, useFilters } from '../ui/parts';
 import { NamespaceName } from '../ui/namespace';
-import { NamespaceFilter, configPath } from './configs';
+import { AiFilter, NamespaceFilter, configPath } from './configs';
 
 const SIZE = 50;
 
-/** Configs that were deleted and are still in the history. */
 export function Deleted() {
   const { t } = useTranslation();
   const [filter] = useFilters();
-  const params = { namespaceId: filter('namespaceId'), pageNo: filter('page') || 1, pageSize: SIZE };
+  const params = { namespaceId: filter('namespaceId'), withoutAi: !filter('ai'), pageNo: filter('page') || 1, pageSize: SIZE };
   const query = useQuery({
     queryKey: ['deleted', params],
     queryFn: () => get<Page<Gone>>('v3/console/rnacos/configs/deleted', params),
@@ -25,6 +26,7 @@ export function Deleted() {
       <Head title={t('Deleted configs')} path={<Link to="/configs">{t('Configs')}</Link>} about={t('Open one to restore any of its versions.')} />
       <div className="bar row" role="search">
         <NamespaceFilter kind="config" />
+        <AiFilter />
       </div>
       <Loaded query={query} empty={found => found.totalCount === 0 && <Empty title={t('Nothing was deleted')} about={t('As far back as the history goes.')} />}>
         {found => (

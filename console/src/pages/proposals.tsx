@@ -1,45 +1,27 @@
 // Changes of configs that others look at before they are published.
 
-import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { get } from '../api';
-import { PROPOSALS, type Proposal, waitsFor } from '../lib/proposals';
-import { useSession } from '../session';
+import { ahead } from '../lib/format';
+import { type Proposal, namesOf, namespacesOf } from '../lib/proposals';
+import { useProposals, useWaiting } from '../lib/waiting';
 import { Columns } from '../ui/columns';
 import { Empty, Loaded } from '../ui/loaded';
-import { Head, Time, useFilters } from '../ui/parts';
+import { NamespaceName } from '../ui/namespace';
+import { Head, Pager, Time, useFilters } from '../ui/parts';
+import { ProposalState, useTitleOf } from '../ui/proposal';
 
-export const useProposals = () => useQuery({ queryKey: ['proposals'], queryFn: () => get<Proposal[]>(PROPOSALS), refetchInterval: 10_000 });
-
-/** How far a proposal is, in a few words. */
-export function useStateOf(): (one: Proposal) => string {
-  const { t } = useTranslation();
-  return one => {
-    if (one.phase === 'published') return t('published');
-    if (one.phase === 'rejected') return t('rejected');
-    if (one.phase === 'withdrawn') return t('withdrawn');
-    if (one.isOutdated) return t('outdated');
-    if (!one.isApproved) return t('{{given}} of {{needed}} approvals', { given: one.given, needed: one.needed });
-    return one.schedule ? t('waits for its time') : t('can be published');
-  };
-}
-
-/** What a proposal is called: its reason, or else what it changes. */
-export function useTitleOf(): (one: Proposal) => string {
-  const { t } = useTranslation();
-  return one => one.reason || (one.rules ? t('Rules for approvals') : one.configs.map(({ dataId }) => dataId).join(', '));
-}
+const SIZE = 50;
 
 const SHOWN = ['', 'open', 'all'] as const;
 
 export function Proposals() {
   const { t } = useTranslation();
-  const { user } = useSession();
   const [filter, setFilters] = useFilters();
-  const query = useProposals();
+  const query = useProposals(10_000);
+  const waiting = useWaiting();
   const shown = SHOWN.find(one => one === filter('show')) ?? '';
-  const isShown = (one: Proposal): boolean => shown === 'all' || (shown === 'open' ? one.phase === 'open' : waitsFor(one, user));
+  const isShown = (one: Proposal): boolean => shown === 'all' || (shown === 'open' ? one.phase === 'open' : waiting.includes(one));
   const names = { '': t('Waiting for you'), open: t('Open'), all: t('All') };
   return (
     <>
@@ -60,9 +42,15 @@ export function Proposals() {
         empty={found =>
           !found.some(isShown) && (
             <Empty
-              title={shown === '' ? t('Nothing waits for you') : t('No proposals yet')}
+              title={shown === '' ? t('Nothing waits for you') : shown === 'open' ? t('No proposal is open') : t('No proposals yet')}
               about={t('Open a config and choose “Propose…” to have others look at a change.')}
-            />
+            >
+              {found.length > 0 && (
+                <button type="button" className="button" onClick={() => setFilters({ show: 'all' })}>
+                  {t('Show all proposals')}
+                </button>
+              )}
+            </Empty>
           )
         }
       >
@@ -74,35 +62,56 @@ export function Proposals() {
 
 function Table({ all }: { all: Proposal[] }) {
   const { t } = useTranslation();
-  const [stateOf, titleOf] = [useStateOf(), useTitleOf()];
+  const [filter] = useFilters();
+  const from = (Math.min(Math.max(1, Number(filter('page')) || 1), Math.ceil(all.length / SIZE)) - 1) * SIZE;
   return (
-    <table>
-      <caption className="hidden">{t('Proposals')}</caption>
-      <Columns names={[t('What'), t('State'), [t('Who'), 'no-phone'], [t('Publish at'), 'no-phone']]} />
-      <tbody>
-        {all.map(one => (
-          <tr key={one.id}>
-            <th scope="row">
-              <Link to={`/proposals/${one.id}`}>{titleOf(one)}</Link>
-              <span className="under second">
-                {one.configs
-                  .slice(0, 3)
-                  .map(({ dataId }) => dataId)
-                  .join(', ')}
-                {one.configs.length > 3 && ` ${t('and {{count}} more', { count: one.configs.length - 3 })}`}
-              </span>
-            </th>
-            <td className={one.phase === 'open' && (one.isOutdated || one.error) ? 'warn' : ''}>{stateOf(one)}</td>
-            <td className="no-phone second">
-              {one.author || '–'}
-              <span className="under">
-                <Time ms={one.openedMs} />
-              </span>
-            </td>
-            <td className="no-phone">{one.schedule ? <Time ms={one.schedule.atMs} /> : '–'}</td>
-          </tr>
-        ))}
-      </tbody>
-    </table>
+    <>
+      <table>
+        <caption className="hidden">{t('Proposals')}</caption>
+        <Columns names={[t('What'), [t('Namespace'), 'no-phone'], t('State'), [t('Who'), 'no-phone']]} />
+        <tbody>
+          {all.slice(from, from + SIZE).map(one => (
+            <Row key={one.id} one={one} />
+          ))}
+        </tbody>
+      </table>
+      {all.length > SIZE && <Pager total={all.length} size={SIZE} what="" />}
+    </>
+  );
+}
+
+function Row({ one }: { one: Proposal }) {
+  const { t, i18n } = useTranslation();
+  const titleOf = useTitleOf();
+  const names = namesOf(one);
+  const places = namespacesOf(one).map((id, at) => (
+    <span key={id}>
+      {at > 0 && ', '}
+      <NamespaceName id={id} />
+    </span>
+  ));
+  return (
+    <tr>
+      <th scope="row">
+        <Link to={`/proposals/${one.id}`}>{titleOf(one)}</Link>
+        {one.reason && (
+          <span className="under second">
+            {names.slice(0, 3).join(', ')} {names.length > 3 && t('and {{count}} more', { count: names.length - 3 })}
+          </span>
+        )}
+        <span className="under only-phone">{places}</span>
+      </th>
+      <td className="no-phone second">{places}</td>
+      <td>
+        <ProposalState proposal={one} />
+        {one.phase === 'open' && one.schedule && !one.isOutdated && <span className="under">{ahead(one.schedule.atMs, i18n.language)}</span>}
+      </td>
+      <td className="no-phone second">
+        {one.author || '–'}
+        <span className="under">
+          <Time ms={one.openedMs} />
+        </span>
+      </td>
+    </tr>
   );
 }

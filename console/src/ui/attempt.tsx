@@ -3,6 +3,7 @@
 import { createContext, useContext, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useLocation } from 'react-router';
+import { messageOf } from '../lib/format';
 
 type Work = () => Promise<unknown>;
 
@@ -27,7 +28,7 @@ export function useAttempts(): { attempt: (work: Work) => Promise<void>; failure
     try {
       await work();
     } catch (error) {
-      setFailure({ work, why: error instanceof Error ? error.message : String(error), path: pathname });
+      setFailure({ work, why: messageOf(error), path: pathname });
     }
   };
   return { attempt, failure: failure?.path === pathname ? failure : null, forget: () => setFailure(null) };

@@ -1,13 +1,26 @@
 // What was done, told above the page, with the way back.
 
-import { createContext, useContext, useState } from 'react';
+import { type ReactNode, Suspense, createContext, useContext, useState } from 'react';
 import { useTranslation } from 'react-i18next';
+import { inOwnWords } from '../i18n/server';
+import { messageOf, sentence } from '../lib/format';
+import { part } from '../lib/part';
+import type { Made } from '../lib/release';
 import { useRefresh } from '../session';
+
+const Arrival = part(() => import('./release/after'), 'Arrival');
+const UndoButton = part(() => import('./release/after'), 'UndoButton');
 
 export interface Done {
   text: string;
-  /** Takes it back. */
+  /** Takes back what is no release. */
   undo?: () => Promise<unknown>;
+  /** The release, for its arrival and its undo. */
+  made?: Made;
+  /** What Undo opens, if not the undo of that release; `false`: there is no way back. */
+  back?: false | ((onClose: () => void) => ReactNode);
+  /** Of the server, about the release. */
+  warnings?: string[];
 }
 
 export const TellContext = createContext<(done: Done) => void>(() => {});
@@ -29,27 +42,34 @@ export function Told({ told, tell, forget }: { told: Done; tell: (done: Done) =>
   const { t } = useTranslation();
   const refresh = useRefresh();
   const [state, setState] = useState({ busy: false, error: '' });
+  const [goesBack, setGoesBack] = useState(false);
+  const { made, back, warnings = [] } = told;
+  const targets = made?.changes?.filter(one => one.after) ?? [];
   const undo = async (): Promise<void> => {
     setState({ busy: true, error: '' });
     try {
       await told.undo!();
       tell({ text: t('It was taken back.') });
     } catch (error) {
-      setState({ busy: false, error: error instanceof Error ? error.message : String(error) });
+      setState({ busy: false, error: messageOf(error) });
     } finally {
       await refresh();
     }
   };
   return (
-    <div className="note good above" role="status">
+    <div className={`note above ${warnings.length > 0 ? 'warn' : 'good'}`} role="status">
       <p>
-        <strong>{told.text}</strong> {state.error && <span className="bad">{state.error}</span>}
+        <strong>{told.text}</strong> <Suspense>{targets.length > 0 && <Arrival targets={targets} />}</Suspense>{' '}
+        {warnings.length > 0 && <span className="warn">{warnings.slice(0, 3).map(one => sentence(inOwnWords(one))).join(' ')}</span>}
+        {state.error && <span className="bad">{state.error}</span>}
       </p>
-      {told.undo && (
-        <button type="button" className="button" disabled={state.busy} onClick={() => void undo()}>
+      {(told.undo || back) && (
+        <button type="button" className="button" disabled={state.busy} onClick={() => (back ? setGoesBack(true) : void undo())}>
           {t('Undo')}
         </button>
       )}
+      {goesBack && back && back(() => setGoesBack(false))}
+      <Suspense>{back === undefined && (made?.release || made?.changes?.length) ? <UndoButton made={made} /> : null}</Suspense>
       <button type="button" className="button plain" onClick={forget}>
         {t('Close')}
       </button>

@@ -5,6 +5,7 @@ import { useTranslation } from 'react-i18next';
 import { useLocation } from 'react-router';
 import { whenWarned } from '../api';
 import { inOwnWords } from '../i18n/server';
+import { sentence } from '../lib/format';
 
 export function Warning() {
   const { t } = useTranslation();
@@ -17,7 +18,7 @@ export function Warning() {
   return (
     <div className="note warn above" role="status">
       <p>
-        <strong>{t('Published with a warning.')}</strong> {inOwnWords(warning.text)}
+        <strong>{t('Published with a warning.')}</strong> {sentence(inOwnWords(warning.text))}
       </p>
       <button type="button" className="button plain" onClick={() => setWarning({ text: '', at: '' })}>
         {t('Close')}

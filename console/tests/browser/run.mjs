@@ -1,6 +1,7 @@
-// Runs the files that are named, or all of this folder. Files with a failure run once more, because a busy machine can
-// keep a page waiting for too long. What failed only the first time is listed as UNSTEADY at the end.
-import { readdirSync } from 'node:fs';
+// Runs the files that are named, or all of this folder. Then their tests that release something run a second time, under a
+// rule for approvals (`releasing` in server.mjs). Files with a failure run once more, because a busy machine can keep a page
+// waiting for too long. What failed only the first time is listed as UNSTEADY at the end.
+import { readFileSync, readdirSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { run } from 'node:test';
@@ -11,9 +12,9 @@ const named = process.argv.slice(2).map(one => resolve(one));
 const all = readdirSync(folder).filter(name => name.endsWith('.test.mjs')).sort();
 
 /** Runs the files one after the other, and returns the names of failed tests by file. */
-async function failures(files) {
+async function failures(files, options) {
   const failed = new Map();
-  const tests = run({ files, concurrency: false });
+  const tests = run({ files, concurrency: false, ...options });
   tests.on('test:fail', ({ name, file, nesting }) => {
     if (nesting > 0 || !file) return;
     failed.set(file, [...(failed.get(file) ?? []), name]);
@@ -22,10 +23,18 @@ async function failures(files) {
   return failed;
 }
 
-const first = await failures(named.length > 0 ? named : all.map(name => join(folder, name)));
-const again = first.size > 0 ? await failures([...first.keys()]) : first;
-for (const [file, names] of first) {
-  const state = again.has(file) ? 'FAILED' : 'UNSTEADY';
-  console.log(`${state} ${basename(file)}: ${(again.get(file) ?? names).join('; ')}`);
+/** Returns a line for each file with a failure. */
+async function pass(files, remark = '', options = {}) {
+  const first = files.length > 0 ? await failures(files, options) : new Map();
+  const again = first.size > 0 ? await failures([...first.keys()], options) : first;
+  return [...first].map(([file, names]) => `${again.has(file) ? 'FAILED' : 'UNSTEADY'} ${basename(file)}${remark}: ${(again.get(file) ?? names).join('; ')}`);
 }
-process.exitCode = again.size > 0 ? 1 : 0;
+
+const files = named.length > 0 ? named : all.map(name => join(folder, name));
+// With `UNDER_RULE=1`, only the second pass runs.
+const lines = process.env.UNDER_RULE === '1' ? [] : await pass(files);
+process.env.UNDER_RULE = '1';
+const releasing = files.filter(file => /^\s*releasing\(/m.test(readFileSync(file, 'utf8')));
+lines.push(...(await pass(releasing, ' under a rule', { testNamePatterns: [/ \(releases\)$/] })));
+for (const line of lines) console.log(line);
+process.exitCode = lines.some(line => line.startsWith('FAILED')) ? 1 : 0;

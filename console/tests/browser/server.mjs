@@ -6,7 +6,7 @@ import { createRequire } from 'node:module';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, before } from 'node:test';
+import { after, before, test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { chromium } from 'playwright-core';
 
@@ -14,6 +14,15 @@ export const PASSWORD = 'correct horse';
 
 /** `RNACOS_SERVER`, or the debug build. */
 export const PROGRAM = process.env.RNACOS_SERVER ?? new URL('../../../target/debug/rnacos', import.meta.url).pathname;
+
+/** In the second pass of `run.mjs`, every namespace has a rule for approvals. */
+export const UNDER_RULE = process.env.UNDER_RULE === '1';
+
+/** A test that releases something through the console. It runs in both passes, and needs no test that does not. */
+export const releasing = (name, work) => test(`${name} (releases)`, work);
+
+/** A rule for all configs, and those for the groups that a rule must name. */
+const RULES = ['', 'prompt', 'skill', 'mcp-server-versions', 'mcp-server', 'mcp-tools', 'mcp-resources', 'agent', 'agent-version'].map(groupName => ({ groupName, dataId: '', approvals: 1 }));
 
 const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 
@@ -84,11 +93,29 @@ class Node {
   /** What the API answers to the administrator. */
   async ask(method, path, params = {}) {
     this.token ??= JSON.parse((await this.call('POST', '/nacos/v1/auth/login', { username: 'nacos', password: PASSWORD })).text).accessToken;
-    const { status, text } = await this.call(method, path, params, { accessToken: this.token });
+    const isRuled = UNDER_RULE && method !== 'GET' && /\/(cs|ai)\//.test(path);
+    const { status, text } = await this.call(method, path, isRuled ? { emergencyReason: 'set-up', ...params } : params, { accessToken: this.token });
     assert.equal(status, 200, `${method} ${path}: ${text}`);
     const told = JSON.parse(text);
     assert.ok(!told.code || told.code === 200, `${method} ${path}: ${text}`);
+    if (UNDER_RULE && method === 'POST' && /\/namespaces?$/.test(path)) await this.guard(params.customNamespaceId ?? params.namespaceId);
     return told.data;
+  }
+
+  /** One other must approve every change in this namespace. */
+  guard(namespaceId, rules = RULES) {
+    return this.ask('PUT', '/v3/console/rnacos/approvals', { namespaceId, rules: JSON.stringify(rules) });
+  }
+
+  /** Makes a user with one permission, in a role of its own. */
+  async addUser(username, resource = '*:*:*', action = 'rw') {
+    await this.ask('POST', '/v3/auth/user', { username, password: PASSWORD });
+    await this.ask('POST', '/v3/auth/role', { role: `role-${username}`, username });
+    await this.ask('POST', '/v3/auth/permission', { role: `role-${username}`, resource, action });
+  }
+
+  allowEmergencies(username) {
+    return this.ask('POST', '/v3/auth/role', { role: 'ROLE_EMERGENCY', username });
   }
 
   publish(dataId, content, more = {}) {
@@ -120,6 +147,12 @@ export async function makeNode(folder, settings = {}) {
   return new Node(mkdtempSync(join(folder, 'node-')), { http: await freePort(), grpc: await freePort() }, settings);
 }
 
+/** Approves what is proposed under the rule. */
+const APPROVER = 'approver';
+
+/** The server under the rule, how many releases have ended, and the page of the approver. */
+let ruled;
+
 /**
  * One server and one browser for all tests of a file. With `nodes`, a cluster: `at.server` is its first node.
  * `administrator: false`: nobody can log in yet.
@@ -137,6 +170,12 @@ export function setUp({ nodes = 1, administrator = true, settings = {} } = {}) {
     }
     at.server = at.nodes[0];
     if (administrator) await until('the administrator can log in', async () => (await at.server.call('POST', '/v3/auth/user/login', { username: 'nacos', password: PASSWORD }, MARK)).status === 200);
+    if (administrator && UNDER_RULE) {
+      await at.server.addUser(APPROVER);
+      await at.server.allowEmergencies('nacos');
+      await at.server.guard('public');
+      ruled = { at, turn: 0 };
+    }
   });
   after(async () => {
     await at.browser?.close();
@@ -193,23 +232,24 @@ export async function openPage(browser, address, options = {}) {
   return { page, context, wrong };
 }
 
-/** Sessions by the node that has given them: each login costs time. */
-const sessions = new WeakMap();
+/** Sessions by the user and the node that has given them: each login costs time. */
+const sessions = new Map();
 
-async function session(browser, server) {
+async function session(browser, server, username) {
   const context = await browser.newContext();
-  const answer = await context.request.post(`${server.address}/v3/auth/user/login`, { headers: MARK, form: { username: 'nacos', password: PASSWORD } });
+  const answer = await context.request.post(`${server.address}/v3/auth/user/login`, { headers: MARK, form: { username, password: PASSWORD } });
   assert.equal(answer.status(), 200, await answer.text());
   const state = await context.storageState();
   await context.close();
   return state;
 }
 
-/** A page of the console, as the administrator sees it. */
-export async function visit({ browser, server }, path, options = {}) {
+/** A page of the console, as the administrator or another `user` sees it. */
+export async function visit({ browser, server }, path, { user = 'nacos', ...options } = {}) {
   const { address } = server;
-  if (!sessions.has(server)) sessions.set(server, session(browser, server));
-  const opened = await openPage(browser, address, { storageState: await sessions.get(server), ...options });
+  const key = `${user} ${server.folder}`;
+  if (!sessions.has(key)) sessions.set(key, session(browser, server, user));
+  const opened = await openPage(browser, address, { storageState: await sessions.get(key), ...options });
   await opened.page.goto(`${address}/nacos/#/${path}`);
   await opened.page.getByRole('heading', { level: 1 }).waitFor();
   return opened;
@@ -249,10 +289,55 @@ export async function review(page) {
   await page.getByText('Your draft, can be edited here').waitFor({ state: 'attached' });
 }
 
-/** Looks at the change of the open config, and presses the button that publishes it. */
-export async function publish(page) {
+/** Looks at the change of the open config, and presses the button that publishes it. Options and result are those of `release`. */
+export async function publish(page, options) {
   await review(page);
   await next(page).click();
+  return UNDER_RULE ? release(page, null, options) : true;
+}
+
+/**
+ * Ends the open release dialog with the button `name`. Under the rule, two ways take turns: another user approves and
+ * publishes a proposal, or it is an emergency. `isOwn`: never the first way. Returns whether this page has published, and
+ * so tells of the arrival and offers Undo.
+ */
+export async function release(page, name, { isOwn = false } = {}) {
+  if (!UNDER_RULE) return confirm(page, name).then(() => true);
+  const dialog = page.getByRole('dialog');
+  await dialog.getByRole('button', { name: /^Propose( anyway)?$/, disabled: false }).waitFor();
+  const emergency = dialog.getByRole('button', { name: 'In an emergency…' });
+  if (isOwn || (ruled.turn++ % 2 === 1 && (await emergency.count()) > 0)) {
+    await emergency.click();
+    await dialog.getByLabel('Why nobody else can approve it').fill('night');
+    await confirm(page, 'Publish now');
+    return true;
+  }
+  const from = page.url();
+  await confirm(page, /^Propose( anyway)?$/);
+  await page.waitForURL(/#\/proposals\/\d+$/);
+  const path = new URL(page.url()).hash.slice(2);
+  ruled.approver ??= await visit(ruled.at, path, { user: APPROVER });
+  await go(ruled.approver.page, path);
+  await approveAndPublish(ruled.approver.page);
+  assert.deepEqual(ruled.approver.wrong, []);
+  await page.goto(from);
+  await page.reload();
+  await page.getByRole('heading', { level: 1 }).waitFor();
+  return false;
+}
+
+/** Presses a button that releases without a question, unless a rule raises one. Options and result are those of `release`. */
+export async function releaseAtOnce(page, name, options) {
+  await page.getByRole('button', { name, exact: typeof name === 'string' }).click();
+  return UNDER_RULE ? release(page, null, options) : true;
+}
+
+/** On the page of a proposal that needs one more approval. */
+export async function approveAndPublish(page) {
+  await page.getByRole('button', { name: 'Approve', exact: true }).click();
+  await page.getByRole('dialog').getByLabel('Publish it now, too').check();
+  await confirm(page, 'Approve and publish');
+  await page.getByText(/^Published by /).waitFor();
 }
 
 /** Presses the button of an open dialog, which closes when the work is done. */

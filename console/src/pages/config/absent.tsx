@@ -6,7 +6,7 @@ import { Link } from 'react-router';
 import { type ConfigName, type HistoryRow, type Page, get } from '../../api';
 import { moment } from '../../lib/format';
 import { Empty, Loaded } from '../../ui/loaded';
-import { configPath } from '../configs';
+import { configPath } from '../../lib/paths';
 
 export function Absent({ name, canWrite, onWrite }: { name: ConfigName; canWrite: boolean; onWrite: () => void }) {
   const { t, i18n } = useTranslation();

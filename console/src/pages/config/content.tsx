@@ -4,28 +4,29 @@ import { Suspense, useEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useLocation, useSearchParams } from 'react-router';
 import type { ConfigName, Variant } from '../../api';
-import { inOwnWords } from '../../i18n/server';
 import { Superseded, TYPES, canCheck, canFormat, format } from '../../lib/checker';
 import { type DraftName, kept } from '../../lib/drafts';
 import { plain } from '../../lib/ends';
 import { choose, hasMarks } from '../../lib/merge';
+import { syntaxModeOf, useNamespaceSettings } from '../../lib/namespaces';
 import { FOUND } from '../../lib/paths';
 import { part } from '../../lib/part';
 import { intoSight } from '../../lib/sight';
 import { useSession } from '../../session';
 import { useAttempt } from '../../ui/attempt';
 import { useNamespaceName } from '../../ui/namespace';
-import { Field, FormDialog } from '../../ui/parts';
+import { Field } from '../../ui/parts';
+import { Release } from '../../ui/release';
+import { MistakeText } from '../../ui/release/preview';
+import { useFirstStep } from '../../ui/release/trial';
+import { useVariantName } from '../../ui/variant';
 import type { Published } from '../config';
 import { Absent } from './absent';
 import { Arrived } from './arrived';
 import { type Checked, useChecked } from './check';
-import { Covered, hasCredentials } from './covered';
 import { type Writing, useWriting } from './draft';
-import { Emergency, Propose } from './propose';
 import { usePublishing } from './publishing';
-import { Trial } from './trial';
-import { AddVariant, VariantActions, useVariantName } from './variants';
+import { AddVariant, VariantActions } from './variants';
 
 const Editor = part(() => import('../../ui/editor'), 'Editor');
 const Difference = part(() => import('../../ui/editor'), 'Difference');
@@ -39,16 +40,12 @@ export function Content({ name, published }: { name: ConfigName; published: Publ
   const [variant, setVariant] = useState(FORMAL);
   const [adding, setAdding] = useState(false);
   /** Whoever may only read a config can propose a change. */
-  const [proposes, setProposes] = useState(false);
-  /** Grows when the editor has to begin anew with what is published. */
-  const [round, setRound] = useState(0);
+  const [proposes, setProposes] = useState(() => kept({ ...name, user, variant: FORMAL }) !== null);
   const [isNew, setIsNew] = useState(() => params.has('type') || kept({ ...name, user, variant: FORMAL }) !== null);
-  const [isOpen, setIsOpen] = useState(false);
   const { config, variants, canWrite } = published;
   const shown = variants.find(one => one.grayName === variant);
   const who = useVariantName();
   if (!config && variants.length === 0 && !(isNew && canWrite)) return <Absent name={name} canWrite={canWrite} onWrite={() => setIsNew(true)} />;
-  if (!isOpen && hasCredentials(name, config?.content)) return <Covered onShow={() => setIsOpen(true)} />;
   const choice = variants.length > 0 && (
     <fieldset className="segments">
       <legend className="hidden">{t('Who gets this text')}</legend>
@@ -74,14 +71,7 @@ export function Content({ name, published }: { name: ConfigName; published: Publ
         </div>
       )}
       {canWrite || proposes ? (
-        <Draft
-          key={`${round} ${shown?.grayName ?? FORMAL}`}
-          name={name}
-          published={published}
-          variant={shown}
-          addition={!choice && addition}
-          onRestored={() => setRound(before => before + 1)}
-        />
+        <Draft key={shown?.grayName ?? FORMAL} name={name} published={published} variant={shown} addition={!choice && addition} />
       ) : (
         <ReadOnly name={name} version={shown ?? config} onPropose={() => setProposes(true)} />
       )}
@@ -112,10 +102,9 @@ interface DraftProps {
   published: Published;
   variant?: Variant;
   addition: React.ReactNode;
-  onRestored: () => void;
 }
 
-function Draft({ name, published, variant, addition, onRestored }: DraftProps) {
+function Draft({ name, published, variant, addition }: DraftProps) {
   const { t } = useTranslation();
   const [params] = useSearchParams();
   const { user } = useSession();
@@ -130,13 +119,12 @@ function Draft({ name, published, variant, addition, onRestored }: DraftProps) {
   );
   const { text, original, fields, edition } = writing;
   const [review, setReview] = useState(false);
-  const [proposes, setProposes] = useState(false);
-  const [atMs, setAtMs] = useState<number>();
+  const place = useNamespaceName()(name.namespaceId);
   /** Others decide whether it is published. */
   const needsOthers = !published.canWrite || published.rights.approvals > 0;
   const publishing = usePublishing({ name, source, variant, writing, onReview: setReview });
-  const { theirs, newer, isMarked, mistake, publish } = publishing;
-  const checked = useChecked(fields.type, text);
+  const { theirs, newer, isMarked, dialog } = publishing;
+  const checked = useChecked(publishing.syntax, text);
   const formatting = useFormat(fields.type, writing);
   const attempt = useAttempt();
   /** Whose lines were taken where both have changed some. */
@@ -144,12 +132,11 @@ function Draft({ name, published, variant, addition, onRestored }: DraftProps) {
   const canReview = text !== original || theirs !== null;
   const shows = review && canReview;
   const isNew = writing.base.md5 === '';
-  const propose = (): Promise<void> => attempt(async () => setProposes(await publishing.isCurrent()));
   /** The button and Ctrl+Enter: nobody publishes a change that was not looked at. */
   const goOn = (): void => {
     if (!shows && !isNew && writing.now() !== original) setReview(true);
-    else if (needsOthers) void propose();
-    else void publish();
+    else if (needsOthers) void publishing.ask();
+    else void publishing.publish();
   };
 
   const tools = useRef<HTMLDivElement>(null);
@@ -207,7 +194,7 @@ function Draft({ name, published, variant, addition, onRestored }: DraftProps) {
           </button>
         </div>
       )}
-      {publishing.isDone && <Arrived name={name} variant={variant} onUndo={publishing.undo} />}
+      {publishing.sent && <Arrived sent={publishing.sent} onUndone={publishing.onUndone} />}
       {publishing.isUndone && (
         <div className="note good" role="status" ref={intoSight}>
           <p>{t('The previous text is published again. Yours is a draft.')}</p>
@@ -274,7 +261,7 @@ function Draft({ name, published, variant, addition, onRestored }: DraftProps) {
                 onChange={writing.typed}
               />
             ) : (
-              <Editor text={text} edition={edition} type={fields.type} label={t('Content of {{name}}', { name: name.dataId })} mistake={checked.mistake} autoFocus={opened === FOUND} onChange={writing.typed} />
+              <Editor text={text} edition={edition} type={fields.type} label={t('Content of {{name}}', { name: name.dataId })} mistake={checked.mistake} autoFocus={opened === FOUND || !source} onChange={writing.typed} />
             )}
           </Suspense>
         </div>
@@ -289,29 +276,11 @@ function Draft({ name, published, variant, addition, onRestored }: DraftProps) {
           isReviewed={shows || isNew || !canReview}
           needsOthers={needsOthers}
           onGoOn={goOn}
-          onPropose={() => void propose()}
-          onRestored={onRestored}
         />
       </div>
-      {proposes && (
-        <Propose name={name} published={published} variant={variant} writing={writing} publishing={publishing} atMs={atMs} onTime={setAtMs} onClose={() => setProposes(false)} />
-      )}
-      {mistake && (
-        <FormDialog title={t('Publish with a syntax error?')} action={t('Publish anyway')} danger onClose={publishing.forgetMistake} onDo={() => publish(true)}>
-          <p className="bad">
-            <MistakeText mistake={mistake} />
-          </p>
-          <p className="second">{t('Applications may fail to read it.')}</p>
-        </FormDialog>
-      )}
+      {dialog && <Release {...dialog} title={t('Release {{name}} in {{place}}', { name: name.dataId, place })} action={t('Publish to {{place}}', { place })} allowed={published.rights} />}
     </>
   );
-}
-
-function MistakeText({ mistake }: { mistake: NonNullable<Checked['mistake']> }) {
-  const { t } = useTranslation();
-  const message = inOwnWords(mistake.message);
-  return mistake.line ? t('Line {{line}}: {{message}}', { line: mistake.line, message }) : message;
 }
 
 /** Formats the text in a worker; nothing is published meanwhile. */
@@ -349,12 +318,10 @@ interface SideProps {
   /** Others decide whether it is published. */
   needsOthers: boolean;
   onGoOn: () => void;
-  onPropose: () => void;
-  onRestored: () => void;
 }
 
 /** Beside the text: why it changes, whether it can be read, and the button. */
-function Side({ name, published, variant, writing, publishing, checked, isFormatting, isReviewed, needsOthers, onGoOn, onPropose, onRestored }: SideProps) {
+function Side({ name, published, variant, writing, publishing, checked, isFormatting, isReviewed, needsOthers, onGoOn }: SideProps) {
   const { t } = useTranslation();
   const place = useNamespaceName()(name.namespaceId);
   const who = useVariantName();
@@ -362,10 +329,21 @@ function Side({ name, published, variant, writing, publishing, checked, isFormat
   const { busy, error, theirs } = publishing;
   const isNew = writing.base.md5 === '';
   const isEmpty = text.trim() === '';
-  const reason = isEmpty ? t('A config cannot be empty.') : theirs && hasMarks(text) ? t('Choose one of the two texts at each mark first.') : !writing.isChanged && !isNew ? t('Nothing has changed.') : '';
   // Marks of a merge are none.
   const mistake = publishing.isMarked ? null : checked.mistake;
-  const isChecked = canCheck(fields.type) && !isEmpty && !publishing.isMarked;
+  const isChecked = canCheck(publishing.syntax) && !isEmpty && !publishing.isMarked;
+  const settings = useNamespaceSettings()(name.namespaceId);
+  // The server lets a text pass that the config has already.
+  const isRefused = mistake !== null && text !== writing.original && syntaxModeOf(settings, name.dataId) === 'refuse';
+  const reasons: [boolean, string][] = [
+    [isEmpty, t('A config cannot be empty.')],
+    [theirs !== null && hasMarks(text), t('Choose one of the two texts at each mark first.')],
+    [!writing.isChanged && !isNew, t('Nothing has changed.')],
+    [isRefused, t('{{place}} refuses texts with a syntax error. Correct it first.', { place })],
+  ];
+  const reason = reasons.find(([holds]) => holds)?.[1] ?? '';
+  const isBarred = busy || isFormatting || reason !== '';
+  const isRisky = mistake !== null && isReviewed && !isRefused;
   return (
     <form
       className="aside"
@@ -378,6 +356,7 @@ function Side({ name, published, variant, writing, publishing, checked, isFormat
         <h2>{needsOthers ? t('Propose for {{place}}', { place }) : t('Publish to {{place}}', { place })}</h2>
         {published.rights.approvals > 0 && <p className="second">{t('{{count}} others must approve it', { count: published.rights.approvals })}</p>}
         {variant && <p className="second">{t('Only for {{who}}', { who: who(variant) })}</p>}
+        {!variant && published.variants.length > 0 && <p className="warn">{t('These clients keep the text of their variant: {{who}}', { who: published.variants.map(who).join('; ') })}</p>}
         <Field name={t('Why')} help={t('Shown in the history.')}>
           <textarea rows={2} maxLength={512} value={fields.why} onChange={event => setField('why', event.target.value)} />
         </Field>
@@ -405,8 +384,8 @@ function Side({ name, published, variant, writing, publishing, checked, isFormat
         </section>
       )}
       <section className="stack">
-        <button type="submit" className={`button wide ${mistake && isReviewed ? 'final' : 'main'}`} disabled={busy || isFormatting || reason !== ''}>
-          {needsOthers ? (isReviewed ? t('Propose…') : t('Review and propose…')) : !isReviewed ? t('Review and publish…') : mistake ? t('Publish anyway…') : variant ? t('Publish this variant') : t('Publish to {{place}}', { place })}
+        <button type="submit" className={`button wide ${isRisky ? 'final' : 'main'}`} disabled={isBarred}>
+          {needsOthers ? (isReviewed ? t('Propose…') : t('Review and propose…')) : !isReviewed ? t('Review and publish…') : isRisky ? t('Publish anyway…') : variant ? t('Publish this variant') : t('Publish to {{place}}', { place })}
         </button>
         {reason ? (
           <p className="help">{reason}</p>
@@ -416,24 +395,45 @@ function Side({ name, published, variant, writing, publishing, checked, isFormat
           </p>
         )}
         {!needsOthers && (
-          <button type="button" className="button wide" disabled={busy || isFormatting || reason !== ''} onClick={onPropose}>
+          <button type="button" className="button wide" disabled={isBarred} onClick={() => void publishing.ask({ choice: 'propose' })}>
             {t('Propose, or publish later…')}
           </button>
         )}
-        {published.canWrite && needsOthers && published.rights.emergency && <Emergency disabled={busy || isFormatting || reason !== ''} onDo={why => publishing.publish(true, why)} />}
+        {published.canWrite && needsOthers && published.rights.emergency && (
+          <button type="button" className="button wide danger" disabled={isBarred} onClick={() => void publishing.ask({ choice: 'emergency' })}>
+            {t('Publish in an emergency…')}
+          </button>
+        )}
         {error && (
           <p className="bad" role="alert">
             {t('Not published:')} {error} {t('Your draft is kept.')}
           </p>
         )}
         {!variant && published.config && published.variants.length === 0 && writing.isChanged && (
-          <Trial name={name} config={published.config} writing={writing} isCurrent={publishing.isCurrent} isDisabled={busy || isFormatting || reason !== '' || mistake !== null} />
+          <Trial name={name} isDisabled={isBarred || mistake !== null || text === writing.original} onBegin={() => void publishing.ask({ isTrial: true })} />
         )}
-        {variant && <VariantActions name={name} published={published} variant={variant} isChanged={writing.isChanged} onRestored={onRestored} />}
+        {variant && published.canWrite && <VariantActions name={name} published={published} variant={variant} isChanged={writing.isChanged} />}
         <p className="help no-phone">
           <kbd>Esc</kbd> <kbd>Tab</kbd> {t('leaves the editor')}
         </p>
       </section>
     </form>
+  );
+}
+
+/** Begins a gray release with the draft: the clients at one address get it first. */
+function Trial({ name, isDisabled, onBegin }: { name: ConfigName; isDisabled: boolean; onBegin: () => void }) {
+  const { t } = useTranslation();
+  const step = useFirstStep(name);
+  if (!step) return null;
+  const { address, reached, all } = step;
+  if (reached === all) return <p className="help">{t('All {{all}} clients are at {{address}}, so a trial there would reach everybody.', { all, address })}</p>;
+  return (
+    <>
+      <button type="button" className="button wide" disabled={isDisabled} onClick={onBegin}>
+        {reached === 1 ? t('Try it on one client first') : t('Try it on {{reached}} clients first', { reached })}
+      </button>
+      <p className="help">{t('{{address}} gets the text: {{reached}} of {{all}} clients. Then you see the difference, and go on or stop.', { address, reached, all })}</p>
+    </>
   );
 }

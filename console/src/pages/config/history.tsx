@@ -1,33 +1,29 @@
+// The versions of a config: the difference between two of them, and going back to one.
+
 import { useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { type Config, type ConfigName, type HistoryRow, type Page, type Variant, get } from '../../api';
-import { attributesOf, attributesThen } from '../../lib/attributes';
+import { type ConfigName, type HistoryRow, type Page, get } from '../../api';
+import { attributesThen } from '../../lib/attributes';
 import { exact } from '../../lib/format';
 import { replaced, sameBefore } from '../../lib/rolled';
 import { PAGE_SIZE, version } from '../../lib/versions';
 import { part } from '../../lib/part';
-import { useRefresh } from '../../session';
+import type { WhichVariant } from '../../lib/published';
+import { reasonInWords } from '../../lib/reasons';
+import { changeOf } from '../../lib/release';
 import { Empty, Loaded } from '../../ui/loaded';
 import { useNamespaceName } from '../../ui/namespace';
-import { Field, FormDialog, useFilters } from '../../ui/parts';
-import { useTell } from '../../ui/told';
+import { useFilters } from '../../ui/parts';
+import { Release } from '../../ui/release';
+import { useVariantName } from '../../ui/variant';
 import type { Published } from '../config';
-import { Arrived } from './arrived';
-import { NOTHING, type WhichVariant, newest, publishVersion } from './publish';
-import { useVariantName } from './variants';
 import { NOW, Versions } from './versions';
 
 const Difference = part(() => import('../../ui/editor'), 'Difference');
 
 /** Above all numbers of rows; later rows have higher ones. */
 const NEWEST = 2n ** 64n;
-
-/** A text that was published from here, and what it has replaced. */
-interface Done {
-  row: HistoryRow;
-  before: Config | Variant | null | undefined;
-}
 
 export function History({ name, published }: { name: ConfigName; published: Published }) {
   const { t } = useTranslation();
@@ -37,7 +33,6 @@ export function History({ name, published }: { name: ConfigName; published: Publ
   const [one, setOne] = useState(linked[0]);
   const [other, setOther] = useState(linked[1]);
   const [back, setBack] = useState<HistoryRow | null>(null);
-  const [done, setDone] = useState<Done | null>(null);
   const pageNo = filter('page') || 1;
   const query = useQuery({
     queryKey: ['history', name, pageNo],
@@ -67,7 +62,6 @@ export function History({ name, published }: { name: ConfigName; published: Publ
             <Versions found={found} published={published} now={now} same={same} pair={[chosen, compared]} older={older} newer={newer} onChoose={choose} onCompare={setOther} />
             {chosen && (
               <div className="fill">
-                {done && <Undoable name={name} done={done} onUndone={() => setDone(null)} />}
                 <Compared
                   name={name}
                   published={published}
@@ -85,11 +79,10 @@ export function History({ name, published }: { name: ConfigName; published: Publ
                 published={published}
                 row={back}
                 onClose={() => setBack(null)}
-                onDone={before => {
+                onDone={() => {
                   // The newest row is another one now: what it has changed is shown.
                   setOne(null);
                   setOther(null);
-                  setDone({ row: back, before });
                 }}
               />
             )}
@@ -102,24 +95,6 @@ export function History({ name, published }: { name: ConfigName; published: Publ
 
 /** Who sees a version, if it is one of a variant. */
 const variantOf = ({ grayName, grayRule }: HistoryRow): WhichVariant | undefined => (grayName && grayRule ? { grayName, grayRule } : undefined);
-
-/** Who has the text that was published again, and the way back to the one before. */
-function Undoable({ name, done: { row, before }, onUndone }: { name: ConfigName; done: Done; onUndone: () => void }) {
-  const { t } = useTranslation();
-  const refresh = useRefresh();
-  const tell = useTell();
-  const variant = variantOf(row);
-  const undo = async (): Promise<void> => {
-    const now = await newest(name, variant);
-    // What somebody else has published since then stays.
-    if (now?.content !== row.content) throw new Error(t('Somebody has published another text meanwhile.'));
-    await publishVersion({ ...attributesOf(before), ...name, content: before!.content, casMd5: now?.md5, changeMessage: t('Undone') }, variant);
-    onUndone();
-    tell({ text: t('It was taken back.') });
-    await refresh();
-  };
-  return <Arrived name={name} variant={variant} onUndo={before ? undo : undefined} />;
-}
 
 const useVersion = (name: ConfigName, id: string) =>
   useQuery({
@@ -207,42 +182,29 @@ interface RollBackProps {
   published: Published;
   row: HistoryRow;
   onClose: () => void;
-  onDone: (before: Done['before']) => void;
+  onDone: () => void;
 }
 
 function RollBack({ name, published, row, onClose, onDone }: RollBackProps) {
   const { t, i18n } = useTranslation();
-  const refresh = useRefresh();
   const who = useVariantName();
   const variant = variantOf(row);
   const current = variant ? published.variants.find(one => one.grayName === row.grayName) : published.config;
   const place = useNamespaceName()(name.namespaceId);
   const facts = { name: name.dataId, place, time: exact(row.modifyTime, i18n.language) };
-  const others = published.variants.map(who).join('; ');
-  const everybody = others ? t('Everybody who reads this config gets the text at once, except: {{who}}', { who: others }) : t('Everybody who reads this config gets the text at once.');
   return (
-    <FormDialog
+    <Release
       title={current ? t('Roll back {{name}} in {{place}} to {{time}}?', facts) : variant ? t('Start the variant for {{who}} again?', { who: who(variant) }) : t('Restore {{name}}?', facts)}
       action={current ? t('Roll back to {{time}}', facts) : t('Restore')}
+      // A variant that is still there keeps its present clients.
+      changes={[changeOf(name, current, row.content ?? '', attributesThen(row, current), current ? undefined : variant)]}
+      allowed={published.rights}
+      reason={t('Back to the text of {{time}}', { time: stamp(row.modifyTime) })}
+      done={variant ? t('Published to {{place}}, only for {{who}}.', { place, who: who(current && 'grayName' in current ? current : variant) }) : t('Published to {{place}}.', { place })}
+      onDone={onDone}
       onClose={onClose}
-      onDo={async form => {
-        const version = {
-          ...attributesThen(row, current),
-          ...name,
-          content: row.content,
-          casMd5: current?.md5 ?? NOTHING,
-          changeMessage: form.get('why') as string,
-        };
-        await publishVersion(version, variant);
-        await refresh();
-        onDone(current);
-      }}
     >
-      <p>{[t('A version by {{user}}', { user: row.srcUser ?? row.srcIp ?? t('somebody') }), row.changeMessage].filter(Boolean).join(': ')}</p>
-      <p className="second">{variant ? t('Only these clients get the text: {{who}}', { who: who(variant) }) : everybody}</p>
-      <Field name={t('Why')}>
-        <input name="why" maxLength={512} defaultValue={t('Back to the text of {{time}}', { time: stamp(row.modifyTime) })} />
-      </Field>
-    </FormDialog>
+      <p>{[t('A version by {{user}}', { user: row.srcUser ?? row.srcIp ?? t('somebody') }), reasonInWords(row.changeMessage)].filter(Boolean).join(': ')}</p>
+    </Release>
   );
 }

@@ -2,14 +2,17 @@
 
 import { useEffect, useEffectEvent, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { type Config, type ConfigName, type Params, type Variant } from '../../api';
-import { attributesOf } from '../../lib/attributes';
-import { type Mistake, Superseded, check } from '../../lib/checker';
+import { type Config, type ConfigName, Refusal, type Variant } from '../../api';
+import { Superseded, check, syntaxOf } from '../../lib/checker';
 import { plain, withEndsOf } from '../../lib/ends';
+import { messageOf } from '../../lib/format';
 import { hasMarks, merge } from '../../lib/merge';
+import { newest } from '../../lib/published';
+import { type Change, type Released, changeOf, isConflict, needsApproval, sendChanges } from '../../lib/release';
 import { useRefresh } from '../../session';
+import type { Outcome, ReleaseProps, Typed } from '../../ui/release';
+import type { Sent } from './arrived';
 import type { Base, Writing } from './draft';
-import { NOTHING, isConflict, newest, publishVersion } from './publish';
 
 /** What somebody else has published. */
 interface Theirs {
@@ -21,14 +24,14 @@ interface Theirs {
 interface State {
   busy: boolean;
   error: string;
-  /** Asks whether to publish all the same. */
-  mistake: Mistake | null;
-  /** After publishing: the version before, and the MD5 of the new one. */
-  done: { before: Params | null; md5: string } | null;
+  /** After publishing. */
+  sent: Sent | null;
   isUndone: boolean;
 }
 
-const IDLE: State = { busy: false, error: '', mistake: null, done: null, isUndone: false };
+const IDLE: State = { busy: false, error: '', sent: null, isUndone: false };
+
+type Begin = NonNullable<ReleaseProps<Released>['begin']>;
 
 interface Work {
   name: ConfigName;
@@ -43,12 +46,18 @@ export function usePublishing({ name, source, variant, writing, onReview }: Work
   const refresh = useRefresh();
   const [theirs, setTheirs] = useState<Theirs | null>(null);
   const [state, setState] = useState(IDLE);
+  /** What the release dialog is open with. */
+  const [asked, setAsked] = useState<{ change: Change; begin: Begin } | null>(null);
+  /** What was typed there before somebody else was quicker. */
+  const [typed, setTyped] = useState<Begin>({});
   const { original, fields } = writing;
+  const syntax = syntaxOf(fields.type, name.dataId, Boolean(source?.encryptedDataKey));
+  const published = () => newest(name, variant?.grayName);
   /** The published text that the draft has taken in, and may replace. */
   const base: Base = theirs ?? writing.base;
 
   /** What was published after the draft began, unless this page has published it or has taken it in. */
-  const newer = source && source.md5 !== base.md5 && !theirs && !state.busy && !state.done ? source : null;
+  const newer = source && source.md5 !== base.md5 && !theirs && !state.busy && !state.sent ? source : null;
   const isUntouched = writing.text === original;
   const takeNewer = useEffectEvent(({ content, md5 }: Config | Variant) => {
     if (writing.now() !== original) return;
@@ -74,68 +83,105 @@ export function usePublishing({ name, source, variant, writing, onReview }: Work
 
   /** Whether the draft replaces what is published now. If somebody else was quicker, both changes are put together. */
   const isCurrent = async (): Promise<boolean> => {
-    const now = await newest(name, variant);
+    const now = await published();
     if ((now?.md5 ?? '') === base.md5) return true;
     bringTogether(writing.now(), now);
     return false;
   };
 
-  /** `seen`: MD5 of the published text that this one may replace. `emergency`: why nobody else approves it. */
-  const send = async (text: string, seen: string, emergency?: string): Promise<void> => {
-    const content = withEndsOf(base.text, text);
-    const version = { ...attributesOf(source), ...name, content, type: fields.type, changeMessage: fields.why, casMd5: seen || NOTHING, emergencyReason: emergency };
-    try {
-      await publishVersion(variant ? version : { ...version, configTags: fields.tags, desc: fields.description || undefined }, variant);
-    } catch (error) {
-      if (!isConflict(error)) throw error;
-      const now = await newest(name, variant);
-      // An earlier try has arrived, only its answer has not.
-      if (now?.content === content && now.md5 !== seen) return send(text, now.md5, emergency);
-      return bringTogether(text, now);
-    }
-    await refresh();
-    const now = await newest(name, variant);
-    setTheirs(null);
-    onReview(false);
-    writing.published({ text: content, md5: now?.md5 ?? '' });
-    setState({ ...IDLE, done: { before: source && { ...attributesOf(source), ...name, content: base.text }, md5: now?.md5 ?? '' } });
+  const drafted = (): Change => {
+    const own = variant ? {} : { configTags: fields.tags, desc: fields.description || undefined };
+    const change = changeOf(name, source, withEndsOf(base.text, writing.now()), { ...own, type: fields.type });
+    return { ...change, md5: base.md5, before: change.before && { ...change.before, content: base.text } };
   };
 
-  const publish = async (isSure = false, emergency?: string): Promise<void> => {
+  const finish = async (sent: Sent): Promise<void> => {
+    setState({ ...IDLE, busy: true });
+    await refresh();
+    // Without an answer, the next change of the draft is put together with what is published.
+    const now = await published().catch(() => null);
+    setTheirs(null);
+    setTyped({});
+    onReview(false);
+    const text = sent.change.after!.content;
+    writing.published({ text, md5: now?.content === text ? now.md5 : sent.change.md5 || '-' });
+    setState({ ...IDLE, sent });
+  };
+
+  /** Opens the release dialog, unless the text has to be looked at again. */
+  const ask = async (begin: Begin = {}): Promise<void> => {
+    if (!(await isCurrent())) return;
+    setAsked({ change: drafted(), begin: { ...typed, ...begin } });
+    setState(IDLE);
+  };
+
+  const send = async (): Promise<void> => {
+    const [change, route] = [drafted(), { reason: fields.why }];
+    try {
+      await finish({ ...(await sendChanges([change], route)), change });
+    } catch (error) {
+      // The rules have changed since the page was opened.
+      if (needsApproval(error) || (error instanceof Refusal && error.isForbidden)) return refresh().then(() => ask());
+      if (!isConflict(error)) throw error;
+      const now = await published();
+      if (!now || now.content !== change.after!.content) return bringTogether(writing.now(), now);
+      // An earlier try has arrived, only its answer has not. The id of this one would undo nothing.
+      await sendChanges([{ ...change, md5: now.md5 }], route);
+      await finish({ change });
+    }
+  };
+
+  /** Does something with a draft that can be published, and tells beside the button when it fails. */
+  const withDraft = async (work: (text: string) => Promise<void>): Promise<void> => {
     const text = writing.now();
     const isNew = writing.base.md5 === '';
-    if (state.busy || text.trim() === '' || (theirs && hasMarks(text)) || !(writing.isChanged || text !== original || isNew)) return;
+    if (state.busy || asked || text.trim() === '' || (theirs && hasMarks(text)) || !(writing.isChanged || text !== original || isNew)) return;
     setState({ ...IDLE, busy: true });
     try {
-      const mistake = isSure ? null : await check(fields.type, text);
-      if (mistake) setState({ ...IDLE, mistake });
-      else await send(text, base.md5, emergency);
+      await work(text);
     } catch (error) {
       // Somebody went on typing: that text is another one.
-      setState(error instanceof Superseded ? IDLE : { ...IDLE, error: error instanceof Error ? error.message : String(error) });
+      setState(error instanceof Superseded ? IDLE : { ...IDLE, error: messageOf(error) });
     }
   };
 
-  const undo = async (): Promise<void> => {
-    const { before, md5 } = state.done!;
-    await publishVersion({ ...before, casMd5: md5, changeMessage: t('Undone') }, variant);
+  /** The release dialog has done its work. */
+  const onDone = async ({ answer, isProposed, isTrial, changes }: Outcome<Released>): Promise<void> => {
+    if (!isProposed && !isTrial) return finish({ ...answer, change: changes[0]! });
+    writing.discard();
+    // These belong to the config, not to a trial: they stay a draft.
+    const before = changes[0]!.before?.attributes;
+    if (isTrial && fields.description !== (before?.['desc'] ?? '')) writing.setField('description', fields.description);
+    if (isTrial && fields.tags !== (before?.['configTags'] ?? '')) writing.setField('tags', fields.tags);
+  };
+
+  /** The dialog closes over the text with both changes. What was typed is there when it opens again. */
+  const onConflict = async ({ why, ...rest }: Typed): Promise<void> => {
+    writing.setField('why', why);
+    setTyped(rest);
+    bringTogether(writing.now(), await published());
+    setAsked(null);
+  };
+
+  const onUndone = async (): Promise<void> => {
     await refresh();
-    const now = await newest(name, variant);
+    const now = await published();
     writing.rebase({ text: now?.content ?? '', md5: now?.md5 ?? '' });
     setState({ ...IDLE, isUndone: true });
   };
 
   return {
     ...state,
-    base,
+    syntax,
     theirs,
     newer: isUntouched ? null : newer,
     isCurrent,
     isMarked: theirs !== null && hasMarks(writing.text),
-    publish,
-    isDone: state.done !== null,
-    undo: state.done?.before ? undo : undefined,
+    /** Publishes now. A syntax error leads to the dialog. */
+    publish: () => withDraft(async text => ((await check(syntax, text)) ? ask() : send())),
+    ask: (begin?: Begin) => withDraft(() => ask(begin)),
+    dialog: asked && { changes: [asked.change], begin: asked.begin, atOnce: asked.begin.isTrial, reason: fields.why, onDone, onConflict, onClose: () => setAsked(null) },
+    onUndone,
     forget: () => setTheirs(null),
-    forgetMistake: () => setState(before => ({ ...before, mistake: null })),
   };
 }

@@ -1,31 +1,20 @@
+// The clients that listen to a config, and which text each of them has.
+
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type ConfigName, get, put } from '../../api';
+import { type ConfigName, put } from '../../api';
 import { applicationNamed } from '../../lib/processes';
+import { type Reader, type Readers as Found, readersOf, ruleOf, spreadOf } from '../../lib/published';
 import { useRefresh } from '../../session';
 import { useAttempt } from '../../ui/attempt';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
 import { Cells, Time } from '../../ui/parts';
 import { useTell } from '../../ui/told';
+import { useVariantName } from '../../ui/variant';
 import type { Published } from '../config';
-import { Release } from './rollout';
-import { useVariantName } from './variants';
-
-export interface Reader {
-  isCurrent: boolean;
-  ip: string;
-  /** Of its connection; empty for a client that asks again and again. */
-  id: string;
-  md5: string;
-  variant: string;
-  agent?: string;
-  app?: string;
-  /** Last message, ms since 1970. */
-  heardMs?: number | null;
-}
-export type Readers = { listening: number; current: number; clients: Reader[]; silent: number[] };
+import { Rollout } from './rollout';
 
 /** More clients are not asked for every second. */
 const MANY = 500;
@@ -39,7 +28,7 @@ export function Readers({ name, published }: { name: ConfigName; published: Publ
   const { t } = useTranslation();
   const query = useQuery({
     queryKey: ['readers', name],
-    queryFn: () => get<Readers>('v3/console/rnacos/configs/listeners', { ...name }),
+    queryFn: () => readersOf(name),
     refetchInterval: ({ state }) => (state.data && state.data.current < state.data.listening && state.data.listening <= MANY ? 1_000 : 3_000),
   });
   return (
@@ -56,17 +45,20 @@ export function Readers({ name, published }: { name: ConfigName; published: Publ
 }
 
 /** `atMs`: when the clients were asked for. */
-function All({ name, published, found, atMs }: { name: ConfigName; published: Published; found: Readers; atMs: number }) {
+function All({ name, published, found, atMs }: { name: ConfigName; published: Published; found: Found; atMs: number }) {
   const { t } = useTranslation();
   const { listening, current, clients, silent } = found;
   const counted = t('{{current}} of {{all}} are up to date', { current, all: listening });
+  const trial = published.variants.find(one => ruleOf(one).type === 'beta');
+  const { have, apart } = spreadOf(found);
   const late = clients.filter(one => !one.isCurrent);
   const upToDate = clients.filter(one => one.isCurrent);
   return (
     <>
-      <Release name={name} published={published} clients={clients} listening={listening} />
+      {trial && <Rollout name={name} published={published} variant={trial} found={found} />}
       <div className="section">
         <h2>{counted}</h2>
+        {apart.count > 0 && <p>{t('With the text for everyone else: {{have}}. With a variant: {{apart}}.', { have, apart: apart.count })}</p>}
         {silent.length > 0 && <p className="warn">{t('Clients of these nodes are missing, since they did not answer: {{nodes}}', { nodes: silent.join(', ') })}</p>}
       </div>
       <Marks found={found} label={counted} />
@@ -99,7 +91,7 @@ function All({ name, published, found, atMs }: { name: ConfigName; published: Pu
 }
 
 /** One mark for each client, always in the same place: it fills when the client has the text. */
-function Marks({ found: { clients, listening, current }, label }: { found: Readers; label: string }) {
+function Marks({ found: { clients, listening, current }, label }: { found: Found; label: string }) {
   if (listening > CELLS_MAX || clients.length < listening) {
     return (
       <div className="bar">

@@ -2,83 +2,73 @@
 
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import type { ConfigName } from '../../api';
+import type { ConfigName, Variant } from '../../api';
 import { part } from '../../lib/part';
+import { type Readers, addressesOf, spreadOf } from '../../lib/published';
 import { grown, nextStep } from '../../lib/steps';
-import { useRefresh } from '../../session';
-import { FormDialog } from '../../ui/parts';
-import { useTell } from '../../ui/told';
+import { Release } from '../../ui/release';
+import { useVariantName } from '../../ui/variant';
 import type { Published } from '../config';
-import { ruleOf } from './publish';
-import type { Reader } from './readers';
-import { joined, reasonOf } from './reason';
-import { addressesOf, end, giveToAll, setRule } from './release';
-import { useVariantName } from './variants';
+import { End, GiveToAll } from './ending';
+import { usePublished } from './published';
+import { withAddresses } from './variants';
 
 const Difference = part(() => import('../../ui/editor'), 'Difference');
 
-/** `clients`: those that listen, or some of them if there are very many. */
-export function Release({ name, published, clients, listening }: { name: ConfigName; published: Published; clients: Reader[]; listening: number }) {
+/** So often the page looks whether somebody has published during the trial, ms. */
+const WATCH_MS = 5_000;
+
+type Asked = { what: 'stop' | 'all' } | { what: 'next'; addresses: string[] } | null;
+
+export function Rollout({ name, published, variant, found }: { name: ConfigName; published: Published; variant: Variant; found: Readers }) {
   const { t } = useTranslation();
   const who = useVariantName();
-  const refresh = useRefresh();
-  const tell = useTell();
-  const [state, setState] = useState({ busy: false, error: '' });
-  const [asks, setAsks] = useState(false);
-  const { config, canWrite } = published;
-  const variant = published.variants.find(one => ruleOf(one).type === 'beta');
-  if (!variant) return null;
-  const isOlder = config !== null && config.modifyTime > variant.modifyTime;
-  const addresses = [...new Set(clients.map(one => one.ip))].sort();
+  const [asked, setAsked] = useState<Asked>(null);
+  // What a dialog shows stays as it is.
+  usePublished(name, asked === null && WATCH_MS);
+  const { config, canWrite, rights } = published;
+  const addresses = [...new Set(found.clients.map(one => one.ip))].sort();
   const reached = addressesOf(variant);
-  const have = clients.filter(one => one.variant === variant.grayName && one.isCurrent).length;
   const next = nextStep(reached.length, addresses.length);
-  const act = (work: () => Promise<unknown>): void => {
-    setState({ busy: true, error: '' });
-    work().then(
-      () => refresh().then(() => setState({ busy: false, error: '' })),
-      (error: unknown) => setState({ busy: false, error: error instanceof Error ? error.message : String(error) }),
-    );
-  };
-  const toAll = async (): Promise<void> => {
-    const why = joined([await reasonOf(name, variant), t('Tried on {{who}}', { who: who(variant) })]);
-    const undo = await giveToAll(name, config, variant, why);
-    tell({ text: t('Everybody gets the text of {{who}} now.', { who: who(variant) }), undo });
-  };
-  const stop = async (): Promise<void> => {
-    const undo = await end(name, variant);
-    tell({ text: t('The variant for {{who}} has ended.', { who: who(variant) }), undo });
-  };
+  const shared = { name, published, variant, atOnce: true, onClose: () => setAsked(null) };
   return (
     <section className="release" aria-label={t('Gray release')}>
       <div className="section">
         <h2>{t('A new text is tried on {{who}}', { who: who(variant) })}</h2>
-        <p>{t('{{have}} of {{all}} clients have it.', { have, all: listening })}</p>
+        <p>{t('{{have}} of {{all}} clients have it.', { have: spreadOf(found, variant.grayName).have, all: found.listening })}</p>
         {canWrite && (
           <div className="row">
-            <button type="button" className="button danger" disabled={state.busy} onClick={() => act(stop)}>
+            <button type="button" className="button danger" onClick={() => setAsked(asked ?? { what: 'stop' })}>
               {t('Stop')}
             </button>
             {next !== null && (
-              <button type="button" className="button" disabled={state.busy} onClick={() => act(() => setRule(name, variant, grown(reached, addresses, next).join(',')))}>
+              <button type="button" className="button" onClick={() => setAsked(asked ?? { what: 'next', addresses: grown(reached, addresses, next) })}>
                 {t('Next step: {{count}} addresses', { count: next })}
               </button>
             )}
-            <button type="button" className="button main" disabled={state.busy} onClick={() => (isOlder ? setAsks(true) : act(toAll))}>
+            <button type="button" className="button main" onClick={() => setAsked(asked ?? { what: 'all' })}>
               {t('Give it to everybody')}
             </button>
           </div>
         )}
       </div>
-      {asks && (
-        <FormDialog title={t('Give the text of {{who}} to everybody?', { who: who(variant) })} action={t('Give it to everybody')} danger onClose={() => setAsks(false)} onDo={() => toAll().then(refresh)}>
-          <p>{t('It is older than the published text, whose changes would be lost. The difference shows them.')}</p>
-        </FormDialog>
+      {config && config.modifyTime > variant.modifyTime && (
+        <div className="note warn" role="status">
+          <p>{t('{{user}} has published another text since this variant began.', { user: config.createUser ?? t('somebody') })}</p>
+        </div>
       )}
-      {state.error && (
-        <p className="pad bad" role="alert">
-          {state.error}
-        </p>
+      {asked?.what === 'stop' && <End {...shared} />}
+      {asked?.what === 'all' && <GiveToAll {...shared} />}
+      {asked?.what === 'next' && (
+        <Release
+          title={t('Next step: {{count}} addresses', { count: asked.addresses.length })}
+          action={t('Change addresses')}
+          changes={[withAddresses(name, variant, asked.addresses)]}
+          allowed={rights}
+          atOnce
+          done={t('The variant has other addresses now.')}
+          onClose={shared.onClose}
+        />
       )}
       <div className="inline-difference">
         <Suspense fallback={<div className="editor" />}>

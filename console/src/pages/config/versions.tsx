@@ -3,10 +3,11 @@
 import { useTranslation } from 'react-i18next';
 import type { HistoryRow, Page } from '../../api';
 import { exact } from '../../lib/format';
+import { reasonInWords } from '../../lib/reasons';
 import { PAGE_SIZE } from '../../lib/versions';
 import { Pager, Time } from '../../ui/parts';
+import { useVariantName } from '../../ui/variant';
 import type { Published } from '../config';
-import { useVariantName } from './variants';
 
 /** The text that is published now, when no row has it. */
 export const NOW = 'now';
@@ -79,7 +80,7 @@ export function Versions({ found, published, now, same, pair: [chosen, compared]
                   {one === now && <span className="tag">{t('published now')}</span>}
                   {one === now && same && <span className="tag gray">{t('same text as {{time}}', { time: exact(same.modifyTime, i18n.language) })}</span>}
                   {one.publishType === 'gray' && <span className="under">{t('Only for {{who}}', { who: clientsOf(one) })}</span>}
-                  <span className="under">{one.changeMessage}</span>
+                  <span className="under">{reasonInWords(one.changeMessage)}</span>
                 </th>
                 <td className="n">
                   <Time ms={one.modifyTime} isExact />

@@ -1,62 +1,99 @@
 // Configs into and out of files and namespaces: the dialogs for importing a zip file, and for copying.
 
-import { useState } from 'react';
+import { useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { type ConfigHit, postJson, upload } from '../../api';
+import { type ConfigHit, Refusal, postJson, upload } from '../../api';
 import { inOwnWords } from '../../i18n/server';
-import { text } from '../../lib/form';
-import { useNamespaces, useRefresh, useRights } from '../../session';
+import { type Released, isApprovalText } from '../../lib/release';
+import { useNamespaces, useRights } from '../../session';
 import { NamespaceOptions, useNamespaceName } from '../../ui/namespace';
-import { Field, FormDialog, STAY, useFilters } from '../../ui/parts';
-import { useTell } from '../../ui/told';
+import { Field, FormDialog, useFilters } from '../../ui/parts';
+import { Release, type ReleaseProps } from '../../ui/release';
 import { FromNacos } from '../import/link';
 
-/** Namespaces into which this user may write: something, or with `whole` everything. `isOpen`: nothing is chosen at first. */
-export function NamespaceField({ label, isOpen, whole }: { label: string; isOpen?: boolean; whole?: boolean }) {
-  const namespaces = useNamespaces();
+/** Namespaces into which this user may write something, or with `whole` everything, and the one to begin with. */
+function useWritable(whole = false) {
+  const { data = [] } = useNamespaces();
   const rights = useRights();
   const [filter] = useFilters();
-  const own = (namespaces.data ?? []).filter(one => (whole ? rights.all('w', 'config', one.namespace) : rights.any('w', 'config', one.namespace)));
-  const first = own.find(one => one.namespace === (filter('namespaceId') || 'public')) ?? own[0];
+  const own = data.filter(one => (whole ? rights.all('w', 'config', one.namespace) : rights.any('w', 'config', one.namespace)));
+  return { own, first: (own.find(one => one.namespace === (filter('namespaceId') || 'public')) ?? own[0])?.namespace };
+}
+
+export function NamespaceField({ label }: { label: string }) {
+  const { own, first } = useWritable();
   return (
     <Field name={label}>
-      <select key={String(namespaces.isSuccess)} name="namespaceId" required defaultValue={isOpen ? '' : first?.namespace}>
-        {isOpen && <option value="" />}
+      <select key={first} name="namespaceId" required defaultValue={first}>
         <NamespaceOptions of={own} />
       </select>
     </Field>
   );
 }
 
-interface Transferred {
-  succCount: number;
-  skipCount?: number;
-  skipData?: { dataId: string; group: string }[];
-  failData?: { dataId: string; group: string; message?: string }[];
-  unrecognizedData?: { itemName: string }[];
-  plannedData?: { dataId: string; group: string; action?: string }[];
+interface Item {
+  dataId: string;
+  group: string;
+  message?: string;
 }
 
-function Policy() {
+interface Transferred extends Released {
+  succCount: number;
+  skipCount?: number;
+  skipData?: Item[];
+  failData?: Item[];
+  warnData?: Item[];
+  plannedData?: Item[];
+  unrecognizedData?: { itemName: string }[];
+}
+
+/** The server refuses each config by itself. If a rule is the reason, the whole release needs another route. */
+function unlessRuled(told: Transferred): Transferred {
+  const ruled = told.failData?.find(one => isApprovalText(one.message ?? ''));
+  if (ruled) throw new Refusal(403, ruled.message!);
+  return told;
+}
+
+interface Goal {
+  namespaceId: string;
+  policy: string;
+}
+
+function GoalFields({ label, goal, onChange }: { label: string; goal: Goal; onChange: (goal: Goal) => void }) {
   const { t } = useTranslation();
+  const { own } = useWritable(true);
   return (
-    <Field name={t('What exists already')}>
-      <select name="policy" defaultValue="SKIP">
-        <option value="SKIP">{t('stays as it is')}</option>
-        <option value="OVERWRITE">{t('is overwritten')}</option>
-        <option value="ABORT">{t('stop at the first one')}</option>
-      </select>
-    </Field>
+    <>
+      <Field name={label}>
+        <select required value={goal.namespaceId} onChange={event => onChange({ ...goal, namespaceId: event.target.value })}>
+          {goal.namespaceId === '' && <option value="" />}
+          <NamespaceOptions of={own} />
+        </select>
+      </Field>
+      <Field name={t('What exists already')}>
+        <select value={goal.policy} onChange={event => onChange({ ...goal, policy: event.target.value })}>
+          <option value="SKIP">{t('stays as it is')}</option>
+          <option value="OVERWRITE">{t('is overwritten')}</option>
+          <option value="ABORT">{t('stop at the first one')}</option>
+        </select>
+      </Field>
+    </>
   );
 }
 
+/** Configs that a list names. */
+const LISTED_MAX = 200;
+
 function Outcome({ done, planned }: { done: Transferred; planned: boolean }) {
   const { t } = useTranslation();
-  const named = (all: { dataId: string; group: string }[] | undefined) => (all ?? []).map(one => `${one.group} / ${one.dataId}`);
+  const actions: Partial<Record<string, string>> = { 'create': t('new'), 'overwrite': t('is overwritten'), 'same content': t('same text') };
+  const named = (all: Item[] = [], more: (message: string) => string | undefined = inOwnWords): string[] =>
+    all.map(({ group, dataId, message }) => [`${group} / ${dataId}`, message && more(message)].filter(Boolean).join(': '));
   const lists = [
-    { title: t('Would be written'), items: named(done.plannedData) },
+    { title: t('Would be written'), items: named(done.plannedData, action => actions[action]) },
+    { title: t('With a syntax error'), items: named(done.warnData) },
     { title: t('Left as they are'), items: named(done.skipData) },
-    { title: planned ? t('Would be refused') : t('Could not be written'), items: (done.failData ?? []).map(one => `${one.group} / ${one.dataId} ${inOwnWords(one.message ?? '')}`) },
+    { title: planned ? t('Would be refused') : t('Could not be written'), items: named(done.failData) },
     { title: t('Not understood in the file'), items: (done.unrecognizedData ?? []).map(one => one.itemName) },
   ];
   return (
@@ -70,9 +107,10 @@ function Outcome({ done, planned }: { done: Transferred; planned: boolean }) {
               {list.title}: {list.items.length}
             </summary>
             <ul className="mono">
-              {list.items.map(item => (
-                <li key={item}>{item}</li>
+              {list.items.slice(0, LISTED_MAX).map((item, at) => (
+                <li key={at}>{item}</li>
               ))}
+              {list.items.length > LISTED_MAX && <li>{t('and {{count}} more', { count: list.items.length - LISTED_MAX })}</li>}
             </ul>
           </details>
         ))}
@@ -80,72 +118,71 @@ function Outcome({ done, planned }: { done: Transferred; planned: boolean }) {
   );
 }
 
+/** The release of an import or a copy. What could not be written is listed afterwards. */
+function Transfer({ send, onClose, ...rest }: ReleaseProps<Transferred> & Required<Pick<ReleaseProps<Transferred>, 'send'>>) {
+  const { t } = useTranslation();
+  const [left, setLeft] = useState<Transferred | null>(null);
+  const failed = useRef<Transferred | null>(null);
+  if (left) {
+    return (
+      <FormDialog title={rest.title} action={t('Close')} isDone onClose={onClose} onDo={() => Promise.resolve()}>
+        <Outcome done={left} planned={false} />
+      </FormDialog>
+    );
+  }
+  return (
+    <Release
+      {...rest}
+      send={route => send(route).then(unlessRuled)}
+      preview={dry => <Outcome done={dry} planned />}
+      onDone={({ answer, isProposed }) => (failed.current = !isProposed && answer.failData ? answer : null)}
+      onClose={() => (failed.current ? setLeft(failed.current) : onClose())}
+    />
+  );
+}
+
 export function Import({ onClose }: { onClose: () => void }) {
   const { t } = useTranslation();
-  const refresh = useRefresh();
-  const [plan, setPlan] = useState<Transferred | null>(null);
-  const [done, setDone] = useState<Transferred | null>(null);
+  const { first = '' } = useWritable(true);
+  const [chosen, setGoal] = useState<Goal>();
+  /** `turn` tells a file from an earlier one with the same name. */
+  const [{ file, turn }, setFile] = useState<{ file?: File; turn: number }>({ turn: 0 });
+  const goal = chosen ?? { namespaceId: first, policy: 'SKIP' };
   return (
-    <FormDialog
+    <Transfer
       title={t('Import configs')}
-      action={plan ? t('Import') : t('Preview')}
-      isDone={done !== null}
+      action={t('Import')}
+      send={route => upload<Transferred>('v3/console/cs/config/import', { ...goal, ...route }, file!)}
+      asked={[turn, goal]}
+      isReady={file !== undefined && goal.namespaceId !== ''}
+      done={({ succCount: count }) => t('{{count}} configs were written.', { count })}
       onClose={onClose}
-      onDo={async form => {
-        const file = form.get('file') as File;
-        const params = { namespaceId: text(form, 'namespaceId'), policy: text(form, 'policy'), dryRun: plan === null };
-        const told = await upload<Transferred>('v3/console/cs/config/import', params, file);
-        if (plan === null) {
-          setPlan(told);
-          return STAY;
-        }
-        setDone(told);
-        await refresh();
-        return STAY;
-      }}
     >
-      {/* What was told holds for these choices only. */}
-      <fieldset className="stack" disabled={done !== null} onChange={() => setPlan(null)}>
-        <Field name={t('Zip file')} help={t('An export of Nacos, r-nacos or rnacos.')}>
-          <input name="file" type="file" accept=".zip" required />
-        </Field>
-        <NamespaceField label={t('Into namespace')} whole />
-        <Policy />
-      </fieldset>
-      {(done ?? plan) && <Outcome done={(done ?? plan)!} planned={done === null} />}
-      {!done && <FromNacos isLine />}
-    </FormDialog>
+      <Field name={t('Zip file')} help={t('An export of Nacos, r-nacos or rnacos.')}>
+        <input type="file" accept=".zip" required onChange={event => setFile({ file: event.target.files?.[0], turn: turn + 1 })} />
+      </Field>
+      <GoalFields label={t('Into namespace')} goal={goal} onChange={setGoal} />
+      <FromNacos isLine />
+    </Transfer>
   );
 }
 
 export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => void }) {
   const { t } = useTranslation();
-  const refresh = useRefresh();
-  const tell = useTell();
   const place = useNamespaceName();
-  const [left, setLeft] = useState<Transferred | null>(null);
+  const [goal, setGoal] = useState<Goal>({ namespaceId: '', policy: 'SKIP' });
+  const ids = chosen.map(({ id }) => ({ configId: id }));
   return (
-    <FormDialog
+    <Transfer
       title={t('Copy {{count}} configs', { count: chosen.length })}
       action={t('Copy')}
-      isDone={left !== null}
+      send={route => postJson<Transferred>('v3/console/cs/config/clone', { targetNamespaceId: goal.namespaceId, policy: goal.policy, ...route }, ids)}
+      asked={goal}
+      isReady={goal.namespaceId !== ''}
+      done={({ succCount: count }) => t('{{count}} configs were copied to {{place}}.', { count, place: place(goal.namespaceId) })}
       onClose={onClose}
-      onDo={async form => {
-        const params = { targetNamespaceId: text(form, 'namespaceId'), policy: text(form, 'policy') };
-        const done = await postJson<Transferred>('v3/console/cs/config/clone', params, chosen.map(({ id }) => ({ configId: id })));
-        await refresh();
-        if (done.skipCount || done.failData?.length) {
-          setLeft(done);
-          return STAY;
-        }
-        return tell({ text: t('{{count}} configs were copied to {{place}}.', { count: done.succCount, place: place(params.targetNamespaceId) }) });
-      }}
     >
-      <fieldset className="stack" disabled={left !== null}>
-        <NamespaceField label={t('To namespace')} isOpen whole />
-        <Policy />
-      </fieldset>
-      {left && <Outcome done={left} planned={false} />}
-    </FormDialog>
+      <GoalFields label={t('To namespace')} goal={goal} onChange={setGoal} />
+    </Transfer>
   );
 }

@@ -1,54 +1,79 @@
-// Other texts for an open proposal. An outdated one begins with what others have published meanwhile.
+// Other texts for an open proposal, or a new one from one that has ended. Both begin with what others have published meanwhile.
 
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { postJson } from '../../api';
-import { text } from '../../lib/form';
 import { choose, hasMarks } from '../../lib/merge';
+import { partsOf } from '../../lib/moments';
 import { part } from '../../lib/part';
-import { PROPOSALS, type Proposal, type ProposedText, changesOf, renewed } from '../../lib/proposals';
-import { useRefresh } from '../../session';
+import type { Proposal, ProposedText } from '../../lib/proposals';
+import { type Change, revise } from '../../lib/release';
+import { changesOf, renewed } from '../../lib/renewed';
 import type { Read } from '../../ui/editor';
-import { Field, FormDialog } from '../../ui/parts';
+import { FormDialog, STAY } from '../../ui/parts';
+import { Release } from '../../ui/release';
 
 const Editor = part(() => import('../../ui/editor'), 'Editor');
 
 /** Texts that can be edited at once. */
 const EDITED_MAX = 20;
 
-export function Revise({ proposal, texts, onRevised, onClose }: { proposal: Proposal; texts: ProposedText[]; onRevised: () => void; onClose: () => void }) {
+/** `onRevised`: what the page shows is old. */
+export function Revise({ proposal, texts, onRevised, onClose }: { proposal: Proposal; texts: ProposedText[]; onRevised: () => Promise<void>; onClose: () => void }) {
   const { t } = useTranslation();
-  const refresh = useRefresh();
+  const [changes, setChanges] = useState<Change[] | null>(null);
+  const { id, revision, schedule } = proposal;
+  const isOpen = proposal.phase === 'open';
+  const isOutdated = texts.some(one => one.isOutdated);
+  const title = isOutdated || !isOpen ? t('Propose again') : t('Edit the proposal');
   const [drafts, setDrafts] = useState(() => texts.map(one => renewed(one, { mine: t('proposed'), theirs: t('published') })));
   const [edition, setEdition] = useState(0);
   /** What was typed and not read yet. */
   const [reads] = useState(() => new Map<number, Read>());
   const now = (): string[] => drafts.map((draft, at) => reads.get(at)?.() ?? draft);
   const isMarked = drafts.some(hasMarks);
-  const shown = drafts.map((_, at) => at).filter(at => texts[at]!.content !== null && (!proposal.isOutdated || texts[at]!.isOutdated));
+  const shown = drafts.map((_, at) => at).filter(at => texts[at]!.content !== null && (!isOutdated || !isOpen || texts[at]!.isOutdated));
   const take = (whose: 'mine' | 'theirs'): void => {
     setDrafts(now().map(one => choose(one, whose)));
     reads.clear();
     setEdition(before => before + 1);
   };
+  if (changes) {
+    return (
+      <Release
+        title={title}
+        action={t('Publish now')}
+        changes={changes}
+        send={isOpen ? route => revise(id, revision, changes, route) : undefined}
+        isRevision={isOpen}
+        reason={proposal.reason}
+        begin={{ choice: 'propose', when: partsOf(isOpen ? schedule?.atMs : undefined) }}
+        done={t('{{count}} configs were written.', { count: changes.length })}
+        onDone={onRevised}
+        onConflict={onRevised}
+        onClose={() => setChanges(null)}
+      >
+        {isOpen && proposal.needed > 0 && <p className="second">{t('The proposal needs new approvals.')}</p>}
+      </Release>
+    );
+  }
   return (
     <FormDialog
       wide
-      title={proposal.isOutdated ? t('Propose again') : t('Edit the proposal')}
-      action={t('Propose')}
+      title={title}
+      action={t('Continue')}
       onClose={onClose}
-      onDo={async form => {
+      onDo={async () => {
         const next = now();
         if (next.some(hasMarks)) throw new Error(t('Choose one of the two texts at each mark first.'));
-        const { id, revision } = proposal;
-        await postJson(PROPOSALS, {}, { id, revision, reason: text(form, 'reason'), changes: changesOf(proposal.configs, texts, next) });
-        await refresh();
-        onRevised();
+        const all = changesOf(proposal.configs, texts, next);
+        if (all.length === 0) throw new Error(t('Nothing has changed.'));
+        setDrafts(next);
+        reads.clear();
+        setChanges(all);
+        return Promise.resolve(STAY);
       }}
     >
-      <p className="second">
-        {proposal.isOutdated && t('What others have published is a part of the texts now.')} {t('The proposal needs new approvals, and its time is taken back.')}
-      </p>
+      {isOutdated && <p className="second">{t('What others have published is a part of the texts now.')}</p>}
       {isMarked && (
         <div className="note warn" role="alert">
           <p>{t('You have both changed the same lines: choose at each mark.')}</p>
@@ -59,9 +84,6 @@ export function Revise({ proposal, texts, onRevised, onClose }: { proposal: Prop
           ))}
         </div>
       )}
-      <Field name={t('Why')}>
-        <textarea name="reason" rows={2} maxLength={1_000} defaultValue={proposal.reason} />
-      </Field>
       {shown.slice(0, EDITED_MAX).map(at => (
         <section key={at} className="stack">
           <h3>{proposal.configs[at]!.dataId}</h3>

@@ -1,0 +1,32 @@
+// Stored forms of AI entries as texts that a reviewer can read. Nothing is left out, and no number is rounded.
+
+const TOKENS = /"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s"{}[\],:]+/g;
+
+function parsed(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+/** JSON with one value on each line. Any other text stays as it is. */
+export function indented(text: string): string {
+  if (parsed(text) === undefined) return text;
+  let depth = 0;
+  const line = (step: number): string => `\n${'  '.repeat((depth += step))}`;
+  const written = (text.match(TOKENS) ?? []).map(token => {
+    if (token === '{' || token === '[') return token + line(1);
+    if (token === '}' || token === ']') return line(-1) + token;
+    return token === ',' ? token + line(0) : token === ':' ? ': ' : token;
+  });
+  return written.join('');
+}
+
+/** The server lists each version of a prompt as JSON in one line. Here the template has its own lines, each behind a bar. */
+export const withTemplates = (listing: string): string =>
+  listing.replace(/(?<=^content of version [^\n]*:\n)[^\n]*/gm, json => {
+    const { template, ...rest } = (parsed(json) ?? {}) as { template?: unknown };
+    if (typeof template !== 'string') return json;
+    return `${template.split('\n').map(one => `| ${one}`).join('\n')}\n${JSON.stringify(rest, null, 2)}`;
+  });

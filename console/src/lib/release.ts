@@ -1,0 +1,189 @@
+// Releases: every change of configs that the console makes, by whichever route, and the way back (docs/changes.md).
+
+import i18next from 'i18next';
+import { type Config, type ConfigName, type Params, Refusal, type Variant, post, postJson, remove } from '../api';
+import { attributesOf } from './attributes';
+import { type WhichVariant, nameOf, newest, ruleOf } from './published';
+
+const RELEASES = 'v3/console/rnacos/releases';
+
+/** How a release is made. Without more than its reason, it is published now. */
+export type Route = { reason: string; dryRun?: boolean; propose?: boolean; atMs?: number; emergencyReason?: string };
+
+/** What the server tells of a release. Below feature level 4, a release has no id. */
+export interface Released {
+  release?: number | null;
+  proposal?: number | null;
+  warnings?: string[];
+}
+
+/** Some routes answer with something else, such as `true`. */
+export const releasedIn = (answer: unknown): Released => (typeof answer === 'object' && answer !== null ? answer : {});
+
+/** A text with its attributes. Those of a variant include its rule. */
+export interface Version {
+  content: string;
+  attributes: Params;
+}
+
+export interface Change extends ConfigName {
+  /** Of the variant that changes; missing for the text that everyone else gets. */
+  grayName?: string;
+  /** Of the text that must be there; empty if there must be none. */
+  md5: string;
+  before: Version | null;
+  /** `null`: it is deleted. */
+  after: Version | null;
+}
+
+/** What a publish can say beside its text. The server refuses other fields. */
+export const ATTRIBUTES = ['type', 'appName', 'configTags', 'desc', 'use', 'effect', 'schema', 'encryptedDataKey', 'grayType', 'grayRuleExp', 'grayPriority'];
+
+function versionOf(content: string, given: Params, variant: WhichVariant | undefined): Version {
+  const rule = variant && ruleOf(variant);
+  const all: Params = { ...given, ...(rule && { grayType: rule.type, grayRuleExp: rule.expr, grayPriority: Number(rule.priority) }) };
+  return { content, attributes: Object.fromEntries(ATTRIBUTES.filter(name => all[name] !== undefined && all[name] !== null).map(name => [name, all[name]])) };
+}
+
+/**
+ * Replaces what is published `now` with a text, or deletes it. Attributes that are not given stay. A variant stays one;
+ * `variant` begins one, or gives it to other clients.
+ */
+export function changeOf(name: ConfigName, now: Config | Variant | null | undefined, content: string | null, attributes: Params = {}, variant?: WhichVariant): Change {
+  const was = now && 'grayName' in now ? now : undefined;
+  const kept = attributesOf(now);
+  return {
+    ...nameOf(name),
+    grayName: (variant ?? was)?.grayName,
+    md5: now?.md5 ?? '',
+    before: now ? versionOf(now.content, kept, was) : null,
+    after: content === null ? null : versionOf(content, { ...kept, ...attributes }, variant ?? was),
+  };
+}
+
+/** Who gets the text of a change, if not everyone does. */
+export function variantOf({ grayName, before, after }: Pick<Change, 'grayName' | 'before' | 'after'>): WhichVariant | undefined {
+  const { grayType: type, grayRuleExp: expr, grayPriority: priority } = (after ?? before)?.attributes ?? {};
+  return grayName ? { grayName, grayRule: JSON.stringify({ type: type ?? '', expr: expr ?? grayName, priority }) } : undefined;
+}
+
+/** The same text for some clients only. Description and tags belong to the config, so they stay as they are. */
+export function asVariant(change: Change, variant: WhichVariant): Change {
+  const { content, attributes } = change.after!;
+  const { desc, configTags } = change.before?.attributes ?? {};
+  return { ...change, grayName: variant.grayName, md5: '', after: versionOf(content, { ...attributes, desc, configTags }, variant) };
+}
+
+/** What takes these changes back, to be shown. */
+export const inverse = (changes: readonly Change[]): Change[] =>
+  changes.map(one => ({ ...one, before: one.after, after: one.md5 === '' ? null : one.before })).reverse();
+
+export interface AttributeChange {
+  name: string;
+  live: string;
+  proposed: string;
+}
+
+export function changedAttributes({ before, after }: Pick<Change, 'before' | 'after'>): AttributeChange[] {
+  if (!after) return [];
+  const valueOf = (version: Version | null, name: string): string => String(version?.attributes[name] ?? '');
+  return ATTRIBUTES.map(name => ({ name, live: valueOf(before, name), proposed: valueOf(after, name) })).filter(one => one.live !== one.proposed);
+}
+
+export const isApprovalText = (said: string): boolean => said.includes('others must approve this change first');
+
+export const needsApproval = (error: unknown): boolean => error instanceof Refusal && isApprovalText(error.said);
+
+/** Code of Nacos for a text that has changed since it was read. */
+const CHANGED_MEANWHILE = 20005;
+
+export const isConflict = (error: unknown): boolean =>
+  error instanceof Refusal && (error.code === CHANGED_MEANWHILE || error.said.includes('somebody has changed it meanwhile'));
+
+/** A change as the server takes it. */
+export type Step = Params & ConfigName;
+
+export const stepOf = (change: Change): Step => ({ ...change.after?.attributes, ...nameOf(change), grayName: change.grayName, content: change.after?.content, md5: change.md5 });
+
+/** Clients get at most so many configs at one moment. */
+const STEPS_MAX = 1_000;
+/** The same for their texts, 8 MiB: a character takes up to three bytes. */
+const CHARACTERS_MAX = 2_500_000;
+
+/** The steps of a release, as many together as the server takes. */
+export function inParts(steps: readonly Step[]): Step[][] {
+  const parts: Step[][] = [];
+  let size = 0;
+  for (const step of steps) {
+    const own = String(step['content'] ?? '').length;
+    const last = parts.at(-1);
+    const fits = last !== undefined && last.length < STEPS_MAX && size + own <= CHARACTERS_MAX;
+    if (fits) last.push(step);
+    else parts.push([step]);
+    size = fits ? size + own : own;
+  }
+  return parts;
+}
+
+/** The parts of a large release share one id. As proposals, each has its own number, and the first is returned. */
+export async function sendSteps(steps: readonly Step[], route: Route): Promise<Released> {
+  const all: Released = {};
+  for (const changes of inParts(steps)) {
+    const told = await postJson<Released>(RELEASES, {}, { ...route, changes, partOf: all.release ?? undefined }).catch((error: unknown) => {
+      if (route.propose || !(error instanceof Refusal) || !error.said.includes('together need feature level 3')) throw error;
+      return sendOneByOne(changes, route);
+    });
+    all.release ??= told.release;
+    all.proposal ??= told.proposal;
+    all.warnings = [...(all.warnings ?? []), ...(told.warnings ?? [])];
+  }
+  return all;
+}
+
+/** While a node of version 0.2 is in the cluster, there are only the routes of Nacos, and no rules. */
+async function sendOneByOne(steps: readonly Step[], { dryRun, reason }: Route): Promise<Released> {
+  for (const { md5, ...step } of dryRun ? [] : steps) {
+    const path = step['grayName'] ? 'v3/console/cs/config/gray' : 'v3/console/cs/config';
+    // No text has the MD5 `none`, so only what does not exist is created.
+    await (step['content'] === undefined ? remove(path, step) : post(path, { ...step, copy: true, casMd5: md5 === '' ? 'none' : md5, changeMessage: reason }));
+  }
+  return {};
+}
+
+export const sendChanges = (changes: readonly Change[], route: Route): Promise<Released> => sendSteps(changes.map(stepOf), route);
+
+/** Gives an open proposal other changes, which were made from one of its revisions. */
+export const revise = (proposal: number, revision: number, changes: readonly Change[], route: Route): Promise<Released> =>
+  postJson(RELEASES, {}, { ...route, proposal, revision, changes: changes.map(stepOf) });
+
+/** A release that was made: its id, its changes as far as the page knows them, or both. */
+export interface Made {
+  release?: number | null;
+  changes?: readonly Change[];
+}
+
+export interface Undone extends Released {
+  /** `keep`: it was changed since the release, and stays as it is. */
+  changes: (ConfigName & { grayName?: string; action: 'create' | 'change' | 'remove' | 'keep' })[];
+}
+
+/** Takes a release back. What somebody has changed since then stays. */
+export async function undo({ release, changes = [] }: Made, route: Route): Promise<Undone> {
+  const undone = release ? await postJson<Undone | null>(RELEASES, {}, { ...route, undo: { releases: [release] } }) : await publishEarlier(changes, route);
+  if (!undone) throw new Error(i18next.t('The history does not have this release any more.'));
+  if (undone.changes.every(one => one.action === 'keep')) throw new Error(i18next.t('Somebody has published another text meanwhile.'));
+  return undone;
+}
+
+/** Without an id, the texts from before are published again. */
+async function publishEarlier(changes: readonly Change[], route: Route): Promise<Undone> {
+  const back: Change[] = [];
+  const listed: Undone['changes'] = [];
+  for (const one of inverse(changes)) {
+    const now = await newest(nameOf(one), one.grayName);
+    const isUntouched = now?.content === one.before?.content;
+    if (isUntouched) back.push({ ...one, md5: now?.md5 ?? '' });
+    listed.push({ ...nameOf(one), grayName: one.grayName, action: isUntouched ? 'change' : 'keep' });
+  }
+  return { ...(await sendChanges(back, { ...route, reason: route.reason || i18next.t('Undone') })), changes: listed };
+}

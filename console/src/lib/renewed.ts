@@ -1,0 +1,28 @@
+// Makes a proposal anew on what is published now: an outdated one, or one that has ended unpublished.
+
+import { plain, withEndsOf } from './ends';
+import { merge } from './merge';
+import type { Proposed, ProposedText } from './proposals';
+import type { Change } from './release';
+
+/** The text for the next revision: what was proposed, with what others have published meanwhile. */
+export function renewed({ content, base, live, isOutdated }: ProposedText, names: { mine: string; theirs: string }): string {
+  const proposed = plain(content ?? '');
+  if (!isOutdated || live === null) return proposed;
+  return merge(proposed, plain(base ?? ''), plain(live), names).text;
+}
+
+/** The changes of a proposal with other texts, which are those of the editor. What is deleted already is left out. */
+export function changesOf(configs: readonly Proposed[], before: readonly ProposedText[], texts: readonly string[]): Change[] {
+  const all = configs.map(({ namespaceId, groupName, dataId, grayName }, at): Change => {
+    const { content, type, live, liveMd5, attributes, changedAttributes = [] } = before[at]!;
+    const proposed = content === null ? {} : { ...attributes, type };
+    const published = { ...proposed, ...Object.fromEntries(changedAttributes.map(one => [one.name, one.live])) };
+    return {
+      ...{ namespaceId, groupName, dataId, grayName: grayName || undefined, md5: liveMd5 },
+      before: live === null ? null : { content: live, attributes: published },
+      after: content === null ? null : { content: withEndsOf(live ?? content, texts[at]!), attributes: proposed },
+    };
+  });
+  return all.filter(one => one.before ?? one.after);
+}

@@ -1,0 +1,35 @@
+// The open proposals of a config, above its page: whoever changes it now makes them outdated.
+
+import { useTranslation } from 'react-i18next';
+import { Link } from 'react-router';
+import type { ConfigName } from '../../api';
+import { ahead } from '../../lib/format';
+import { useProposals } from '../../lib/waiting';
+import { ProposalState, useTitleOf } from '../../ui/proposal';
+
+/** Proposals that are named. */
+const NAMED_MAX = 3;
+
+export function OpenProposals({ name: { namespaceId, groupName, dataId } }: { name: ConfigName }) {
+  const { t, i18n } = useTranslation();
+  const titleOf = useTitleOf();
+  const { data = [] } = useProposals();
+  const open = data.filter(({ phase, configs }) => phase === 'open' && configs.some(one => one.resourceRevision === undefined && one.namespaceId === namespaceId && one.groupName === groupName && one.dataId === dataId));
+  if (open.length === 0) return null;
+  return (
+    <div className="note" role="status">
+      <div className="stack grow">
+        {open.slice(0, NAMED_MAX).map(one => (
+          <p key={one.id}>
+            {t('{{user}} has proposed a change:', { user: one.author || t('somebody') })}{' '}
+            <Link to={`/proposals/${one.id}`} className="underline">
+              {titleOf(one)}
+            </Link>{' '}
+            <ProposalState proposal={one} /> {one.schedule && one.isApproved && !one.isOutdated && t('Will be published on {{time}}.', { time: ahead(one.schedule.atMs, i18n.language) })}
+          </p>
+        ))}
+        {open.length > NAMED_MAX && <Link to="/proposals?show=open">{t('and {{count}} more', { count: open.length - NAMED_MAX })}</Link>}
+      </div>
+    </div>
+  );
+}

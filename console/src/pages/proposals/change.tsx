@@ -1,0 +1,127 @@
+// One change of a proposal: what it concerns, its attributes, its syntax and its difference.
+
+import { useQuery } from '@tanstack/react-query';
+import { Suspense, useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import { Link } from 'react-router';
+import { inOwnWords } from '../../i18n/server';
+import { AI_GROUPS, type AiName, aiKindName, aiPath } from '../../lib/ai';
+import { sentence } from '../../lib/format';
+import { revealed, withReturnsMarked } from '../../lib/hidden';
+import { part } from '../../lib/part';
+import { configPath } from '../../lib/paths';
+import type { Proposal, Proposed, ProposedText } from '../../lib/proposals';
+import { nameOf, readersOf } from '../../lib/published';
+import { indented, withTemplates } from '../../lib/readable';
+import type { AttributeChange } from '../../lib/release';
+import { NamespaceName } from '../../ui/namespace';
+import { Apart, Attributes } from '../../ui/release/preview';
+
+const Difference = part(() => import('../../ui/editor'), 'Difference');
+
+/** The AI entry that a change belongs to; `null` for a config. */
+export function entryOf({ namespaceId, groupName, dataId, resourceRevision, subject }: Proposed): AiName | null {
+  if (resourceRevision !== undefined) return { kind: groupName === 'skill' ? 'skill' : 'prompt', namespaceId, name: dataId };
+  const kind = AI_GROUPS[groupName];
+  return kind && subject ? { kind, namespaceId, name: subject } : null;
+}
+
+export function Title({ name }: { name: Proposed }) {
+  const { t } = useTranslation();
+  const entry = entryOf(name);
+  const parts: Partial<Record<string, string>> = {
+    'mcp-server-versions': t('list of versions'),
+    'agent': t('list of versions'),
+    'mcp-server': t('one version'),
+    'agent-version': t('one version'),
+    'mcp-tools': t('tools'),
+    'mcp-resources': t('resources'),
+  };
+  const facts = entry ? [aiKindName(t, entry.kind), parts[name.groupName]] : [name.groupName, name.grayName && t('variant {{name}}', { name: name.grayName })];
+  return (
+    <h2>
+      <Link to={entry ? aiPath(entry.kind, entry.namespaceId, entry.name) : configPath(name)}>{revealed(entry?.name ?? name.dataId)}</Link>{' '}
+      <span className="second">
+        <NamespaceName id={name.namespaceId} />, {revealed(facts.filter(Boolean).join(', '))}
+      </span>
+    </h2>
+  );
+}
+
+/** The rule of a variant is shown even if it stays: it says who gets the text. */
+function attributesIn({ type, attributes, changedAttributes }: ProposedText, { grayName }: Proposed, isPublished: boolean): AttributeChange[] {
+  // Only the new values are known of what is published, and to a node of version 0.3.
+  const changed = isPublished ? undefined : changedAttributes;
+  const isStated = (name: string): boolean => (name.startsWith('gray') ? grayName !== '' && !changed?.some(one => one.name === name) : !changed);
+  const stated = Object.entries(attributes ? { type, ...attributes } : {}).filter(([name, value]) => isStated(name) && value);
+  return [...(changed ?? []), ...stated.map(([name, value]) => ({ name, live: String(value), proposed: String(value) }))];
+}
+
+/** The text that a change was made from; `undefined`: it is not known any more. What others have published since is no part of the change. */
+function madeFrom({ live, liveMd5, base, earlier, isOutdated }: ProposedText, name: Proposed, { phase }: Proposal): string | null | undefined {
+  if (name.resourceRevision !== undefined) return phase === 'published' ? undefined : live;
+  if (phase === 'open') return isOutdated ? (base ?? live) : earlier ? earlier.content : live;
+  return name.oldMd5 === '' ? null : liveMd5 === name.oldMd5 ? live : (base ?? undefined);
+}
+
+export function Change({ proposal, name, text, isShown }: { proposal: Proposal; name: Proposed; text: ProposedText; isShown: boolean }) {
+  const { t } = useTranslation();
+  const [shows, setShows] = useState(isShown);
+  const { content, type, isOutdated, syntaxError, earlier } = text;
+  const isOpen = proposal.phase === 'open';
+  const entry = entryOf(name);
+  const before = madeFrom(text, name, proposal);
+  const readable = (one: string): string => withReturnsMarked(entry?.kind === 'prompt' ? withTemplates(one) : AI_GROUPS[name.groupName] ? indented(one) : one);
+  const changed = entry ? [] : attributesIn(text, name, proposal.phase === 'published');
+  const ending = proposal.configs.filter(one => one.namespaceId === name.namespaceId && one.groupName === name.groupName && one.dataId === name.dataId).map(one => one.grayName);
+  const removal = name.grayName ? t('The variant ends with this proposal.') : t('This proposal deletes it.');
+  return (
+    <section className="proposal-change">
+      <div className="section">
+        <Title name={name} />
+        {shows && isOpen && !entry && <Reached name={name} />}
+      </div>
+      <div className="bar stack">
+        {content === null && <p className="bad">{removal}</p>}
+        <Attributes changed={changed} />
+        {syntaxError && (
+          <p className="bad" role="alert">
+            <strong>{t('Syntax error.')}</strong> {sentence(inOwnWords(syntaxError))}
+          </p>
+        )}
+        {shows && isOpen && !entry && !name.grayName && content !== null && <Apart name={name} ending={ending} />}
+        {isOpen && earlier && (
+          <p className="second">
+            <Link to={`/proposals/${earlier.id}`}>{t('It goes on from proposal {{number}}, which has an earlier time.', { number: earlier.id })}</Link>
+          </p>
+        )}
+        {before === undefined && content !== null && <p className="second">{t('The text from before is not kept, so all lines are shown as new.')}</p>}
+        {!shows && (
+          <p>
+            <button type="button" className="button" onClick={() => setShows(true)}>
+              {t('Show the difference')}
+            </button>
+          </p>
+        )}
+      </div>
+      {shows && (before || content) && (
+        <Suspense fallback={<div className="editor" />}>
+          <Difference before={readable(before ?? '')} after={readable(content ?? '')} type={type ?? 'text'} labels={[isOpen && !isOutdated && !earlier ? t('Published') : t('Made from'), t('Proposed')]} />
+        </Suspense>
+      )}
+    </section>
+  );
+}
+
+/** How many clients listen to the config. */
+function Reached({ name: proposed }: { name: Proposed }) {
+  const { t } = useTranslation();
+  const name = nameOf(proposed);
+  const { data } = useQuery({ queryKey: ['readers', name], queryFn: () => readersOf(name) });
+  if (!data) return null;
+  return (
+    <p>
+      <Link to={`${configPath(name)}/readers`}>{t('{{count}} clients listen to it', { count: data.listening })}</Link>
+    </p>
+  );
+}

@@ -1,0 +1,101 @@
+// Above a proposal: what stands in its way, when it will be published, and what has become of it.
+
+import { useQuery } from '@tanstack/react-query';
+import { useTranslation } from 'react-i18next';
+import { Link } from 'react-router';
+import { type HistoryRow, type Page, get } from '../../api';
+import { inOwnWords } from '../../i18n/server';
+import { aiVersionsPath } from '../../lib/ai';
+import { ahead, moment, sentence } from '../../lib/format';
+import { configPath } from '../../lib/paths';
+import type { Proposal, ProposedText } from '../../lib/proposals';
+import { nameOf } from '../../lib/published';
+import { Arrival, UndoButton } from '../../ui/release/after';
+import { entryOf } from './change';
+
+/** Rows of the history among which the release is looked for. */
+const ROWS_MAX = 100;
+
+const Note = ({ tone = '', children }: { tone?: string; children: React.ReactNode }) => (
+  <div className={`note ${tone}`} role="status">
+    <p className="lines">{children}</p>
+  </div>
+);
+
+export function Notes({ proposal, texts }: { proposal: Proposal; texts: ProposedText[] | undefined }) {
+  const { t, i18n } = useTranslation();
+  const { phase, isOutdated, isApproved, schedule, error, endedBy, comments, warnings = [] } = proposal;
+  const why = sentence(inOwnWords(error));
+  if (phase === 'published') return <Published proposal={proposal} texts={texts} />;
+  if (phase === 'withdrawn') return why && <Note>{why}</Note>;
+  if (phase === 'rejected') {
+    return (
+      <Note tone="bad">
+        <strong>{t('Rejected by {{user}}:', { user: endedBy || t('somebody') })}</strong> {comments.findLast(one => one.user === endedBy && one.atMs <= proposal.endedMs)?.text}
+      </Note>
+    );
+  }
+  const when = schedule && { time: ahead(schedule.atMs, i18n.language), user: schedule.user || t('somebody') };
+  return (
+    <>
+      {isOutdated && (
+        <Note tone="warn">
+          {t('Somebody has published meanwhile. Propose the change again on the present text.')} {when && t('As it is, it will not be published at its time.')}
+        </Note>
+      )}
+      {why && (
+        <Note tone="bad">
+          <strong>{t('It was not published at its time:')}</strong> {why}
+        </Note>
+      )}
+      {when && !isOutdated && (
+        <Note>
+          <strong>{isApproved ? t('Will be published on {{time}}.', when) : t('Will be published on {{time}}, if it is approved by then.', when)}</strong> {t('{{user}} has set this time.', when)}
+        </Note>
+      )}
+      {warnings
+        .filter(one => !one.startsWith('the proposal is outdated'))
+        .map(one => (
+          <Note key={one} tone="warn">
+            {sentence(inOwnWords(one))}
+          </Note>
+        ))}
+    </>
+  );
+}
+
+/** The id of the release that a proposal has become, which the history has; `null` below feature level 4. */
+async function releaseOf({ configs: [first], endedMs }: Proposal): Promise<number | null> {
+  const { pageItems } = await get<Page<HistoryRow & { release?: number }>>('v3/console/cs/history/list', { ...nameOf(first!), pageNo: 1, pageSize: ROWS_MAX, withMd5: true });
+  return pageItems.find(row => row.modifyTime === endedMs)?.release ?? null;
+}
+
+/** As after any release: the arrival at the clients, and the way back. */
+function Published({ proposal, texts }: { proposal: Proposal; texts: ProposedText[] | undefined }) {
+  const { t, i18n } = useTranslation();
+  const { id, configs, endedBy, endedMs, canPublish } = proposal;
+  const [first] = configs;
+  const entry = first && entryOf(first);
+  // Below feature level 4, an ended proposal keeps no texts.
+  const isLive = (at: number): boolean => texts?.[at]?.liveMd5 === configs[at]!.newMd5;
+  const stands = !entry && configs.some((_, at) => isLive(at));
+  const targets = configs.filter((one, at) => isLive(at) && one.newMd5 !== '');
+  const { data: release } = useQuery({ queryKey: ['release of', id], queryFn: () => releaseOf(proposal), enabled: stands && canPublish });
+  return (
+    <div className="note good" role="status">
+      <p>
+        <strong>{t('Published by {{user}}, {{time}}.', { user: endedBy || t('somebody'), time: moment(endedMs, i18n.language) })}</strong> {stands && <Arrival targets={targets} />}
+        {!entry && !stands && Boolean(texts?.length) && t('Another text has replaced it since.')}
+      </p>
+      {stands && release ? (
+        <UndoButton made={{ release }} asks />
+      ) : (
+        first && (
+          <Link className="button" to={entry ? aiVersionsPath(entry.kind, entry.namespaceId, entry.name) : `${configPath(first)}/history`}>
+            {entry ? t('Versions') : t('History')}
+          </Link>
+        )
+      )}
+    </div>
+  );
+}

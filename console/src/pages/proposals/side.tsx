@@ -1,0 +1,193 @@
+// Beside the differences of a proposal: the decisions that this user can make, and what has happened to it.
+
+import { useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import { put } from '../../api';
+import { text } from '../../lib/form';
+import { ahead } from '../../lib/format';
+import { partsOf } from '../../lib/moments';
+import { PROPOSALS, type Proposal, canApprove } from '../../lib/proposals';
+import { useRefresh, useSession } from '../../session';
+import { Field, FormDialog, Time } from '../../ui/parts';
+import { TimeField, atMsOf } from '../../ui/release/time';
+
+const ACTIONS = ['approve', 'publish', 'schedule', 'reject', 'withdraw'] as const;
+
+type Action = (typeof ACTIONS)[number];
+
+interface Reading {
+  proposal: Proposal;
+  /** The revision that the page was opened with. Each decision is about this one. */
+  seen: number;
+  /** Whether a text has a syntax error. */
+  isMistaken: boolean;
+  /** Opens the newest revision. */
+  onReadAgain: () => Promise<void>;
+}
+
+function isPossible(action: Action, proposal: Proposal, user: string | null): boolean {
+  const { phase, canPublish, isApproved, isOutdated, needed, author } = proposal;
+  const possible: Record<Action, boolean> = {
+    approve: canApprove(proposal, user) && needed > 0 && !isOutdated,
+    publish: canPublish && isApproved && !isOutdated,
+    schedule: canPublish && !isOutdated,
+    reject: canPublish && author !== user,
+    withdraw: author === user,
+  };
+  return phase === 'open' && possible[action];
+}
+
+/** `isShown`: the texts of that revision are on the page. */
+export function Side({ isShown, ...reading }: Reading & { isShown: boolean }) {
+  const { t } = useTranslation();
+  const { user } = useSession();
+  const [asked, setAsked] = useState<Action | null>(null);
+  const { proposal } = reading;
+  const { given, needed, isApproved, schedule } = proposal;
+  const names: Record<Action, string> = {
+    approve: t('Approve'),
+    publish: schedule ? t('Publish now instead…') : t('Publish…'),
+    schedule: schedule ? t('Change the time…') : t('Publish at…'),
+    reject: t('Reject…'),
+    withdraw: t('Withdraw…'),
+  };
+  const isMain = (action: Action): boolean => (action === 'publish' ? !schedule : action === 'approve' && !isApproved);
+  const actions = ACTIONS.filter(action => isPossible(action, proposal, user));
+  return (
+    <div className="aside">
+      {proposal.phase === 'open' && (needed > 0 || actions.length > 0) && (
+        <section className="stack">
+          {needed > 0 && <h2>{isApproved ? t('Approved') : t('{{given}} of {{needed}} approvals', { given, needed })}</h2>}
+          {user !== null && proposal.editors.includes(user) && !isApproved && <p className="help">{t('Somebody else must approve what you have written.')}</p>}
+          {actions.map(action => (
+            <button key={action} type="button" className={`button wide ${isMain(action) ? 'main' : ''}`} disabled={!isShown && action !== 'reject' && action !== 'withdraw'} onClick={() => setAsked(action)}>
+              {names[action]}
+            </button>
+          ))}
+        </section>
+      )}
+      <Events proposal={proposal} />
+      {asked && <Ask {...reading} action={asked} title={names[asked].replace('…', '')} onClose={() => setAsked(null)} />}
+    </div>
+  );
+}
+
+function Ask({ proposal, seen, isMistaken, onReadAgain, action, title, onClose }: Reading & { action: Action; title: string; onClose: () => void }) {
+  const { t, i18n } = useTranslation();
+  const { user } = useSession();
+  const refresh = useRefresh();
+  const { id, configs, schedule, given, needed } = proposal;
+  const [when, setWhen] = useState(() => partsOf(schedule?.atMs));
+  const [publishes, setPublishes] = useState(false);
+  const [isBusy, setIsBusy] = useState(false);
+  const isChanged = proposal.revision !== seen && action !== 'withdraw';
+  if (!isBusy && (isChanged || !isPossible(action, proposal, user))) {
+    return (
+      <FormDialog key="over" title={title} action={isChanged ? t('Show the new revision') : t('Show the proposal')} onClose={onClose} onDo={onReadAgain}>
+        <p role="alert">{isChanged ? t('The proposal was changed after you opened it.') : t('The proposal is in another state now.')}</p>
+      </FormDialog>
+    );
+  }
+  const decide = async (form: FormData): Promise<void> => {
+    const atMs = action === 'schedule' ? atMsOf(when) : undefined;
+    setIsBusy(true);
+    try {
+      await put(PROPOSALS, { id, revision: seen, action, text: text(form, 'text') || undefined, atMs });
+      if (publishes) await put(PROPOSALS, { id, revision: seen, action: 'publish' });
+    } catch (error) {
+      await refresh();
+      setIsBusy(false);
+      throw error;
+    }
+    await (action === 'schedule' ? onReadAgain() : refresh());
+  };
+  const time = schedule && ahead(schedule.atMs, i18n.language);
+  return (
+    <FormDialog title={title} action={publishes ? t('Approve and publish') : title} danger={action === 'reject' || (isMistaken && action !== 'withdraw')} onClose={onClose} onDo={decide}>
+      {isMistaken && action !== 'reject' && action !== 'withdraw' && (
+        <p className="bad">
+          {t('A text has a syntax error.')} {t('Applications may fail to read it.')}
+        </p>
+      )}
+      {action === 'approve' && (
+        <>
+          <p className="second">
+            {t('You approve exactly these texts. Whoever changes them needs new approvals.')} {time && t('Will be published on {{time}}.', { time })}
+          </p>
+          {!schedule && given + 1 >= needed && (
+            <label className="pick">
+              <input type="checkbox" checked={publishes} onChange={event => setPublishes(event.target.checked)} />
+              {t('Publish it now, too')}
+            </label>
+          )}
+        </>
+      )}
+      {action === 'withdraw' && <p className="second">{t('Nothing will be published. The proposal stays in the list.')}</p>}
+      {action === 'publish' && <p className="second">{configs.length > 1 ? t('All {{count}} changes will be published together, or none.', { count: configs.length }) : t('The change will be published.')}</p>}
+      {action === 'publish' && time && <p className="warn">{t('It will be published now, and not on {{time}}.', { time })}</p>}
+      {action === 'reject' && (
+        <Field name={t('Reason')}>
+          <textarea name="text" rows={3} maxLength={1_000} required autoFocus />
+        </Field>
+      )}
+      {action === 'schedule' && (
+        <>
+          <TimeField when={when} onChange={setWhen} />
+          {proposal.approvals.length > 0 && <p className="warn">{t('The present approvals end: others must approve the time, too.')}</p>}
+        </>
+      )}
+    </FormDialog>
+  );
+}
+
+interface Happening {
+  what: string;
+  /** The server keeps no time for an approval. */
+  atMs?: number;
+  words?: string;
+}
+
+function Events({ proposal }: { proposal: Proposal }) {
+  const { t } = useTranslation();
+  const [asks, setAsks] = useState(false);
+  const refresh = useRefresh();
+  const { id, revision, author, openedMs, revisedMs, comments, approvals, phase, endedBy, endedMs } = proposal;
+  const by = (user: string) => ({ user: user || t('somebody') });
+  const reason = phase === 'rejected' ? comments.findLast(one => one.user === endedBy && one.atMs <= endedMs) : undefined;
+  const ends = { published: t('{{user}} published it', by(endedBy)), rejected: t('{{user}} rejected it', by(endedBy)), withdrawn: endedBy ? t('{{user}} withdrew it', by(endedBy)) : t('The server closed it') };
+  const timed = [
+    ...comments.filter(one => one !== reason).map(one => ({ what: t('{{user}} commented', by(one.user)), atMs: one.atMs, words: one.text })),
+    ...(revision !== id && revisedMs ? [{ what: t('Its texts or its time were changed'), atMs: revisedMs }] : []),
+  ].sort((one, other) => one.atMs - other.atMs);
+  const isAfterEnd = (one: { atMs: number }): boolean => phase !== 'open' && one.atMs > endedMs;
+  const all: Happening[] = [
+    { what: t('{{user}} proposed it', by(author)), atMs: openedMs },
+    ...timed.filter(one => !isAfterEnd(one)),
+    ...approvals.map(user => ({ what: t('{{user}} approved it', by(user)) })),
+    ...(phase === 'open' ? [] : [{ what: ends[phase], atMs: endedMs, words: reason?.text }]),
+    ...timed.filter(isAfterEnd),
+  ];
+  return (
+    <section className="stack">
+      <h2>{t('So far')}</h2>
+      <ol className="proposal-events">
+        {all.map(({ what, atMs, words }, at) => (
+          <li key={at}>
+            <strong>{what}</strong> <span className="second">{atMs && <Time ms={atMs} />}</span>
+            {words && <p className="lines">{words}</p>}
+          </li>
+        ))}
+      </ol>
+      <button type="button" className="button wide" onClick={() => setAsks(true)}>
+        {t('Comment…')}
+      </button>
+      {asks && (
+        <FormDialog title={t('Comment')} action={t('Send')} onClose={() => setAsks(false)} onDo={form => put(PROPOSALS, { id, action: 'comment', text: text(form, 'text') }).then(refresh)}>
+          <Field name={t('Comment')}>
+            <textarea name="text" rows={4} maxLength={1_000} required autoFocus />
+          </Field>
+        </FormDialog>
+      )}
+    </section>
+  );
+}

@@ -1,0 +1,28 @@
+// A proposal wherever it is named: its title, and a label for its state.
+
+import { useTranslation } from 'react-i18next';
+import { type Proposal, namesOf } from '../lib/proposals';
+import { reasonInWords } from '../lib/reasons';
+import '../styles/release.css';
+
+/** What a proposal is called: its reason, or else what it changes. */
+export function useTitleOf(): (one: Proposal) => string {
+  const { t } = useTranslation();
+  return one => reasonInWords(one.reason) || (one.rules ? t('Rules for approvals') : namesOf(one).slice(0, 3).join(', '));
+}
+
+export function ProposalState({ proposal }: { proposal: Proposal }) {
+  const { t } = useTranslation();
+  const { phase, isOutdated, isApproved, error, given, needed, schedule } = proposal;
+  const stateOf = (): [text: string, tone: string] => {
+    if (phase === 'published') return [t('Published'), 'is-good'];
+    if (phase === 'rejected') return [t('Rejected'), 'is-bad'];
+    if (phase === 'withdrawn') return [t('Withdrawn'), ''];
+    if (isOutdated) return [t('Outdated'), 'is-bad'];
+    if (!isApproved) return [t('{{given}} of {{needed}} approvals', { given, needed }), 'is-waiting'];
+    if (schedule) return [t('Waits for its time'), 'is-waiting'];
+    return error ? [t('Missed its time'), 'is-bad'] : [t('Can be published'), 'is-waiting'];
+  };
+  const [text, tone] = stateOf();
+  return <span className={`tag phase ${tone}`}>{text}</span>;
+}

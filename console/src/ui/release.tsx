@@ -1,0 +1,291 @@
+// The one way from a change to the clients: the difference and the syntax, then what the rules allow this user (publish,
+// propose, emergency), a trial or a time. What follows a release is in release/after.tsx.
+
+import { keepPreviousData, useQuery } from '@tanstack/react-query';
+import { type ReactNode, useEffect, useEffectEvent, useId, useRef, useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import { useNavigate } from 'react-router';
+import { Refusal } from '../api';
+import { inOwnWords } from '../i18n/server';
+import { messageOf, sentence } from '../lib/format';
+import { partsOf } from '../lib/moments';
+import { configPath } from '../lib/paths';
+import { type ConfigRights, variantFor } from '../lib/published';
+import { type Change, type Released, type Route, asVariant, inParts, isConflict, needsApproval, releasedIn, sendChanges, stepOf } from '../lib/release';
+import { useRefresh, useRights } from '../session';
+import { Dialog, Field } from './parts';
+import { lookAhead } from './release/allowed';
+import { Preview, mistakesOf } from './release/preview';
+import { TimeField, type When, atMsOf, isSet } from './release/time';
+import { useFirstStep } from './release/trial';
+import { useTell } from './told';
+
+/** What somebody has chosen beside the usual route: to propose without need, or an emergency. */
+export type Choice = 'usual' | 'propose' | 'emergency';
+
+/** What is typed in the dialog. */
+export interface Typed {
+  why: string;
+  emergency: string;
+  when: When;
+}
+
+export interface Outcome<Answer> {
+  answer: Answer;
+  isProposed: boolean;
+  /** One address gets the text, as a variant. */
+  isTrial: boolean;
+  /** As they were sent. */
+  changes: readonly Change[];
+}
+
+export interface ReleaseProps<Answer> {
+  title: string;
+  /** The button that publishes now. */
+  action: string;
+  danger?: boolean;
+  /** Shown, and sent unless there is a `send`. */
+  changes?: readonly Change[];
+  /** Makes the release by a route. It is asked for dry runs, too. */
+  send?: (route: Route) => Promise<Answer>;
+  /** Above the differences. */
+  children?: ReactNode;
+  /** Shows the answer to the dry run. */
+  preview?: (dry: Answer) => ReactNode;
+  /** The dry run is repeated when this changes. */
+  asked?: unknown;
+  /** False while fields among the children are incomplete. */
+  isReady?: boolean;
+  /** Checks these fields before something is sent. */
+  isValid?: () => Promise<boolean>;
+  /** For a `send`: false if the user may only propose. */
+  canWrite?: boolean;
+  /** What the page knows of the rules. It saves the dry run. */
+  allowed?: ConfigRights;
+  /** It can only be proposed: it is the next revision of a proposal. */
+  isRevision?: boolean;
+  /** First value of "Why". */
+  reason?: string;
+  /** What the dialog opens with. */
+  begin?: Partial<Omit<Typed, 'why'>> & { choice?: Choice; isTrial?: boolean };
+  /** For a button that needs no question: the dialog appears only if the release cannot simply be published. */
+  atOnce?: boolean;
+  /** Told above the page after publishing, with the arrival and the way back. */
+  done?: string | ((answer: Answer) => string);
+  /** What Undo opens, if not the undo of the release; `false`: there is no way back. */
+  back?: false | ((onClose: () => void) => ReactNode);
+  onDone?: (outcome: Outcome<Answer>) => unknown;
+  /** Somebody else was quicker. Without it, all queries are asked anew, which brings other `changes`. */
+  onConflict?: (typed: Typed) => unknown;
+  onClose: () => void;
+}
+
+export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
+  const { title, action, danger, children, preview, isReady = true, isRevision = false, begin, onClose } = props;
+  const { t } = useTranslation();
+  const [choice, setChoice] = useState<Choice>(begin?.choice ?? 'usual');
+  const [given, setGiven] = useState<Partial<Typed>>({});
+  const typed: Typed = { why: props.reason ?? '', emergency: begin?.emergency ?? '', when: begin?.when ?? partsOf(undefined), ...given };
+  const [isTouched, setIsTouched] = useState(false);
+  const [leaves, setLeaves] = useState(false);
+  const { changes, step, isTrial, setIsTrial, send, rights, dry, obstacle, mistakes, isLooking, lookAgain, freeze } = usePlan(props);
+  const { make, busy, error, hasFailed } = useMaking(props, { changes, isTrial, send, lookAgain, freeze });
+
+  const needsOthers = isRevision || !rights.write || rights.approvals > 0;
+  const mayHurry = !isRevision && rights.write && rights.approvals > 0 && rights.emergency;
+  const way = choice === 'emergency' && mayHurry ? 'emergency' : choice === 'propose' || needsOthers ? 'propose' : 'now';
+  const hasTime = way === 'propose' && rights.write;
+  const isMistaken = mistakes.some(Boolean);
+  const routeOf = (): Route => {
+    const reason = typed.why.trim();
+    if (way === 'emergency') return { reason, emergencyReason: typed.emergency.trim() };
+    return way === 'now' ? { reason } : { reason, propose: true, atMs: hasTime ? atMsOf(typed.when) : undefined };
+  };
+
+  const [isQuiet] = useState(Boolean(props.atOnce) && !needsOthers && isTrial === Boolean(begin?.isTrial));
+  const hasBegun = useRef(false);
+  const makeAtOnce = useEffectEvent(() => void make(routeOf, typed));
+  useEffect(() => {
+    if (isQuiet && !hasBegun.current) makeAtOnce();
+    hasBegun.current = true;
+  }, [isQuiet]);
+  if (isQuiet && !hasFailed) return null;
+
+  // Under a rule, the obstacle is one for the proposal.
+  const blocked = obstacle && !isConflict(obstacle) && way !== 'emergency' ? messageOf(obstacle) : '';
+  const labels = {
+    now: isTrial ? t('Begin the trial') : isMistaken && !blocked ? t('Publish anyway') : action,
+    propose: hasTime && isSet(typed.when) && !needsOthers ? t('Publish at that time') : isMistaken && !blocked ? t('Propose anyway') : t('Propose'),
+    emergency: t('Publish now'),
+  };
+  const isBarred = busy || !isReady || isLooking;
+  const parts = inParts(changes.map(stepOf)).length;
+  const other = (to: Choice, label: string, tone = '') => (
+    <button key={to} type="button" className={`button ${tone}`} disabled={isBarred} onClick={() => setChoice(to)}>
+      {label}
+    </button>
+  );
+  return (
+    <Dialog title={title} open wide onClose={() => (isTouched ? setLeaves(true) : onClose())}>
+      <form
+        className="stack"
+        onInput={event => event.target instanceof HTMLElement && !event.target.matches('select, [type=checkbox], [type=radio]') && setIsTouched(true)}
+        onSubmit={event => {
+          event.preventDefault();
+          event.stopPropagation();
+          if (!isBarred && !blocked) void make(routeOf, typed);
+        }}
+      >
+        {children}
+        <Preview changes={changes} mistakes={mistakes} />
+        {dry !== undefined && preview?.(dry)}
+        {!isMistaken && releasedIn(dry).warnings?.map(warning => <p key={warning} className="warn">{sentence(inOwnWords(warning))}</p>)}
+        {parts > 1 && <p className="warn">{t('This is too much for one moment, so it is made in {{parts}} parts.', { parts })}</p>}
+        {step && (
+          <label className="pick">
+            <input type="checkbox" checked={isTrial} onChange={event => setIsTrial(event.target.checked)} />
+            {t('Try it on {{address}} first: {{reached}} of {{all}} clients', { ...step })}
+          </label>
+        )}
+        <Field name={t('Why')} help={way === 'propose' ? t('Others see it before they approve.') : t('Shown in the history.')}>
+          <input maxLength={512} value={typed.why} onChange={event => setGiven({ ...given, why: event.target.value })} />
+        </Field>
+        {hasTime && <TimeField when={typed.when} onChange={when => setGiven({ ...given, when })} />}
+        {way === 'emergency' && (
+          <Field name={t('Why nobody else can approve it')} help={t('Shown in the history and the audit log, and sent to webhooks.')}>
+            <input maxLength={300} required pattern=".*\S.*" autoFocus value={typed.emergency} onChange={event => setGiven({ ...given, emergency: event.target.value })} />
+          </Field>
+        )}
+        {/* With keys: else React turns the clicked button into the one that submits, and the browser submits the form. */}
+        {leaves ? (
+          <div className="row end" role="alert" key="leaves">
+            <span className="grow">{t('Discard what you have typed?')}</span>
+            <button type="button" className="button" autoFocus onClick={() => setLeaves(false)}>
+              {t('Keep editing')}
+            </button>
+            <button type="button" className="button danger" onClick={onClose}>
+              {t('Discard')}
+            </button>
+          </div>
+        ) : (
+          <div className="row end" key="stays">
+            {(error || blocked) && (
+              <p className="bad lines whole" role="alert">
+                {blocked || error}
+              </p>
+            )}
+            {needsOthers && !isRevision && (
+              <p className="second whole" role="status">
+                {way === 'emergency'
+                  ? t('It will be published at once, without an approval.')
+                  : rights.write
+                    ? t('Others must approve it first, so it becomes a proposal.')
+                    : t('You may not publish this yourself, so it becomes a proposal.')}
+              </p>
+            )}
+            <button type="button" className="button" onClick={onClose}>
+              {t('Cancel')}
+            </button>
+            {way === 'now' && !blocked && other('propose', t('Propose, or publish later…'))}
+            {way === 'propose' && !needsOthers && other('usual', t('Publish now instead'))}
+            {way === 'propose' && mayHurry && other('emergency', t('In an emergency…'), 'danger')}
+            {way === 'emergency' && other('usual', t('Propose instead'))}
+            <button key="send" type="submit" className={`button ${way === 'emergency' || isMistaken || (danger && way === 'now') ? 'final' : 'main'}`} disabled={isBarred || blocked !== ''}>
+              {labels[way]}
+            </button>
+          </div>
+        )}
+      </form>
+    </Dialog>
+  );
+}
+
+/** What would be sent, and what the checks and the rules say to it. */
+function usePlan<Answer>({ changes: wanted = [], send: own, allowed, canWrite, asked, isReady = true, begin, atOnce }: ReleaseProps<Answer>) {
+  const id = useId();
+  const userRights = useRights();
+  /** Grows with each refusal: what the page knew of the rules is old then. */
+  const [round, setRound] = useState(0);
+  const [wantsTrial, setIsTrial] = useState(begin?.isTrial ?? false);
+  /** While a release is on its way, the page learns of it before the dialog closes. */
+  const [frozen, freeze] = useState<readonly Change[] | null>(null);
+  const [only] = wanted;
+  const isForTrial = !own && wanted.length === 1 && only?.before && only.after && !only.grayName && only.before.content !== only.after.content;
+  const first = useFirstStep(isForTrial ? only : undefined);
+  const step = first && first.reached < first.all ? first : null;
+  const isTrial = wantsTrial && step !== null;
+  const changes = frozen ?? (isTrial ? [asVariant(only!, variantFor('beta', step.address))] : wanted);
+  const send = own ?? ((route: Route) => sendChanges(changes, route) as Promise<Answer>);
+  const mayWrite = canWrite ?? allowed?.write ?? changes.every(one => userRights.one('w', 'config', one.namespaceId, one.groupName, one.dataId));
+  const key = [id, round, asked, changes.map(one => `${one.dataId} ${one.grayName} ${one.md5} ${one.after?.content.length}`)];
+  // A refresh of the page does not repeat these: the release itself causes one.
+  const once = { staleTime: 'static', gcTime: 0, retry: false, networkMode: 'always' } as const;
+  const syntax = useQuery({ ...once, queryKey: ['mistakes', key], queryFn: () => mistakesOf(changes) });
+  // Only the server knows whether it refuses a text with a syntax error.
+  const needsLook = isReady && (round > 0 || !(allowed || atOnce) || (!atOnce && Boolean(syntax.data?.some(Boolean))));
+  const outlook = useQuery({ ...once, queryKey: ['outlook', key], queryFn: () => lookAhead(send, mayWrite), enabled: needsLook, placeholderData: keepPreviousData });
+  const isCurrent = needsLook && !outlook.isPlaceholderData;
+  const rights: ConfigRights = outlook.data?.rights ?? allowed ?? { write: mayWrite, approvals: 0, emergency: false };
+  return {
+    changes,
+    step,
+    isTrial,
+    setIsTrial,
+    send,
+    rights,
+    dry: isCurrent ? outlook.data?.dry : undefined,
+    obstacle: isCurrent ? outlook.data?.obstacle : undefined,
+    mistakes: syntax.data ?? [],
+    // Whoever has asked for a trial must not reach everybody because its address is not known yet.
+    isLooking: outlook.isFetching || syntax.isFetching || (wantsTrial && !isTrial && frozen === null),
+    lookAgain: () => setRound(before => before + 1),
+    freeze,
+  };
+}
+
+type Plan<Answer> = Pick<ReturnType<typeof usePlan<Answer>>, 'changes' | 'isTrial' | 'send' | 'lookAgain' | 'freeze'>;
+
+/** Sends the release, and leads on from there: to the proposal, to the trial, or to the arrival. */
+function useMaking<Answer>({ isValid, atOnce, done, back, onDone, onConflict, onClose }: ReleaseProps<Answer>, { changes, isTrial, send, lookAgain, freeze }: Plan<Answer>) {
+  const { t } = useTranslation();
+  const go = useNavigate();
+  const refresh = useRefresh();
+  const tell = useTell();
+  const [state, setState] = useState({ busy: false, error: '', hasFailed: false });
+
+  const leadOn = async (answer: Answer): Promise<void> => {
+    const { release, proposal, warnings } = releasedIn(answer);
+    await onDone?.({ answer, isProposed: Boolean(proposal), isTrial, changes });
+    const refreshed = refresh();
+    // Without a dialog in the way, the button could be pressed again before the page has changed.
+    if (atOnce) await refreshed;
+    onClose();
+    if (proposal) await go(`/proposals/${proposal}`);
+    else if (isTrial) await go(`${configPath(changes[0]!)}/readers`);
+    else if (done) tell({ text: typeof done === 'string' ? done : done(answer), made: { release, changes }, warnings, back });
+  };
+
+  /** Returns what the dialog says about a refusal. */
+  const explain = async (error: unknown, typed: Typed): Promise<string> => {
+    const isAboutRights = needsApproval(error) || (error instanceof Refusal && error.isForbidden);
+    if (isConflict(error)) await (onConflict ? onConflict(typed) : refresh());
+    if (isAboutRights || isConflict(error)) lookAgain();
+    if (isConflict(error)) return t('Somebody has changed it meanwhile, so nothing was done. Look at it again.');
+    // The line about the rule says it, beside the buttons that apply now.
+    return needsApproval(error) ? '' : messageOf(error);
+  };
+
+  const make = async (routeOf: () => Route, typed: Typed): Promise<void> => {
+    setState({ ...state, busy: true, error: '' });
+    try {
+      if (isValid && !(await isValid())) return setState({ ...state, busy: false, error: '' });
+      freeze(changes);
+      await leadOn(await send(routeOf()));
+    } catch (error) {
+      const said = await explain(error, typed).catch(messageOf);
+      freeze(null);
+      setState({ busy: false, error: said, hasFailed: true });
+    }
+  };
+  return { ...state, make };
+}

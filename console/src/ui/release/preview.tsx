@@ -1,0 +1,151 @@
+// What a release changes: texts, attributes, syntax errors, and who does not get it.
+
+import { useQuery } from '@tanstack/react-query';
+import { Suspense, useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import type { ConfigName } from '../../api';
+import { inOwnWords } from '../../i18n/server';
+import { type Mistake, check, syntaxOf } from '../../lib/checker';
+import { plain } from '../../lib/ends';
+import { sentence, tidy } from '../../lib/format';
+import { revealed, withReturnsMarked } from '../../lib/hidden';
+import { part } from '../../lib/part';
+import { nameOf, variantsOf } from '../../lib/published';
+import { type AttributeChange, type Change, changedAttributes, variantOf } from '../../lib/release';
+import '../../styles/release.css';
+import { NamespaceName } from '../namespace';
+import { useVariantName } from '../variant';
+
+const Difference = part(() => import('../editor'), 'Difference');
+
+/** Differences that are shown without a click. */
+export const SHOWN_MAX = 5;
+/** Changes that are listed without a click. */
+const LISTED_MAX = 50;
+
+const typeOf = ({ before, after }: Change): string => String((after ?? before)?.attributes['type'] ?? 'text');
+
+/** The first syntax error of each text, in the order of the changes. */
+export async function mistakesOf(changes: readonly Change[]): Promise<(Mistake | null)[]> {
+  const found: (Mistake | null)[] = [];
+  for (const one of changes) {
+    const syntax = syntaxOf(typeOf(one), one.dataId, Boolean(one.after?.attributes['encryptedDataKey']));
+    found.push(one.after && (await check(syntax, plain(one.after.content))));
+  }
+  return found;
+}
+
+export function MistakeText({ mistake }: { mistake: Mistake }) {
+  const { t } = useTranslation();
+  const message = sentence(inOwnWords(mistake.message));
+  return mistake.line ? t('Line {{line}}: {{message}}', { line: mistake.line, message }) : message;
+}
+
+/** Whoever wrote a value, the reader sees all of its characters. A key for decrypting is only said to change. */
+export function Attributes({ changed }: { changed: readonly AttributeChange[] }) {
+  const { t } = useTranslation();
+  const names: Partial<Record<string, string>> = {
+    type: t('Type'),
+    appName: t('Application'),
+    configTags: t('Tags'),
+    desc: t('Description'),
+    encryptedDataKey: t('Key for decrypting'),
+    grayType: t('Kind of variant'),
+    grayRuleExp: t('Who gets this text'),
+    grayPriority: t('Priority'),
+  };
+  const shown = (name: string, value: string): string => (value === '' ? t('(none)') : name === 'encryptedDataKey' ? '••••••••' : revealed(value));
+  if (changed.length === 0) return null;
+  return (
+    <dl className="changed-attributes">
+      {changed.map(({ name, live, proposed }) => (
+        <div key={name}>
+          <dt>{names[name] ?? tidy(name)}</dt>
+          <dd>
+            {live !== proposed && live !== '' && (
+              <>
+                <del>{shown(name, live)}</del> →{' '}
+              </>
+            )}
+            {live === proposed ? shown(name, live) : <ins>{shown(name, proposed)}</ins>}
+          </dd>
+        </div>
+      ))}
+    </dl>
+  );
+}
+
+/** Clients that a new text for everyone does not reach. `ending`: variants that end with the same release. */
+export function Apart({ name, ending = [] }: { name: ConfigName; ending?: (string | undefined)[] }) {
+  const { t } = useTranslation();
+  const who = useVariantName();
+  const { data = [] } = useQuery({ queryKey: ['variants', nameOf(name)], queryFn: () => variantsOf(nameOf(name)), gcTime: 0 });
+  const staying = data.filter(one => !ending.includes(one.grayName));
+  return staying.length > 0 && <p className="warn">{t('These clients keep the text of their variant: {{who}}', { who: staying.map(who).join('; ') })}</p>;
+}
+
+export function Preview({ changes, mistakes = [] }: { changes: readonly Change[]; mistakes?: (Mistake | null)[] }) {
+  const { t } = useTranslation();
+  const [showsAll, setShowsAll] = useState(false);
+  const isListed = (at: number): boolean => showsAll || at < LISTED_MAX || Boolean(mistakes[at]);
+  const left = changes.filter((_, at) => !isListed(at)).length;
+  return (
+    <>
+      {changes.map((one, at) => isListed(at) && <One key={at} change={one} all={changes} mistake={mistakes[at]} isShown={at < SHOWN_MAX} />)}
+      {left > 0 && (
+        <p>
+          <button type="button" className="button" onClick={() => setShowsAll(true)}>
+            {t('List {{count}} more', { count: left })}
+          </button>
+        </p>
+      )}
+    </>
+  );
+}
+
+function One({ change, all, mistake, isShown }: { change: Change; all: readonly Change[]; mistake: Mistake | null | undefined; isShown: boolean }) {
+  const { t } = useTranslation();
+  const who = useVariantName();
+  const [shows, setShows] = useState(isShown);
+  const { namespaceId, groupName, dataId, before, after } = change;
+  const variant = variantOf(change);
+  const isSame = before?.content === after?.content;
+  const siblings = shows ? all.filter(one => one.namespaceId === namespaceId && one.groupName === groupName && one.dataId === dataId) : [];
+  // The heading says who gets a variant.
+  const changed = changedAttributes(change).filter(one => one.live !== '' || !one.name.startsWith('gray'));
+  return (
+    <section className="release-change">
+      <h3>
+        {revealed(dataId)}{' '}
+        <span className="second">
+          <NamespaceName id={namespaceId} />, {revealed(groupName)}
+        </span>{' '}
+        {variant && <span className="tag gray">{t('Only for {{who}}', { who: who(variant) })}</span>}
+      </h3>
+      {!after && <p className={variant ? 'second' : 'bad'}>{variant ? t('This variant will end.') : t('This config will be deleted.')}</p>}
+      <Attributes changed={changed} />
+      {mistake && (
+        <p className="bad" role="alert">
+          <MistakeText mistake={mistake} /> {t('Applications may fail to read it.')}
+        </p>
+      )}
+      {shows && after && !variant && <Apart name={change} ending={siblings.map(one => one.grayName)} />}
+      {isSame ? (
+        <p className="second">{t('The text stays the same.')}</p>
+      ) : !shows ? (
+        <p>
+          <button type="button" className="button" onClick={() => setShows(true)}>
+            {t('Show the difference')}
+          </button>
+        </p>
+      ) : (
+        // The end of a variant beside another change of its config would show the same lines twice.
+        (after || !variant || siblings.length === 1) && (
+          <Suspense fallback={<div className="editor" />}>
+            <Difference before={withReturnsMarked(before?.content ?? '')} after={withReturnsMarked(after?.content ?? '')} type={typeOf(change)} labels={[t('Published now'), t('Afterwards')]} />
+          </Suspense>
+        )
+      )}
+    </section>
+  );
+}

@@ -1,0 +1,44 @@
+// The time at which a proposal is published by itself: chosen in the zone of the browser, sent in ms since 1970.
+
+import i18next from 'i18next';
+import { useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import { ahead } from '../../lib/format';
+import { msOf, partsOf, timeOf } from '../../lib/moments';
+import { Field } from '../parts';
+
+/** A day and a time as they were typed. */
+export type When = ReturnType<typeof partsOf>;
+
+export const isSet = ({ day, time }: When): boolean => day !== '' || time.trim() !== '';
+
+/** Without a day, it is today. */
+function read({ day, time }: When): number | undefined {
+  const clock = timeOf(time);
+  return clock === undefined ? undefined : msOf(day || partsOf(Date.now()).day, clock);
+}
+
+/** The chosen time; `undefined` for none. */
+export function atMsOf(when: When): number | undefined {
+  if (!isSet(when)) return undefined;
+  const atMs = read(when);
+  if (!atMs) throw new Error(i18next.t('Enter a time with 24 hours, such as 22:30.'));
+  if (atMs <= Date.now()) throw new Error(i18next.t('This time has passed. Choose a later one.'));
+  return atMs;
+}
+
+export function TimeField({ when, onChange }: { when: When; onChange: (when: When) => void }) {
+  const { t, i18n } = useTranslation();
+  const [today] = useState(() => partsOf(Date.now()).day);
+  const { timeZone } = new Intl.DateTimeFormat().resolvedOptions();
+  const atMs = read(when);
+  const help = atMs ? t('Will be published on {{time}}.', { time: ahead(atMs, i18n.language) }) : t('In your time zone, {{zone}}. Leave empty to set no time.', { zone: timeZone });
+  return (
+    <Field name={t('Publish at')} help={help}>
+      <span className="row">
+        <input type="date" min={today} value={when.day} onChange={event => onChange({ ...when, day: event.target.value })} />
+        <input className="time" placeholder="22:30" aria-label={t('{{label}}: time', { label: t('Publish at') })} value={when.time} onChange={event => onChange({ ...when, time: event.target.value })} />
+      </span>
+    </Field>
+  );
+}
