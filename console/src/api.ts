@@ -49,7 +49,7 @@ export function whenWarned(tell: (text: string) => void): () => void {
 }
 
 /** Where the API is: the page may be served below any prefix. */
-export const base = new URL('.', location.href).pathname.replace(/rnacos\/$/, '');
+export const base = (): string => new URL('.', location.href).pathname.replace(/rnacos\/$/, '');
 
 const MARK = { 'X-Rnacos-Console': '1' };
 
@@ -68,7 +68,7 @@ async function send(method: string, path: string, params: Params, body?: BodyIni
   else if (body !== undefined) request.body = body;
   let response: Response;
   try {
-    response = await fetch(`${base}${path}${query}`, request);
+    response = await fetch(`${base()}${path}${query}`, request);
   } catch {
     throw new Refusal(0, i18next.t('The server is not responding.'));
   }
@@ -118,6 +118,8 @@ export const upload = <T,>(path: string, params: Params, file: File): Promise<T>
   body.append('file', file);
   return ask('POST', path, params, body);
 };
+
+export const getBlob = async (path: string, params: Params): Promise<Blob> => (await send('GET', path, params)).blob();
 
 /** Logs in; the token stays in a cookie. */
 export async function login(username: string, password: string): Promise<void> {
@@ -200,7 +202,8 @@ export interface ConfigHit extends ConfigName {
   description: string;
   user: string;
   modifiedMs: number;
-  line: { number: number; text: string } | null;
+  /** `isCut`: its beginning is missing. `above`: the line that it is nested in, or continues. */
+  line: { number: number; text: string; isCut?: boolean; above?: string | null } | null;
 }
 
 export interface Config extends ConfigName {
@@ -294,6 +297,10 @@ export interface Lost {
   atMs: number;
   /** Clients that still subscribe to it. */
   subscribers: number;
+  /** Of its last instance. */
+  lastAddress?: string | null;
+  /** What its last instance has read, as far as the user may read them. */
+  configs?: ConfigName[];
 }
 
 export interface Instance {
@@ -354,4 +361,12 @@ export interface AuditRow {
   target: string;
   /** The reason that the user gave for a publish. */
   reason?: string;
+  /** The server's name for what was changed, such as `config` or `mcpServer`. */
+  kind?: string;
+  namespaceId?: string | null;
+  /** It was published although a rule asked for approvals. */
+  isEmergency?: boolean;
+  /** Of an MCP server, an agent, a prompt or a skill. */
+  name?: string;
+  version?: string | null;
 }

@@ -2,6 +2,7 @@ import { type Query, useQueryClient } from '@tanstack/react-query';
 import { useEffect, useRef } from 'react';
 import { useLocation, useNavigate } from 'react-router';
 import { Refusal } from './api';
+import { keepDraftsOf } from './lib/drafts';
 import { Login, LoginAgain, Setup } from './pages/door';
 import { Pages } from './routes';
 import { SessionContext, useLastSession, useSessionQuery } from './session';
@@ -51,6 +52,10 @@ export function App() {
   }, [session.error, client]);
   const { shown, ended } = useLastSession(session.data);
   useFirstPage(shown?.user);
+  const user = ended ? undefined : shown?.user;
+  useEffect(() => {
+    if (user) keepDraftsOf(user);
+  }, [user]);
   if (!session.data) {
     return session.error ? <Failed error={session.error} again={() => void session.refetch()} /> : <First />;
   }

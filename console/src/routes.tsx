@@ -2,6 +2,7 @@
 
 import { Suspense, useEffect, useState } from 'react';
 import { Navigate, matchPath, useLocation, useRoutes } from 'react-router';
+import { OLD_PATHS, movedTo } from './lib/moved';
 import { type Part, part } from './lib/part';
 
 const PAGES: Record<string, Part> = {
@@ -9,7 +10,7 @@ const PAGES: Record<string, Part> = {
   'configs': part(() => import('./pages/configs'), 'Configs'),
   'configs/deleted': part(() => import('./pages/deleted'), 'Deleted'),
   'configs/stages': part(() => import('./pages/stages'), 'Stages'),
-  'happened': part(() => import('./pages/happened'), 'Happened'),
+  'activity': part(() => import('./pages/activity'), 'Activity'),
   'config/:namespaceId/:groupName/:dataId/:tab?': part(() => import('./pages/config'), 'ConfigPage'),
   'services': part(() => import('./pages/services'), 'Services'),
   'service/:namespaceId/:groupName/:name/:tab?': part(() => import('./pages/service'), 'ServicePage'),
@@ -28,7 +29,13 @@ const PAGES: Record<string, Part> = {
   'settings': part(() => import('./pages/settings'), 'Settings'),
 };
 
-const ROUTES = [...Object.entries(PAGES).map(([path, Page]) => ({ path: `/${path}`, element: <Page /> })), { path: '*', element: <Navigate to="/" replace /> }];
+const Moved = ({ from }: { from: string }) => <Navigate to={movedTo(from, useLocation().search)} replace />;
+
+const ROUTES = [
+  ...Object.entries(PAGES).map(([path, Page]) => ({ path: `/${path}`, element: <Page /> })),
+  ...OLD_PATHS.map(path => ({ path: `/${path}`, element: <Moved from={path} /> })),
+  { path: '*', element: <Navigate to="/" replace /> },
+];
 
 const Routed = () => useRoutes(ROUTES);
 

@@ -82,7 +82,7 @@ export const useNamespaces = (isFresh = false) =>
 export function useReadable(kind?: Kind): Namespace[] {
   const rights = useRights();
   const { data = [] } = useNamespaces();
-  const kinds: Kind[] = kind ? [kind] : ['config', 'naming'];
+  const kinds: Kind[] = kind ? [kind] : ['config', 'naming', 'ai'];
   return data.filter(one => kinds.some(each => rights.any('r', each, one.namespace)));
 }
 

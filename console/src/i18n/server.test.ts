@@ -89,7 +89,7 @@ test('values stay, and those that are messages are translated too', () => {
     '节点 2：/a b.pem 中的证书 CN=a 已于 2026-01-02 03:04:05 UTC 过期：请更新证书，新文件无需重启即可生效',
   );
   expect(inOwnWords('Code: 403, Message: token expired!.')).toBe('登录已过期');
-  expect(inOwnWords('something new')).toBe('something new');
+  expect(inOwnWords('something new')).toBe('Something new');
 });
 
 test('syntax errors that the browser finds are told in Chinese', () => {

@@ -1,6 +1,7 @@
 // What the server says, in the words of the console. The API keeps its English texts, which programs may read.
 
 import i18next from 'i18next';
+import { tidy } from '../lib/format';
 
 /** Marks a text that is shown later: a test looks for its translation. */
 const say = (text: string): string => text;
@@ -49,5 +50,5 @@ export function inOwnWords(said: string): string {
     const values = Object.entries(found?.groups ?? {}).map(([name, value]) => [name, name === 'reason' ? inOwnWords(value) : value]);
     if (found) return i18next.t(text, Object.fromEntries(values) as Record<string, string>);
   }
-  return i18next.language === 'zh-CN' ? inChinese(plain) : plain;
+  return tidy(i18next.language === 'zh-CN' ? inChinese(plain) : plain);
 }

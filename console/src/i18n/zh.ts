@@ -1,4 +1,5 @@
 import { access } from './zh/access';
+import { activity } from './zh/activity';
 import { ai } from './zh/ai';
 import { changes } from './zh/changes';
 import { cluster } from './zh/cluster';
@@ -13,6 +14,7 @@ import { shared } from './zh/shared';
 /** Chinese, by the English text. */
 export const zh: Record<string, string> = {
   ...access,
+  ...activity,
   ...ai,
   ...changes,
   ...cluster,

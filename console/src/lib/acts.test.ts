@@ -17,7 +17,7 @@ test('a row leads to what it is about', () => {
   expect(targetOf({ action: 'service.create', target: 'public:core:naming/a b' }).name).toBe('a b');
   expect(targetOf({ action: 'instance.update', target: 'public:core:naming/a b 10.0.0.1:80 and 3 more' })).toMatchObject({ name: 'a b', more: '10.0.0.1:80 and 3 more' });
   expect(targetOf({ action: 'user.password', target: 'li wei (logins stay valid)' }).name).toBe('li wei');
-  expect(targetOf({ action: 'permission.grant', target: 'readers prod:*:config/* r' })).toMatchObject({ name: 'readers', path: '/access/permissions?role=readers' });
+  expect(targetOf({ action: 'permission.grant', target: 'readers prod:*:config/* r' })).toMatchObject({ name: 'readers', path: '/access/roles?role=readers' });
   expect(targetOf({ action: 'role.bind', target: 'payments-dev li wei' })).toMatchObject({ name: 'li wei', notes: [['payments-dev']] });
   expect(targetOf({ action: 'prompt.change', target: 'prod:*:ai/greeting' })).toMatchObject({ name: 'greeting', namespaceId: 'prod', path: '/ai/prompts?namespaceId=prod' });
   expect(targetOf({ action: 'webhook.remove', target: 'Chat' })).toMatchObject({ name: 'Chat', path: '/webhooks' });
@@ -26,7 +26,7 @@ test('a row leads to what it is about', () => {
 test('a row says what happened to an instance or a variant', () => {
   const of = (action: string, target: string) => {
     const notes = notesOf(targetOf({ action, target }), ms => new Date(ms).toISOString());
-    return [actOf({ action, target }), ...notes.map(([text, values]) => text.replace(/{{(\w+)}}/g, (_, name: string) => values![name]!))];
+    return [actOf({ action, target }), ...notes.map(([text, values]) => text.replace(/{{(\w+)}}/g, (_, name: string) => String(values![name])))];
   };
   const pay = 'public:core:naming/pay';
   expect(of('instance.update', `${pay} 10.0.0.1:80:DEFAULT (taken out)`)).toEqual(['Taken out of service', '10.0.0.1:80']);
@@ -48,6 +48,26 @@ test('a row says what happened to an instance or a variant', () => {
   expect(of('token.create', 'ci deployers')).toEqual(['Token created', 'deployers']);
   expect(of('cluster.update', `${pay} cluster east`)).toEqual(['Health check changed', 'cluster east']);
   expect(of('user.password', 'li wei (logins stay valid)')).toEqual(['Password changed', 'logins stay valid']);
+});
+
+test('settings are told in words, and never as they are stored', () => {
+  const of = (kind: string, target: string) => {
+    const row = { action: 'switch.set', kind, target };
+    const notes = notesOf(targetOf(row), String).map(([text, values]) => text.replace(/{{(\w+)}}/g, (_, name: string) => String(values![name])));
+    return [targetOf(row).name, actOf(row), ...notes];
+  };
+  expect(of('syntaxRule', 'syntax:prod={"mode":"refuse","patterns":[]}')).toEqual(['prod', 'Syntax check changed', 'syntax errors are refused']);
+  expect(of('syntaxRule', 'syntax:prod=...')).toEqual(['prod', 'Syntax check changed']);
+  expect(of('syntaxRule', 'syntax:prod=')).toEqual(['prod', 'Syntax check changed', 'back to its default']);
+  expect(of('quota', 'quota:group:a:b={"quota":7}')).toEqual(['a:b', 'Quota changed', 'at most 7 configs']);
+  expect(of('switch', 'pushEnabled=false')).toEqual(['pushEnabled', 'Switch changed', 'set to false']);
+});
+
+test('proposals lead to their page, whatever they change', () => {
+  const of = (target: string) => targetOf({ action: 'proposal.open', kind: 'proposal', target });
+  expect(of('prod proposal 3')).toMatchObject({ name: 'prod', isNamespace: true, path: '/proposals/3' });
+  expect(of('prod:*:ai/greeting proposal 4')).toMatchObject({ name: 'greeting', path: '/proposals/4' });
+  expect(of('prod:mcp-server:config/0f3a-1.0.0-mcp-server.json proposal 5 and 2 more')).toMatchObject({ name: 'MCP server', path: '/proposals/5' });
 });
 
 test('every action of the server has words', () => {

@@ -1,6 +1,8 @@
 // Rows of the audit as people read them: what was done, and to what, with the page of it.
 
 import type { AuditRow, ConfigName } from '../api';
+import { AI_GROUPS, aiListPath, aiPath, aiVersionsPath, isAiKind } from './ai';
+import { namespacePath } from './namespaces';
 import { pathOf } from './paths';
 
 /** Marks a text that is shown later: a test looks for its translation. */
@@ -44,6 +46,7 @@ export const ACTS: Record<string, string> = {
   'proposal.publish': say('Proposal published'),
   'proposal.fail': say('Proposal not published at its time'),
   'approvals.set': say('Rules for approvals changed'),
+  'webhook.add': say('Webhook added'),
   'webhook.set': say('Webhook changed'),
   'webhook.remove': say('Webhook deleted'),
   'follow.begin': say('Following started'),
@@ -51,10 +54,44 @@ export const ACTS: Record<string, string> = {
   'follow.resume': say('Following resumed'),
   'follow.confirm': say('Removal of copies confirmed'),
   'follow.finish': say('Following finished'),
+  'mcp.change': say('MCP server changed'),
+  'mcp.delete': say('MCP server deleted'),
+  'agent.change': say('Agent changed'),
+  'agent.delete': say('Agent deleted'),
   'prompt.change': say('Prompt changed'),
   'prompt.delete': say('Prompt deleted'),
   'skill.change': say('Skill changed'),
   'skill.delete': say('Skill deleted'),
+};
+
+/** Only administrators get rows with these actions. */
+export const isOfAdministrators = (action: string): boolean => /^(user|role|permission|logins|token|audit|webhook|follow)\./.test(action);
+
+/** As much of a row as tells what was done. */
+type Row = Pick<AuditRow, 'action' | 'target' | 'kind' | 'namespaceId' | 'isEmergency' | 'name' | 'version'>;
+
+/** For rows that name a version. */
+const OF_VERSIONS: Record<string, string> = {
+  'mcp.change': say('MCP server released'),
+  'agent.change': say('Agent released'),
+  'prompt.change': say('Prompt released'),
+  'skill.change': say('Skill released'),
+  'mcp.delete': say('Version of an MCP server deleted'),
+  'agent.delete': say('Version of an agent deleted'),
+  'prompt.delete': say('Version of a prompt deleted'),
+  'skill.delete': say('Version of a skill deleted'),
+};
+
+/** The server stores these as switches. */
+const OF_SETTINGS: Record<string, string> = {
+  syntaxRule: say('Syntax check changed'),
+  quota: say('Quota changed'),
+  namespaceSetting: say('Settings of the namespace changed'),
+};
+
+const IN_EMERGENCY: Record<string, string> = {
+  'config.publish': say('Published in an emergency'),
+  'config.remove': say('Deleted in an emergency'),
 };
 
 /** Rows whose action alone does not tell what was done, by action and target. */
@@ -68,8 +105,9 @@ const CLEARER: [RegExp, string][] = [
 ];
 
 /** What was done, as a text to translate. */
-export function actOf({ action, target }: Pick<AuditRow, 'action' | 'target'>): string {
-  return CLEARER.find(([pattern]) => pattern.test(`${action} ${target}`))?.[1] ?? ACTS[action] ?? action;
+export function actOf({ action, target, kind = '', isEmergency, version }: Row): string {
+  const clearer = CLEARER.find(([pattern]) => pattern.test(`${action} ${target}`))?.[1];
+  return clearer || (isEmergency && IN_EMERGENCY[action]) || (version && OF_VERSIONS[action]) || OF_SETTINGS[kind] || ACTS[action] || action;
 }
 
 /** What a target says beside the name. */
@@ -89,7 +127,7 @@ const NOTES: [RegExp, string][] = [
   [/^the first administrator$/, say('the first administrator')],
 ];
 
-type Note = [string, Record<string, string>?];
+type Note = [string, Record<string, string | number>?];
 
 /** The notes of a row as texts to translate, with their values; without values, what somebody has written. `show` writes a moment. */
 export function notesOf({ more, notes }: Pick<Target, 'more' | 'notes'>, show: (ms: number) => string): Note[] {
@@ -123,6 +161,8 @@ export interface Target {
   path?: string;
   /** A config, whose difference can be shown. */
   config?: ConfigName;
+  /** The page with the difference and the way back, for an AI entry. */
+  versions?: string;
 }
 
 /** `namespace:group:config/name` or `namespace:group:naming/name`. Names of services may have spaces and colons. */
@@ -152,30 +192,92 @@ const OTHERS: Record<string, (target: string, action: string) => Omit<Target, 'm
   },
   permission: target => {
     const [, role, resource, action] = /^(.+) (\S+) (r|w|rw)$/s.exec(target) ?? [];
-    return role ? { name: role, notes: [[resource!], [RIGHTS[action!]!, {}]], path: `/access/permissions?role=${encodeURIComponent(role)}` } : undefined;
+    return role ? { name: role, notes: [[resource!], [RIGHTS[action!]!, {}]], path: `/access/roles?role=${encodeURIComponent(role)}` } : undefined;
   },
   token: (target, action) => {
     const [, name, role] = (action === 'token.create' && /^(.+) (\S+)$/s.exec(target)) || [];
     return { name: name ?? target, ...(role && { notes: [[role]] }), path: '/access/tokens' };
   },
-  namespace: (name, action) => ({ name, isNamespace: true, ...(action !== 'namespace.delete' && { path: `/configs?namespaceId=${encodeURIComponent(name)}` }) }),
+  namespace: (name, action) => ({ name, isNamespace: true, ...(action !== 'namespace.delete' && { path: namespacePath(name) }) }),
+  approvals: name => ofNamespace(name),
+  switch: target => {
+    const [name, value] = nameAndValue(target);
+    return { name, notes: [value === '' ? [say('back to its default'), {}] : [say('set to {{value}}'), { value }]] };
+  },
   logins: () => ({ name: say('Applications'), isText: true, path: '/access/refused' }),
   webhook: name => ({ name, path: '/webhooks' }),
-  follow: name => ({ name, path: '/migration/following' }),
+  follow: name => ({ ...(name ? { name } : { name: say('The other registry'), isText: true }), path: '/migration/following' }),
 };
 
 const rightsOf = (user: string): string => `/access/effective?user=${encodeURIComponent(user)}`;
 
-export function targetOf({ action, target }: Pick<AuditRow, 'action' | 'target'>): Target {
+const ofNamespace = (id: string): Omit<Target, 'more'> => ({ name: id || 'public', isNamespace: true, path: namespacePath(id || 'public') });
+
+function nameAndValue(target: string): [string, string] {
+  const [name = '', ...value] = target.split('=');
+  return [name, value.join('=')];
+}
+
+/** What the value of a setting may have. */
+interface Setting {
+  mode?: string;
+  patterns?: unknown[];
+  quota?: number;
+  colour?: string | null;
+  mayDiffer?: string[];
+}
+
+const MODES: Record<string, string> = { off: say('syntax is not checked'), warn: say('syntax errors get a warning'), refuse: say('syntax errors are refused') };
+
+const COLOURS: Record<string, string> = { red: say('marked red'), orange: say('marked orange'), green: say('marked green'), blue: say('marked blue'), purple: say('marked purple') };
+
+/** A setting in words. The row has no value if that is long, and an empty one if the setting was removed. */
+function notesOfSetting(value: string): Note[] {
+  if (value === '') return [[say('back to its default'), {}]];
+  let setting: Setting;
+  try {
+    setting = (JSON.parse(value) as Setting | null) ?? {};
+  } catch {
+    return [];
+  }
+  const { mode = '', patterns, quota, colour, mayDiffer } = setting;
+  const notes: Note[] = [MODES[mode], COLOURS[colour ?? '']].flatMap(text => (text ? [[text, {}]] : []));
+  if (patterns?.length) notes.push([say('{{count}} exceptions'), { count: patterns.length }]);
+  if (quota !== undefined) notes.push([say('at most {{count}} configs'), { count: quota }]);
+  if (mayDiffer?.length) notes.push([say('keys that may differ: {{keys}}'), { keys: mayDiffer.join(', ') }]);
+  return notes;
+}
+
+/** `syntax:prod={…}`, `namespace:prod={…}`, `quota:namespace:prod={…}` or `quota:group:shop={…}`. */
+function ofSetting(target: string): Target {
+  const [name, value] = nameAndValue(target);
+  const group = /^quota:group:(.*)$/s.exec(name)?.[1];
+  return { ...(group ? { name: group } : ofNamespace(name.split(':').at(-1)!)), more: '', notes: notesOfSetting(value) };
+}
+
+export function targetOf(row: Row): Target {
+  const { action, target, kind = '', version } = row;
+  if (isAiKind(kind) && row.name) {
+    const namespaceId = row.namespaceId || 'public';
+    const shared = { name: version ? `${row.name} ${version}` : row.name, more: '', namespaceId };
+    if (action.endsWith('.delete')) return { ...shared, path: version ? aiPath(kind, namespaceId, row.name) : aiListPath(kind, namespaceId) };
+    return { ...shared, path: aiPath(kind, namespaceId, row.name), versions: aiVersionsPath(kind, namespaceId, row.name, version) };
+  }
+  if (kind in OF_SETTINGS) return ofSetting(target);
   const about = action.split('.')[0]!;
   const more = MORE[about]?.exec(target)?.[1] ?? '';
   const whole = more ? target.slice(0, -more.length - 1) : target;
   const found = /^(config|service|cluster|instance|proposal|prompt|skill)$/.test(about) ? RESOURCE.exec(whole)?.groups : undefined;
-  if (!found) return { ...(OTHERS[about]?.(whole, action) ?? { name: whole }), more };
+  const number = /^proposal (\d+)/.exec(more)?.[1];
+  const proposal = number && pathOf('proposals', number);
+  // A proposal for rules names their namespace.
+  if (!found) return { ...(proposal ? { ...ofNamespace(whole), path: proposal } : (OTHERS[about]?.(whole, action) ?? { name: whole })), more };
   const [namespaceId, groupName, name] = [found['namespaceId'] || 'public', found['groupName']!, found['name']!];
-  if (found['kind'] === 'ai') return { name, more, namespaceId, path: `/ai/${about}s?namespaceId=${encodeURIComponent(namespaceId)}` };
+  if (found['kind'] === 'ai') return { name, more, namespaceId, path: proposal || aiListPath(about === 'skill' ? 'skill' : 'prompt', namespaceId) };
+  // The names of the configs that store these mean nothing to people.
+  const stored = proposal && AI_GROUPS[groupName];
+  if (stored) return { name: stored === 'agent' ? say('Agent') : say('MCP server'), isText: true, more, namespaceId, path: proposal };
   const isConfig = found['kind'] === 'config';
-  const proposal = /^proposal (\d+)/.exec(more)?.[1];
-  const path = proposal ? pathOf('proposals', proposal) : pathOf(isConfig ? 'config' : 'service', namespaceId, groupName, name);
+  const path = proposal || pathOf(isConfig ? 'config' : 'service', namespaceId, groupName, name);
   return { name, more, namespaceId, groupName, path, ...(isConfig && !more && { config: { namespaceId, groupName, dataId: name } }) };
 }

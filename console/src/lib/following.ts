@@ -30,14 +30,17 @@ export interface Status {
   error: string;
   displacedBy: string;
   failures: string[];
+  /** Kinds of things that are never copied, each as `what: why`. */
+  leftOut?: string[];
   /** Configs that were changed on both sides. */
   lost: (ConfigName & { md5: string })[];
 }
 
 /** An application that still uses the other registry. */
 export interface User {
-  /** Namespace, group and name. */
+  /** Namespace, group and name; empty for an application that is only connected. */
   service: string;
+  /** `instance`, `subscriber` or `connection`. */
   kind: string;
   who: string;
 }

@@ -1,33 +1,111 @@
-// What has happened in a cluster: changes by people, and services that have lost their last instance.
+// What has happened in a cluster, as far as the user may read it: changes by people, services that have lost their last
+// instance, and logins.
 
-import { type AuditRow, type Lost, get } from '../api';
-import type { Span } from './span';
+import { type AuditRow, type Lost, type Params, get } from '../api';
+import { AI_KINDS } from './ai';
+import { matches } from './rights';
+
+export const ACTIVITY = 'v3/console/rnacos/activity';
 
 /** A loss of the last day; it may have ended. */
 export type Loss = Lost & { endMs?: number; isDismissed?: boolean };
 
-export type Happening = { atMs: number; act: AuditRow; loss?: undefined } | { atMs: number; loss: Loss; isBack: boolean; act?: undefined };
+/** Logins of a user from an address, since the node has started. */
+export interface Login {
+  event: 'loggedIn' | 'refused' | 'lockedOut';
+  user: string;
+  address: string;
+  count: number;
+  atMs: number;
+  node: number;
+}
 
-/** So many of the newest changes are asked for. */
-const CHANGES_MAX = 500;
+export type Happening = { atMs: number } & (
+  | { act: AuditRow; loss?: undefined; login?: undefined }
+  | { loss: Loss; isBack: boolean; act?: undefined; login?: undefined }
+  | { login: Login; act?: undefined; loss?: undefined }
+);
+
+/** What people choose from, with the server's kinds of rows that belong to it. */
+export const KINDS = {
+  configs: ['config'],
+  services: ['service', 'override'],
+  proposals: ['proposal'],
+  ai: AI_KINDS,
+  namespaces: ['namespace', 'approvalRule', 'syntaxRule', 'quota', 'namespaceSetting'],
+  access: ['user', 'role', 'permission', 'token', 'loginSetting'],
+  administration: ['switch', 'webhook', 'follow', 'audit'],
+  logins: [],
+} as const;
+
+export type Kind = keyof typeof KINDS;
+
+/** Which events somebody looks for. What is left out does not matter. */
+export interface Wanted {
+  fromMs?: number;
+  /** The first moment after the period. */
+  toMs?: number;
+  /** A part of a name, a user, an address or a reason. */
+  part?: string;
+  user?: string;
+  namespaceId?: string;
+  kind?: Kind;
+  action?: string;
+  emergency?: boolean;
+}
+
+/** What the user may see beside the rows of changes. */
+export interface Sees {
+  losses: boolean;
+  logins: boolean;
+}
+
+/** Where a further page begins: below a row of the audit log, and before a moment for the other events. */
+export interface Older {
+  below: number;
+  beforeMs?: number;
+}
 
 export interface Happened {
   /** Newest first. */
   all: Happening[];
-  /** There are older changes in the span. */
+  /** The page is full, and there are older changes. */
   hasMore: boolean;
+  /** Set if the server has not looked at all rows. */
+  older: Older | null;
 }
 
-export async function happened({ fromMs, toMs }: Span): Promise<Happened> {
-  const [changes, losses] = await Promise.all([
-    get<{ items: AuditRow[]; next: number | null }>('v3/console/rnacos/audit', { fromMs, toMs, pageSize: CHANGES_MAX }),
-    get<Loss[]>('v3/console/rnacos/services/lost', { fromMs }),
-  ]);
-  const hasMore = changes.items.length === CHANGES_MAX && changes.next !== null;
-  const ofLosses = losses.flatMap((loss): Happening[] => [
-    { atMs: loss.atMs, loss, isBack: false },
-    ...(loss.endMs && !loss.isDismissed ? [{ atMs: loss.endMs, loss, isBack: true }] : []),
-  ]);
-  const all = [...changes.items.map((act): Happening => ({ atMs: act.atMs, act })), ...ofLosses];
-  return { all: all.filter(one => one.atMs >= fromMs && one.atMs < toMs).sort((one, other) => other.atMs - one.atMs), hasMore };
+export const paramsOf = ({ kind, ...rest }: Wanted): Params => ({ ...rest, kind: kind && KINDS[kind].join(',') });
+
+const has = (part = '', ...texts: string[]): boolean => texts.some(text => matches(`*${part.toLowerCase()}*`, text.toLowerCase()));
+
+async function changes(wanted: Wanted, pageSize: number, below?: number): Promise<{ items: AuditRow[]; next: number | null }> {
+  return wanted.kind === 'logins' ? { items: [], next: null } : get(ACTIVITY, { ...paramsOf(wanted), pageSize, below });
+}
+
+async function losses({ fromMs = 0, kind = 'services', part, user, namespaceId, action, emergency }: Wanted): Promise<Happening[]> {
+  if (kind !== 'services' || user || action || emergency) return [];
+  const all = await get<Loss[]>('v3/console/rnacos/services/lost', { fromMs });
+  return all
+    .filter(loss => (!namespaceId || loss.namespaceId === namespaceId) && has(part, loss.name, loss.groupName, loss.namespaceId, loss.lastAddress ?? ''))
+    .flatMap(loss => [{ atMs: loss.atMs, loss, isBack: false }, ...(loss.endMs && !loss.isDismissed ? [{ atMs: loss.endMs, loss, isBack: true }] : [])]);
+}
+
+/** Applications log in all the time, so among other events only failed logins are shown, unless one asks for a user. */
+async function logins({ kind, part, user, namespaceId, action, emergency }: Wanted): Promise<Happening[]> {
+  if ((kind && kind !== 'logins') || namespaceId || action || emergency) return [];
+  const found = await get<{ logins: Login[] }>('v3/console/rnacos/access/logins');
+  return found.logins
+    .filter(login => (user ? login.user === user : kind === 'logins' || login.event !== 'loggedIn') && has(part, login.user, login.address))
+    .map(login => ({ atMs: login.atMs, login }));
+}
+
+/** At most `size` changes, and the other events of the time that they span. */
+export async function happened(wanted: Wanted, sees: Sees, size: number, from?: Older): Promise<Happened> {
+  const [{ items, next }, ...others] = await Promise.all([changes(wanted, size, from?.below), sees.losses ? losses(wanted) : [], sees.logins ? logins(wanted) : []]);
+  const hasMore = items.length >= size && next !== null;
+  const fromMs = hasMore ? items.at(-1)!.atMs : (wanted.fromMs ?? 0);
+  const toMs = Math.min(wanted.toMs ?? Infinity, from?.beforeMs ?? Infinity);
+  const all = [...items.map((act): Happening => ({ atMs: act.atMs, act })), ...others.flat().filter(one => one.atMs >= fromMs && one.atMs < toMs)];
+  return { all: all.sort((one, other) => other.atMs - one.atMs), hasMore, older: next === null ? null : { below: next, beforeMs: fromMs } };
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type Job, failureOf, pathOfItem, percentOf } from './imports';
+import { type Job, byKind, failureOf, pathOfItem, percentOf } from './imports';
 
 const job: Job = {
   node: 1,
@@ -26,6 +26,15 @@ test('progress is known if the source has announced its configs', () => {
   expect(percentOf({ ...job, configs: 5 })).toBeNull();
   expect(percentOf({ ...job, configs: 5, configsExpected: 20 })).toBe(25);
   expect(percentOf({ ...job, configs: 21, configsExpected: 20 })).toBe(100);
+});
+
+test('complaints are grouped by kind, and a reason is given once', () => {
+  const rows = [{ what: 'role a of ann', why: 'no user' }, { what: 'config p/g/x', why: 'too large' }, { what: 'role b of bob', why: 'no user' }, { what: 'the history', why: 'not told' }];
+  expect(byKind(rows)).toEqual([
+    { kind: 'config', count: 1, reasons: [['too large', ['config p/g/x']]] },
+    { kind: 'role', count: 2, reasons: [['no user', ['role a of ann', 'role b of bob']]] },
+    { kind: 'other', count: 1, reasons: [['not told', ['the history']]] },
+  ]);
 });
 
 test('a config of the report has a page', () => {

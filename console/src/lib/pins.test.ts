@@ -14,6 +14,11 @@ test('changes that are close together share a pin', () => {
   ]);
 });
 
+test('a narrow axis has fewer pins', () => {
+  const every = at(...Array.from({ length: 60 }, (_, minute) => 60 - minute));
+  expect([Infinity, 368].map(widthPx => pins(every, undefined, 60 * MINUTE_MS, widthPx).length)).toEqual([20, 9]);
+});
+
 test('the oldest pin stands for the changes that were not asked for', () => {
   const [newest, oldest] = pins(at(50, 30), 0);
   expect([newest!.hasMore, oldest!.hasMore, oldest!.fromMs]).toEqual([false, true, 0]);

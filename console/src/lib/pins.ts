@@ -2,8 +2,10 @@
 
 import { HOUR_MS } from './span';
 
-/** Events that are closer together than this part of the axis have one pin. */
-const PARTS = 24;
+/** So many pins an axis has at most. */
+const PINS_MAX = 24;
+/** Room for a pin that says `500+`, px. */
+const PIN_PX = 42;
 
 export interface Pin<Row> {
   fromMs: number;
@@ -16,12 +18,16 @@ export interface Pin<Row> {
 /** `500+`: there are more. */
 export const numbered = (count: number, hasMore: boolean): string => `${count}${hasMore ? '+' : ''}`;
 
-/** Newest first, as the audit has them. With `startMs`, the oldest pin stands for further events since then, too. */
-export function pins<Row extends { atMs: number }>(rows: Row[], startMs?: number, spanMs = HOUR_MS): Pin<Row>[] {
+/**
+ * Newest first, as the audit has them. With `startMs`, the oldest pin stands for further events since then, too. Pins
+ * that stand at their `toMs` do not overlap on an axis of this width.
+ */
+export function pins<Row extends { atMs: number }>(rows: Row[], startMs?: number, spanMs = HOUR_MS, widthPx = Infinity): Pin<Row>[] {
+  const apartMs = spanMs * Math.max(1 / PINS_MAX, PIN_PX / widthPx);
   const all: Pin<Row>[] = [];
   for (const row of rows) {
     const last = all.at(-1);
-    if (last && last.toMs - row.atMs < spanMs / PARTS) {
+    if (last && last.toMs - row.atMs < apartMs) {
       last.rows.push(row);
       last.fromMs = row.atMs;
     } else all.push({ fromMs: row.atMs, toMs: row.atMs, rows: [row], hasMore: false });

@@ -1,5 +1,8 @@
 // What somebody types into the palette: a text to find, perhaps after a word that says what to do with it.
 
+import type { Namespace } from '../api';
+import { matches } from './rights';
+
 export type Verb = 'back' | 'out' | null;
 
 /** Words that begin an action, in both languages. A text that begins like one is searched as it is, too. */
@@ -15,6 +18,36 @@ export function wantedOf(typed: string): { verb: Verb; text: string } {
     if (found) return { verb, text: typed.trimStart().slice(found[0].length).trim() };
   }
   return { verb: null, text };
+}
+
+const wordsIn = (text: string): string[] => text.toLowerCase().split(/\s+/).filter(Boolean);
+
+/** Whether each word of the text is a part of one of the names. `*` stands for any text. */
+export const hasWords = (text: string, names: string[]): boolean => wordsIn(text).every(word => names.some(name => matches(`*${word}*`, name.toLowerCase())));
+
+/** Whether each word of the text begins one of these. Chinese has no spaces, so there it may stand anywhere. */
+export const beginsWords = (text: string, known: string): boolean =>
+  wordsIn(text).every(word => wordsIn(known).some(one => (/\p{Script=Han}/u.test(word) ? one.includes(word) : one.startsWith(word))));
+
+/** A search of the server: a part of a name, in one namespace or in all. */
+export type Reading = { name: string; namespaceId?: string };
+
+/** A word may begin the names of many namespaces, such as `prod-eu` and `prod-us`. Each costs a search. */
+const PLACES_MAX = 3;
+
+/**
+ * The searches that find what several words may mean, the likeliest first: a name and its namespace, parts of a name in
+ * their order, or a name with anything else, such as its group.
+ */
+export function readingsOf(text: string, namespaces: Pick<Namespace, 'namespace' | 'namespaceShowName'>[]): Reading[] {
+  const words = wordsIn(text);
+  if (words.length < 2) return [{ name: text }];
+  const placed = namespaces.flatMap(({ namespace, namespaceShowName }) => {
+    const rest = words.filter(word => !beginsWords(word, `${namespace} ${namespaceShowName}`));
+    return rest.length > 0 && rest.length < words.length ? [{ name: rest.join('*'), namespaceId: namespace }] : [];
+  });
+  const longest = [...new Set(words)].sort((one, other) => other.length - one.length).slice(0, 2);
+  return [...placed.slice(0, PLACES_MAX), { name: words.join('*') }, ...longest.map(name => ({ name }))];
 }
 
 /** An address or the beginning of one. */

@@ -1,31 +1,39 @@
+// Access: users, roles with their permissions, and tokens. Two further pages are opened from the users.
+
 import { useTranslation } from 'react-i18next';
-import { useParams } from 'react-router';
+import { Link, useParams } from 'react-router';
 import { Head, Tabs } from '../ui/parts';
-import { Audit, Logins } from './access/audit';
 import { Effective } from './access/effective';
 import { Refused } from './access/refused';
+import { Roles } from './access/roles';
 import { Tokens } from './access/tokens';
-import { Permissions, Roles, Users } from './access/users';
+import { Users } from './access/users';
 
 export function AccessPage() {
   const { t } = useTranslation();
   const { tab = '' } = useParams();
-  const pages = [
-    { tab: '', name: t('Users'), Page: Users },
-    { tab: 'roles', name: t('Roles'), Page: Roles },
-    { tab: 'permissions', name: t('Permissions'), Page: Permissions },
-    { tab: 'refused', name: t('Without login'), Page: Refused },
-    { tab: 'effective', name: t('Effective permissions'), Page: Effective },
-    { tab: 'tokens', name: t('API tokens'), Page: Tokens },
-    { tab: 'audit', name: t('Audit log'), Page: Audit },
-    { tab: 'logins', name: t('Logins'), Page: Logins },
+  if (tab === 'effective' || tab === 'refused') {
+    return (
+      <>
+        <Head path={<Link to="/access">{t('Access')}</Link>} title={tab === 'effective' ? t('Effective permissions') : t('Logins of applications')} />
+        {tab === 'effective' ? <Effective /> : <Refused />}
+      </>
+    );
+  }
+  const tabs = [
+    { to: '/access', name: t('Users') },
+    { to: '/access/roles', name: t('Roles') },
+    { to: '/access/tokens', name: t('API tokens') },
   ];
-  const Page = pages.find(page => page.tab === tab)?.Page ?? Users;
   return (
     <>
-      <Head title={t('Access')} />
-      <Tabs label={t('Access')} tabs={pages.map(page => ({ to: page.tab ? `/access/${page.tab}` : '/access', name: page.name }))} />
-      <Page />
+      <Head title={t('Access')}>
+        <Link className="button" to="/access/refused">
+          {t('Logins of applications')}
+        </Link>
+      </Head>
+      <Tabs label={t('Access')} tabs={tabs} />
+      {tab === 'roles' ? <Roles /> : tab === 'tokens' ? <Tokens /> : <Users />}
     </>
   );
 }

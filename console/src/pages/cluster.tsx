@@ -13,8 +13,8 @@ import { Colons, FormDialog, Head, useFilters } from '../ui/parts';
 
 const Chart = part(() => import('../ui/chart'), 'Chart');
 
-export const useMembers = () =>
-  useQuery({ queryKey: ['members'], queryFn: () => get<Member[]>('v3/console/rnacos/members'), refetchInterval: 5_000 });
+export const useMembers = (enabled = true) =>
+  useQuery({ queryKey: ['members'], enabled, queryFn: () => get<Member[]>('v3/console/rnacos/members'), refetchInterval: 5_000 });
 
 /** What an operator must do by a date, in the words of the nodes. */
 export function Notices({ members }: { members: Member[] }) {

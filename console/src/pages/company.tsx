@@ -73,7 +73,7 @@ export function Outcome() {
   if (word !== 'out' || !data?.loginOffer.withProvider) return null;
   return (
     <p className="second">
-      {t('You are still logged in at your identity provider.')} <a href={`${base}v3/auth/oidc/logout`}>{t('Log out there too')}</a>
+      {t('You are still logged in at your identity provider.')} <a href={`${base()}v3/auth/oidc/logout`}>{t('Log out there too')}</a>
     </p>
   );
 }
@@ -93,7 +93,7 @@ export function Ways({ keepsPage = false, children }: { keepsPage?: boolean; chi
   const withForm = offer.withForm || isOpen;
   return (
     <>
-      <a className={withForm ? 'button' : 'button main'} href={`${base}v3/auth/oidc/login?page=${encodeURIComponent(page)}`} target={keepsPage ? '_blank' : undefined} rel="noreferrer">
+      <a className={withForm ? 'button' : 'button main'} href={`${base()}v3/auth/oidc/login?page=${encodeURIComponent(page)}`} target={keepsPage ? '_blank' : undefined} rel="noreferrer">
         {offer.button ?? t('Log in with your company account')}
       </a>
       {withForm ? (

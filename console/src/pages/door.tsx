@@ -6,6 +6,7 @@ import { Refusal, login, post } from '../api';
 import { speak } from '../i18n';
 import { useRefresh } from '../session';
 import { Dialog, Field } from '../ui/parts';
+import { NewPassword, newPasswordOf } from './access/password';
 import { Outcome, SilentCompany, Ways } from './company';
 import { text } from '../lib/form';
 
@@ -107,7 +108,7 @@ export function LoginAgain({ user }: { user: string | null }) {
 export function Setup() {
   const { t } = useTranslation();
   const create = async (form: FormData): Promise<void> => {
-    const password = form.get('password') as string;
+    const password = newPasswordOf(form);
     const made = await post<{ username: string }>('v3/auth/user/admin', { setupCode: text(form, 'code'), password });
     await login(made.username, password);
   };
@@ -120,9 +121,7 @@ export function Setup() {
         <Field name={t('Set-up code')} help={t('Every node prints it in its log.')}>
           <input name="code" className="mono" autoComplete="off" required autoFocus defaultValue={new URLSearchParams(location.hash.split('?')[1]).get('code') ?? ''} />
         </Field>
-        <Field name={t('Password')} help={t('At least 8 characters.')}>
-          <input name="password" type="password" autoComplete="new-password" required minLength={8} />
-        </Field>
+        <NewPassword name={t('Password')} isOwn />
       </Entrance>
     </Door>
   );

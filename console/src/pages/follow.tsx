@@ -73,6 +73,7 @@ function Followed({ status }: { status: Status }) {
         )}
       </div>
       <Facts status={status} />
+      <LeftOut all={status.leftOut ?? []} />
       {status.lost.length > 0 && <Lost status={status} />}
       {phase !== 'ending' && !status.isReadOnly && <Remaining status={status} />}
       {asked === 'finish' && <Finish onClose={() => setAsked(null)} />}
@@ -121,6 +122,28 @@ function Facts({ status }: { status: Status }) {
         </div>
       ))}
     </dl>
+  );
+}
+
+/** What following never copies: somebody has to move it before the other registry ends. */
+function LeftOut({ all }: { all: string[] }) {
+  const { t } = useTranslation();
+  if (all.length === 0) return null;
+  return (
+    <details className="bar">
+      <summary>{t('Never copied: {{count}}', { count: all.length })}</summary>
+      <ul className="bullets">
+        {all.map(line => {
+          const [what = '', ...why] = line.split(': ');
+          return (
+            <li key={line}>
+              {inOwnWords(what)}
+              <span className="under">{inOwnWords(why.join(': '))}</span>
+            </li>
+          );
+        })}
+      </ul>
+    </details>
   );
 }
 

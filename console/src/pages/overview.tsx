@@ -1,20 +1,23 @@
+// The first page: what needs somebody now, the worst first; then what has changed last.
+
 import { type UseQueryResult, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type AuditRow, type ConfigHit, type Page, Refusal, type ServiceHit, get } from '../api';
+import { ACTIVITY } from '../lib/happened';
+import { configPath, servicePath } from '../lib/paths';
 import { useRights, useSession } from '../session';
 import { Acts } from '../ui/acts';
 import { Empty, Loaded, Missing } from '../ui/loaded';
 import { NamespaceName } from '../ui/namespace';
 import { Head, Time } from '../ui/parts';
 import { Notices, useMembers } from './cluster';
-import { configPath } from './configs';
 import { JustBefore } from './overview/before';
-import { Connect } from './overview/connect';
+import { Connect, useIsUnused } from './overview/connect';
 import { Hour } from './overview/hour';
 import { type Found, LostServices } from './overview/lost';
+import { FailingWebhooks, WaitingProposals } from './overview/notices';
 import { TakenOut } from './overview/out';
-import { servicePath } from './services';
 
 /** Code of Nacos for a node that cannot do its work. */
 const NOT_READY = 30000;
@@ -57,7 +60,6 @@ function useWorst({ pageItems = [], troubled = 0, lost = [], lostCount = lost.le
   return out.length === 1 ? t('All instances of {{name}} are taken out of service', { name: out[0]!.name }) : '';
 }
 
-/** What needs somebody now; else what has changed last. */
 export function Overview() {
   const { t } = useTranslation();
   const session = useSession();
@@ -73,9 +75,8 @@ export function Overview() {
   const configs = useQuery({
     queryKey: ['configs', 'newest'],
     enabled: seesConfigs,
-    queryFn: () => get<Page<ConfigHit>>('v3/console/rnacos/configs', { order: 'changed', pageNo: 1, pageSize: 10 }),
-    // Administrators see the audit log instead, and only how many configs there are.
-    refetchInterval: session.isAdministrator ? 60_000 : 10_000,
+    queryFn: () => get<Page<ConfigHit>>('v3/console/rnacos/configs', { order: 'changed', withoutAi: true, pageNo: 1, pageSize: 10 }),
+    refetchInterval: 60_000,
     retry: false,
   });
   const { isReady, reason, lacksLeader } = useReadiness();
@@ -84,6 +85,7 @@ export function Overview() {
   const { lost = [], lostCount = lost.length, out = 0 } = found;
   const worst = useWorst(found);
   const isEmpty = services.data?.totalCount === 0 && configs.data?.totalCount === 0 && lost.length === 0;
+  const [isUnused, hideConnect] = useIsUnused(services.data && services.data.totalCount + lostCount, configs.data?.pageItems);
   const isFine = (services.data || !seesServices) && isReady;
   // While anyone may change everything, only the services are well.
   const fine = !isFine ? t('Overview') : session.loginsRequired ? t('All is well') : isEmpty || !seesServices ? t('Overview') : t('No service has problems');
@@ -100,7 +102,7 @@ export function Overview() {
   );
   const totals = session.permissions && counts.length > 0 ? t('Only what you may read: {{counts}}', { counts: counts.join(', ') }) : counts.join(', ');
   const about = lacksLeader ? t('More than half of the nodes must respond. Start the missing ones.') : reason || place || totals;
-  if (!seesServices && !seesConfigs) return <NoRights />;
+  if (!seesServices && !seesConfigs && !rights.any('r', 'ai')) return <NoRights />;
   return (
     <>
       <Head title={title} about={about}>
@@ -110,22 +112,48 @@ export function Overview() {
           </Link>
         )}
       </Head>
-      <Missing query={services}>{t('The state of the services is unknown.')}</Missing>
-      {session.isAdministrator && <Nodes />}
-      {session.isAdministrator && !session.loginsRequired && <Open />}
+      {session.isAdministrator && <FailingNodes />}
       <LostServices lost={lost} count={lostCount} />
       {!only && <Troubled services={troubled} />}
-      <JustBefore failing={only} lost={lostCount === 1 && troubled.length === 0 ? lost[0] : undefined} />
+      <JustBefore failing={only} lost={lost} />
+      <Missing query={services}>{t('The state of the services is unknown.')}</Missing>
+      {session.isAdministrator && (
+        <>
+          <FailingWebhooks />
+          <NoticesOfNodes />
+          {!session.loginsRequired && <Open />}
+        </>
+      )}
+      <WaitingProposals />
       {out > 0 && <TakenOut count={out} />}
-      {isEmpty && rights.any('w', 'config') ? (
-        <Connect />
-      ) : (
+      <Shortcuts />
+      {isUnused && <Connect isEmpty={isEmpty} onHide={hideConnect} />}
+      {!(isEmpty && isUnused) && (
         <>
           {session.isAdministrator && <Hour />}
-          {session.isAdministrator ? <Recent configs={configs} /> : seesConfigs && <Newest configs={configs} />}
+          <Recent configs={seesConfigs ? configs : undefined} />
         </>
       )}
     </>
+  );
+}
+
+/** Pages for upkeep, which the menu has only as tabs. */
+function Shortcuts() {
+  const { t } = useTranslation();
+  const { isAdministrator } = useSession();
+  if (!useRights().any('r', 'naming')) return null;
+  return (
+    <nav className="bar row shortcuts" aria-label={t('Go to')}>
+      <span className="quiet">{t('Go to')}</span>
+      <Link to="/machines">{t('Machines')}</Link>
+      {isAdministrator && (
+        <>
+          <Link to="/clients">{t('Clients')}</Link>
+          <Link to="/backups">{t('Backups')}</Link>
+        </>
+      )}
+    </nav>
   );
 }
 
@@ -171,7 +199,7 @@ function Troubled({ services }: { services: ServiceHit[] }) {
   );
 }
 
-/** For those who may not read the audit log. */
+/** For configs whose changes have no rows in the audit log. */
 function Newest({ configs }: { configs: UseQueryResult<Page<ConfigHit>> }) {
   const { t } = useTranslation();
   return (
@@ -209,41 +237,39 @@ function Newest({ configs }: { configs: UseQueryResult<Page<ConfigHit>> }) {
   );
 }
 
-function Nodes() {
+const NoticesOfNodes = () => <Notices members={useMembers().data ?? []} />;
+
+function FailingNodes() {
   const { t } = useTranslation();
   const members = useMembers();
   const silent = members.data?.filter(one => !one.isReachable) ?? [];
   const full = members.data?.filter(one => one.isReachable && one.space !== 'ample') ?? [];
   if (members.error) return <Missing query={members}>{t('The state of the nodes is unknown.')}</Missing>;
-  const notices = <Notices members={members.data ?? []} />;
-  if (silent.length === 0 && full.length === 0) return notices;
+  if (silent.length === 0 && full.length === 0) return null;
   return (
-    <>
-      {notices}
-      <div className="note bad" role="alert">
-        <p>
-          {silent.length > 0 && <strong>{t('These nodes are not responding: {{nodes}}.', { nodes: silent.map(one => one.id).join(', ') })} </strong>}
-          {full.length > 0 && <strong>{t('The disks of these nodes are almost full: {{nodes}}.', { nodes: full.map(one => one.id).join(', ') })}</strong>}
-        </p>
-        <Link className="button" to="/cluster">
-          {t('Open the cluster')}
-        </Link>
-      </div>
-    </>
+    <div className="note bad" role="alert">
+      <p>
+        {silent.length > 0 && <strong>{t('These nodes are not responding: {{nodes}}.', { nodes: silent.map(one => one.id).join(', ') })} </strong>}
+        {full.length > 0 && <strong>{t('The disks of these nodes are almost full: {{nodes}}.', { nodes: full.map(one => one.id).join(', ') })}</strong>}
+      </p>
+      <Link className="button" to="/cluster">
+        {t('Open the cluster')}
+      </Link>
+    </div>
   );
 }
 
 /** What people did last. Configs that came by an import of old data have no row there, so they are shown instead. */
-function Recent({ configs }: { configs: UseQueryResult<Page<ConfigHit>> }) {
+function Recent({ configs }: { configs?: UseQueryResult<Page<ConfigHit>> }) {
   const { t } = useTranslation();
-  const query = useQuery({ queryKey: ['audit', 'newest'], queryFn: () => get<{ items: AuditRow[] }>('v3/console/rnacos/audit', { pageSize: 10 }), refetchInterval: 10_000, retry: false });
-  if (query.data?.items.length === 0) return <Newest configs={configs} />;
+  const query = useQuery({ queryKey: ['activity', 'newest'], queryFn: () => get<{ items: AuditRow[] }>(ACTIVITY, { pageSize: 10 }), refetchInterval: 10_000, retry: false });
+  if (query.data?.items.length === 0) return configs && <Newest configs={configs} />;
   return (
     <>
       <div className="section">
         <h2>{t('Recent activity')}</h2>
         <div className="row">
-          <Link to="/access/audit">{t('Audit log')}</Link>
+          <Link to="/activity">{t('All activity')}</Link>
         </div>
       </div>
       <Loaded query={query}>{found => <Acts rows={found.items} caption={t('Recent activity')} />}</Loaded>

@@ -4,10 +4,10 @@ import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
 import { type Instance, type Page, Refusal, get } from '../api';
 import { type ServiceName, change, enable, idOf, named } from '../lib/instances';
-import * as together from '../lib/together';
-import { useRefresh, useRights, useSession } from '../session';
+import { useRefresh, useRights } from '../session';
 import { useAttempt } from '../ui/attempt';
 import { Columns } from '../ui/columns';
+import { CoveredValue } from '../ui/covered';
 import { Empty, Loaded } from '../ui/loaded';
 import { Cells, Colons, Field, FormDialog, Head, Pager, Tabs, sizeOf, useFilters } from '../ui/parts';
 import { NamespaceName } from '../ui/namespace';
@@ -17,7 +17,7 @@ import { Noticed, WhoCalls } from './service/callers';
 import { Cause, failingSince } from './service/cause';
 import { Changes } from './service/changes';
 import { WhenLost } from './service/lost';
-import { MetadataField, ServiceSettings, fromLines } from './service/settings';
+import { MetadataField, ServiceSettings, metadataOf } from './service/settings';
 import { servicePath } from './services';
 
 const placeOf = (one: Instance): string => `${one.site ?? ''} ${one.clusterName}`;
@@ -44,7 +44,6 @@ export function ServicePage() {
   });
   const all = instances.data?.pageItems ?? [];
   const canWrite = useCanWrite(service);
-  const { isAdministrator } = useSession();
   const sinceMs = failingSince(all);
   return (
     <>
@@ -63,7 +62,7 @@ export function ServicePage() {
           { to: path, name: t('Instances') },
           { to: `${path}/callers`, name: t('Who calls whom') },
           { to: `${path}/subscribers`, name: t('Subscribers') },
-          ...(isAdministrator ? [{ to: `${path}/changes`, name: t('Changes') }] : []),
+          { to: `${path}/changes`, name: t('Changes') },
           { to: `${path}/settings`, name: t('Settings') },
         ]}
       />
@@ -147,7 +146,9 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
                   <td className="n no-phone wide-only second">{share(one)}</td>
                   <td className="no-phone second mono">
                     {Object.entries(one.metadata).map(([name, value]) => (
-                      <span key={name} className="pair">{`${name}=${value}`}</span>
+                      <span key={name} className="pair">
+                        <Colons text={name} dots />=<CoveredValue name={name} value={value} />
+                      </span>
                     ))}
                   </td>
                   <td className="n nowrap">
@@ -228,7 +229,7 @@ function EditInstance({ service, instance, now, onClose }: { service: ServiceNam
       onClose={onClose}
       onDo={async form => {
         const weight = Number(form.get('weight'));
-        const metadata = together.metadata(instance.metadata, fromLines(form.get('metadata') as string), now.metadata);
+        const metadata = metadataOf(form, instance.metadata, now.metadata);
         await change(service, instance, { weight: weight === instance.weight ? undefined : weight, metadata });
         await refresh();
       }}

@@ -1,10 +1,12 @@
+// What each user sets: language and spacing in this browser, and the own password.
+
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { login, put } from '../api';
 import { type Language, speak } from '../i18n';
 import { choose, isCompact } from '../lib/theme';
 import { useRefresh, useSession } from '../session';
-import { Field, FormDialog, Head } from '../ui/parts';
+import { Field, FormDialog, Head, useFilters } from '../ui/parts';
 import { PasswordFields, passwordFrom } from './access/password';
 
 export function Settings() {
@@ -12,7 +14,10 @@ export function Settings() {
   const session = useSession();
   const refresh = useRefresh();
   const [compact, setCompact] = useState(isCompact());
-  const [asks, setAsks] = useState(false);
+  // The palette leads straight to the dialog.
+  const [filter, setFilters] = useFilters();
+  const asks = filter('change') === 'password' && session.user !== null;
+  const setAsks = (isOpen: boolean): void => setFilters({ change: isOpen ? 'password' : '' });
   return (
     <>
       <Head title={t('Settings')} about={t('Language and spacing are stored in this browser.')} />

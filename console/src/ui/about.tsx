@@ -7,7 +7,7 @@ import type { AuditRow } from '../api';
 import { type Target, notesOf, targetOf } from '../lib/acts';
 import { moment } from '../lib/format';
 import { NamespaceName } from './namespace';
-import { Time } from './parts';
+import { Colons, Time } from './parts';
 
 export const WhenCell = ({ ms }: { ms: number }) => (
   <td className="moment">
@@ -16,7 +16,7 @@ export const WhenCell = ({ ms }: { ms: number }) => (
 );
 
 /** Phones have no room for it, and name the user below the target. */
-export const WhoCell = ({ row }: { row: AuditRow }) => (
+export const WhoCell = ({ row }: { row: Pick<AuditRow, 'user' | 'address'> }) => (
   <td className="no-phone second">
     {row.user || '–'}
     <span className="under mono">{row.address}</span>
@@ -26,7 +26,7 @@ export const WhoCell = ({ row }: { row: AuditRow }) => (
 /** The name of a target, with a link to its page. */
 export function TargetName({ target: { name, path, isNamespace, isText } }: { target: Target }) {
   const { t } = useTranslation();
-  const shown = isNamespace ? <NamespaceName id={name} /> : isText ? t(name) : name || '–';
+  const shown = isNamespace ? <NamespaceName id={name} /> : isText ? t(name) : <Colons text={name || '–'} dots />;
   return path ? <Link to={path}>{shown}</Link> : shown;
 }
 
@@ -37,6 +37,12 @@ export function useAbout(row: AuditRow): { target: Target; about: ReactNode[] } 
   const notes = notesOf(target, ms => moment(ms, i18n.language)).map(([text, values]) => (values ? t(text, values) : text));
   const place = target.namespaceId !== undefined && <NamespaceName id={target.namespaceId} />;
   return { target, about: [place, target.groupName, ...notes].filter(Boolean) };
+}
+
+/** The mark of a change that has gone round a rule for approvals. */
+export function EmergencyMark({ row }: { row: AuditRow }) {
+  const { t } = useTranslation();
+  return row.isEmergency && <span className="tag emergency">{t('Emergency')}</span>;
 }
 
 /** Parts of a line, with commas. */

@@ -1,5 +1,6 @@
 // Lines and events over one time axis: what came first stands further left.
 
+import { useLayoutEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { clock, short } from '../lib/format';
@@ -21,8 +22,17 @@ export interface Mark {
   isBad: boolean;
 }
 
-export function Axis({ span, lanes, marks, count }: { span: Span; lanes: LaneOf[]; marks: Mark[]; count: string }) {
+/** `marksFor`: as many marks as an axis of this width has room for. */
+export function Axis({ span, lanes, marksFor, count }: { span: Span; lanes: LaneOf[]; marksFor: (widthPx: number) => Mark[]; count: string }) {
   const { t } = useTranslation();
+  const room = useRef<HTMLDivElement>(null);
+  const [widthPx, setWidthPx] = useState(0);
+  useLayoutEffect(() => {
+    const observer = new ResizeObserver(([entry]) => setWidthPx(entry!.contentRect.width));
+    observer.observe(room.current!);
+    return () => observer.disconnect();
+  }, []);
+  const marks = widthPx > 0 ? marksFor(widthPx) : [];
   const wide = span.toMs - span.fromMs;
   const left = (ms: number): string => `${Math.min(99.5, Math.max(0.5, ((ms - span.fromMs) / wide) * 100))}%`;
   return (
@@ -38,7 +48,7 @@ export function Axis({ span, lanes, marks, count }: { span: Span; lanes: LaneOf[
           <dd />
         </div>
       </dl>
-      <div className="pins">
+      <div className="pins" ref={room}>
         {marks.map(mark => (
           <Link key={`${mark.atMs} ${mark.text}`} to={mark.to} className={mark.isBad ? 'x' : undefined} style={{ left: left(mark.atMs) }} title={mark.text} aria-label={mark.text}>
             <span>{mark.many}</span>

@@ -1,13 +1,16 @@
 // What one publish or deletion of a config has changed, shown where somebody asks who has done it.
 
 import { useQuery } from '@tanstack/react-query';
-import { Suspense } from 'react';
+import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type AuditRow, type ConfigName, type HistoryRow, type Page, get } from '../api';
 import { actOf, targetOf } from '../lib/acts';
 import { PAGE_SIZE, version } from '../lib/versions';
 import { part } from '../lib/part';
+import { reasonInWords } from '../lib/reasons';
+import { useRights } from '../session';
+import { TakeBack } from './back';
 import { Empty, Loaded } from './loaded';
 import { NamespaceName } from './namespace';
 import { Dialog, Time } from './parts';
@@ -50,11 +53,19 @@ async function changeAt(name: ConfigName, atMs: number): Promise<Change | null> 
   };
 }
 
+export function useCanTakeBack(name: ConfigName | undefined): boolean {
+  const rights = useRights();
+  return name !== undefined && rights.one('w', 'config', name.namespaceId, name.groupName, name.dataId);
+}
+
 export function ChangeDialog({ row, onClose }: { row: AuditRow; onClose: () => void }) {
   const { t } = useTranslation();
   const target = targetOf(row);
   const name = target.config!;
   const query = useQuery({ queryKey: ['change', name, row.atMs], queryFn: () => changeAt(name, row.atMs), staleTime: Infinity });
+  const canTakeBack = useCanTakeBack(name);
+  const [goesBack, setGoesBack] = useState(false);
+  if (goesBack) return <TakeBack name={name} atMs={row.atMs} onClose={onClose} />;
   return (
     <Dialog title={target.name} open onClose={onClose} wide>
       <p className="second">
@@ -64,7 +75,7 @@ export function ChangeDialog({ row, onClose }: { row: AuditRow; onClose: () => v
         {found =>
           found && (
             <>
-              {found.reason && <p>{found.reason}</p>}
+              {found.reason && <p>{reasonInWords(found.reason)}</p>}
               <Suspense fallback={<div className="editor" />}>
                 <Difference before={found.before} after={found.after} type={found.type} labels={[t('Before'), t('After')]} />
               </Suspense>
@@ -76,6 +87,11 @@ export function ChangeDialog({ row, onClose }: { row: AuditRow; onClose: () => v
         <Link className="button" to={`${target.path}/history?${query.data?.search ?? ''}`} onClick={onClose}>
           {t('Open its history')}
         </Link>
+        {canTakeBack && query.data && (
+          <button type="button" className="button" onClick={() => setGoesBack(true)}>
+            {t('Roll back…')}
+          </button>
+        )}
         <button type="button" className="button main" onClick={onClose}>
           {t('Close')}
         </button>

@@ -6,14 +6,16 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type AuditRow, type ConfigName, type HistoryRow, type Page, get } from '../api';
 import { actOf, targetOf } from '../lib/acts';
-import type { Happening, Loss } from '../lib/happened';
+import type { Happening, Login, Loss } from '../lib/happened';
 import { configPath, servicePath } from '../lib/paths';
+import { reasonInWords } from '../lib/reasons';
 import { PAGE_SIZE } from '../lib/versions';
-import { Listed, TargetName, WhenCell, WhoCell, useAbout } from './about';
+import { EmergencyMark, Listed, TargetName, WhenCell, WhoCell, useAbout } from './about';
 import { TakeBack } from './back';
-import { ChangeDialog } from './change';
+import { ChangeDialog, useCanTakeBack } from './change';
 import { Columns } from './columns';
 import { NamespaceName } from './namespace';
+import { Colons } from './parts';
 
 type Asked = { what: 'difference' | 'back'; row: AuditRow } | null;
 
@@ -31,22 +33,25 @@ function newestOf(all: Happening[]): Set<number> {
   return new Set(seen.values());
 }
 
-export function Events({ all }: { all: Happening[] }) {
+/** `withEffect`: a column says whom an event has reached, which costs requests. Lost services and logins need it. */
+export function Events({ all, caption, withEffect = false }: { all: Happening[]; caption: string; withEffect?: boolean }) {
   const { t } = useTranslation();
   const [asked, setAsked] = useState<Asked>(null);
-  const newest = newestOf(all);
+  const newest = newestOf(withEffect ? all : []);
   const config = asked && targetOf(asked.row).config;
   return (
     <>
-      <table>
-        <caption className="hidden">{t('What happened')}</caption>
-        <Columns names={[t('When'), t('What'), [t('Who'), 'no-phone'], [t('Effect'), 'no-phone'], [t('Action'), 'hidden']]} />
+      <table className="events">
+        <caption className="hidden">{caption}</caption>
+        <Columns names={[t('When'), t('What'), [t('Who'), 'no-phone'], ...(withEffect ? [[t('Effect'), 'no-phone'] as [string, string]] : []), [t('Action'), 'hidden']]} />
         <tbody>
           {all.map(one =>
             one.act ? (
-              <Act key={one.act.number} row={one.act} isNewest={newest.has(one.act.number)} onAsk={what => setAsked({ what, row: one.act })} />
+              <Act key={one.act.number} row={one.act} withEffect={withEffect} isNewest={newest.has(one.act.number)} onAsk={what => setAsked({ what, row: one.act })} />
+            ) : one.login ? (
+              <OfLogin key={JSON.stringify(one.login)} login={one.login} />
             ) : (
-              <OfLoss key={`${one.atMs} ${one.loss.name} ${String(one.isBack)}`} loss={one.loss} isBack={one.isBack} atMs={one.atMs} />
+              <OfLoss key={`${one.atMs} ${servicePath(one.loss.namespaceId, one.loss.groupName, one.loss.name)} ${String(one.isBack)}`} loss={one.loss} isBack={one.isBack} atMs={one.atMs} />
             ),
           )}
         </tbody>
@@ -57,32 +62,39 @@ export function Events({ all }: { all: Happening[] }) {
   );
 }
 
-function Act({ row, isNewest, onAsk }: { row: AuditRow; isNewest: boolean; onAsk: (what: 'difference' | 'back') => void }) {
+function Act({ row, withEffect, isNewest, onAsk }: { row: AuditRow; withEffect: boolean; isNewest: boolean; onAsk: (what: 'difference' | 'back') => void }) {
   const { t } = useTranslation();
   const { target, about } = useAbout(row);
+  const canTakeBack = useCanTakeBack(target.config);
   return (
     <tr>
       <WhenCell ms={row.atMs} />
       <th scope="row">
         <TargetName target={target} />
-        <span className="under">
+        <EmergencyMark row={row} />
+        <span className="under" title={row.action}>
           <Listed parts={[t(actOf(row)), ...about]} />
         </span>
         <span className="under only-phone">{row.user || row.address}</span>
-        {row.reason && <span className="under">{row.reason}</span>}
+        {row.reason && <span className="under">{reasonInWords(row.reason)}</span>}
       </th>
       <WhoCell row={row} />
-      <td className="no-phone second nowrap">{isNewest && target.config && <Reached name={target.config} atMs={row.atMs} />}</td>
+      {withEffect && <td className="no-phone second nowrap">{isNewest && target.config && <Reached name={target.config} atMs={row.atMs} />}</td>}
       <td className="n nowrap">
         {target.config && (
-          <>
-            <button type="button" className="button" onClick={() => onAsk('difference')}>
-              {t('Difference')}
-            </button>
-            <button type="button" className="button" onClick={() => onAsk('back')}>
-              {t('Roll back…')}
-            </button>
-          </>
+          <button type="button" className="button" onClick={() => onAsk('difference')}>
+            {t('Difference')}
+          </button>
+        )}
+        {canTakeBack && (
+          <button type="button" className="button" onClick={() => onAsk('back')}>
+            {t('Roll back…')}
+          </button>
+        )}
+        {target.versions && (
+          <Link className="button" to={target.versions}>
+            {t('Difference')}
+          </Link>
         )}
       </td>
     </tr>
@@ -111,15 +123,36 @@ function Reached({ name, atMs }: { name: ConfigName; atMs: number }) {
   return <span className={data.current < data.listening ? 'warn' : undefined}>{t('{{current}} of {{all}} are up to date', { current: data.current, all: data.listening })}</span>;
 }
 
+function OfLogin({ login }: { login: Login }) {
+  const { t } = useTranslation();
+  const events = { loggedIn: t('Logged in'), refused: t('Failed to log in'), lockedOut: t('Locked out') };
+  return (
+    <tr>
+      <WhenCell ms={login.atMs} />
+      <th scope="row">
+        {login.user}
+        <span className={login.event === 'loggedIn' ? 'under' : 'under warn'}>{t('{{error}}, {{count}} times', { error: events[login.event], count: login.count })}</span>
+        <span className="under mono only-phone">{login.address}</span>
+      </th>
+      <WhoCell row={login} />
+      <td className="no-phone" />
+      <td />
+    </tr>
+  );
+}
+
 function OfLoss({ loss, isBack, atMs }: { loss: Loss; isBack: boolean; atMs: number }) {
   const { t } = useTranslation();
   return (
     <tr>
       <WhenCell ms={atMs} />
       <th scope="row">
-        <Link to={servicePath(loss.namespaceId, loss.groupName, loss.name)}>{loss.name}</Link>
+        <Link to={servicePath(loss.namespaceId, loss.groupName, loss.name)}>
+          <Colons text={loss.name} dots />
+        </Link>
         <span className={isBack ? 'under' : 'under bad'}>
           {isBack ? t('Has an instance again') : t('Lost its last instance')}, <NamespaceName id={loss.namespaceId} />, {loss.groupName}
+          {!isBack && loss.lastAddress && `, ${loss.lastAddress}`}
         </span>
       </th>
       <td className="no-phone second">–</td>

@@ -1,19 +1,21 @@
+// What is around every page: the menu, the palette, and messages that concern the whole page.
+
 import { type ReactNode, Suspense, useEffect, useId, useLayoutEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, NavigationType, useLocation, useNavigationType } from 'react-router';
-import { remove } from '../api';
 import { speak } from '../i18n';
 import { part } from '../lib/part';
 import { noteOpened } from '../lib/recent';
 import { choose, useTheme } from '../lib/theme';
-import type { Kind } from '../lib/rights';
+import { useWaiting } from '../lib/waiting';
 import { Outsider } from '../pages/outsider';
-import { clusterOf, useRights, useSession, useSessionQuery } from '../session';
-import { AttemptContext, Failure, useAttempt, useAttempts } from './attempt';
-import { Icon, type IconName } from './icons';
+import { clusterOf, useSession, useSessionQuery } from '../session';
+import { AttemptContext, Failure, useAttempts } from './attempt';
+import { Icon } from './icons';
+import { LogOut } from './logout';
+import { type Entry, isIn, tabOf, useMenu } from './menu';
 import { EarlyKeys, NO_KEYS } from './palette/early';
-import type { PageLink } from './palette/items';
-import { Dialog } from './parts';
+import { Dialog, Tabs } from './parts';
 import { TellContext, Told, useTold } from './told';
 import { Warning } from './warnings';
 
@@ -22,6 +24,9 @@ const Palette = part(loadPalette, 'Palette');
 /** When the first page is there, the palette is loaded, so that it opens at once, ms. */
 const PALETTE_AFTER_MS = 2_000;
 
+/** So many entries of the menu stand in the bar of a phone. */
+const THUMB = 3;
+
 /** A key goes into the text of these. Boxes to tick and buttons take none. */
 const isWrittenIn = (at: HTMLElement): boolean =>
   at.isContentEditable || at.matches('textarea, select, input:not([type=checkbox], [type=radio], [type=button], [type=submit], [type=file])');
@@ -29,7 +34,6 @@ const isWrittenIn = (at: HTMLElement): boolean =>
 export function Frame({ children }: { children: ReactNode }) {
   const { t } = useTranslation();
   const session = useSession();
-  const rights = useRights();
   const { pathname } = useLocation();
   const [{ open, at }, setOpened] = useState({ open: '', at: pathname });
   const setOpen = (open: 'search' | 'more' | ''): void => setOpened({ open, at: pathname });
@@ -56,34 +60,29 @@ export function Frame({ children }: { children: ReactNode }) {
   }, []);
   useEffect(() => noteOpened(session.user, pathname), [session.user, pathname]);
 
-  const places: { to: string; icon: IconName; name: string; admin?: boolean; kind?: Kind }[] = [
-    { to: '/', icon: 'overview', name: t('Overview') },
-    { to: '/configs', icon: 'configs', name: t('Configs'), kind: 'config' },
-    { to: '/proposals', icon: 'proposals', name: t('Proposals'), kind: 'config' },
-    { to: '/services', icon: 'services', name: t('Services'), kind: 'naming' },
-    { to: '/machines', icon: 'machines', name: t('Machines'), kind: 'naming' },
-    { to: '/clients', icon: 'clients', name: t('Clients'), admin: true },
-  ];
-  const rest: typeof places = [
-    { to: '/ai', icon: 'ai', name: 'AI' },
-    { to: '/namespaces', icon: 'namespaces', name: t('Namespaces') },
-    { to: '/access', icon: 'access', name: t('Access'), admin: true },
-    { to: '/cluster', icon: 'cluster', name: t('Cluster'), admin: true },
-    { to: '/backups', icon: 'backups', name: t('Backups'), admin: true },
-    { to: '/webhooks', icon: 'webhooks', name: t('Webhooks'), admin: true },
-    { to: '/migration', icon: 'migration', name: t('Migration'), admin: true },
-    { to: '/settings', icon: 'settings', name: t('Settings') },
-  ];
-  const first = (path: string): string => path.split('/')[1]?.replace(/s$/, '') ?? '';
-  const link = ({ to, icon, name }: (typeof places)[number]) => (
-    <li key={to}>
-      <Link to={to} aria-current={first(pathname) === first(to) ? 'page' : undefined}>
-        <Icon name={icon} />
-        {name}
-      </Link>
-    </li>
-  );
-  const mine = (all: typeof places) => all.filter(place => (!place.admin || session.isAdministrator) && (!place.kind || rights.any('r', place.kind)));
+  const [daily, setUp] = useMenu();
+  const entries = [...daily, ...setUp];
+  const [thumb, more] = [entries.slice(0, THUMB), entries.slice(THUMB)];
+  const entry = entries.find(one => isIn(one, pathname));
+  const tab = tabOf(entry, pathname);
+  const waiting = useWaiting().length;
+  /** The number is no part of the name of a link: it describes it. */
+  const counted = (some: Entry[]) =>
+    waiting > 0 && some.some(({ to }) => to === '/proposals')
+      ? { title: t('{{count}} proposals wait for you.', { count: waiting }), mark: <span className="waiting" aria-hidden="true">{waiting}</span> }
+      : {};
+  const link = (one: Entry) => {
+    const { title, mark } = counted([one]);
+    return (
+      <li key={one.to}>
+        <Link to={one.to} title={title} aria-current={one === entry ? 'page' : undefined} onClick={() => setOpen('')}>
+          <Icon name={one.icon} />
+          {one.name}
+          {mark}
+        </Link>
+      </li>
+    );
+  };
   return (
     <AttemptContext value={attempts.attempt}>
       <TellContext value={done.tell}>
@@ -111,15 +110,16 @@ export function Frame({ children }: { children: ReactNode }) {
               <span className="grow">{t('Search everything')}</span>
               <kbd>/</kbd>
             </button>
-            <ul>{mine(places).map(link)}</ul>
-            <ul>{mine(rest).map(link)}</ul>
+            <ul>{daily.map(link)}</ul>
+            <ul>{setUp.map(link)}</ul>
             <ul className="thumb only-phone">
-              {mine(places.slice(0, 3)).map(link)}
+              {thumb.map(link)}
               {(['search', 'more'] as const).map(what => (
                 <li key={what}>
                   <a
                     href="#"
                     role="button"
+                    title={what === 'more' ? counted(more).title : undefined}
                     onClick={event => {
                       event.preventDefault();
                       setOpen(what);
@@ -127,6 +127,7 @@ export function Frame({ children }: { children: ReactNode }) {
                   >
                     <Icon name={what} />
                     {what === 'search' ? t('Search') : t('More')}
+                    {what === 'more' && counted(more).mark}
                   </a>
                 </li>
               ))}
@@ -140,21 +141,18 @@ export function Frame({ children }: { children: ReactNode }) {
             <Warning />
             {attempts.failure && <Failure {...attempts} failure={attempts.failure} />}
             {done.told && <Told key={done.told.text} {...done} told={done.told} />}
+            {entry?.tabs && tab && (
+              <div className="beside-pages">
+                <Tabs label={entry.name} tabs={entry.tabs} current={tab.to} />
+              </div>
+            )}
             {session.outsider && pathname !== '/settings' ? <Outsider user={session.user ?? ''} outsider={session.outsider} /> : children}
           </main>
         </div>
         {/* Mounted only while it is open: each search begins with an empty field. */}
-        {open === 'search' && <Search pages={mine([...places, ...rest])} onClose={() => setOpen('')} />}
+        {open === 'search' && <Search onClose={() => setOpen('')} />}
         <Dialog title={t('More')} open={open === 'more'} onClose={() => setOpen('')}>
-          <ul className="stack">
-            {mine([...places.slice(3), ...rest]).map(({ to, name }) => (
-              <li key={to}>
-                <Link to={to} onClick={() => setOpen('')}>
-                  {name}
-                </Link>
-              </li>
-            ))}
-          </ul>
+          <ul className="entries">{more.map(link)}</ul>
           <div className="own">
             <div>
               <span>{t('Cluster')}</span>
@@ -178,11 +176,11 @@ function useTopOfNewPage(pathname: string): void {
   }, [pathname, isBack]);
 }
 
-function Search({ pages, onClose }: { pages: PageLink[]; onClose: () => void }) {
+function Search({ onClose }: { onClose: () => void }) {
   const [early, setEarly] = useState(NO_KEYS);
   return (
     <Suspense fallback={<EarlyKeys onKeys={setEarly} onClose={onClose} />}>
-      <Palette pages={pages} early={early} onClose={onClose} />
+      <Palette early={early} onClose={onClose} />
     </Suspense>
   );
 }
@@ -202,31 +200,23 @@ function Silence() {
   );
 }
 
-/** The next one who logs in begins on the first page: this one may be closed to them. */
-async function logOut(): Promise<void> {
-  await remove('v3/console/rnacos/session');
-  history.replaceState(null, '', '#/?login=out');
-  location.reload();
-}
-
 /** Who is logged in, and how the console looks: below the navigation, and on a phone under "More". */
 function Own() {
   const { t, i18n } = useTranslation();
   const session = useSession();
-  const attempt = useAttempt();
   const chosen = useTheme();
   const id = useId();
+  const isOpen = useLocation().pathname === '/settings';
   const isChinese = i18n.language === 'zh-CN';
   return (
     <>
-      {session.user !== null && (
-        <div>
-          <span>{session.user}</span>
-          <button type="button" onClick={() => void attempt(logOut)}>
-            {t('Log out')}
-          </button>
-        </div>
-      )}
+      {session.user !== null && <strong>{session.user}</strong>}
+      <div>
+        <Link to="/settings" aria-current={isOpen ? 'page' : undefined}>
+          {t('Settings')}
+        </Link>
+        {session.user !== null && <LogOut user={session.user} />}
+      </div>
       <div>
         <label htmlFor={id}>{t('Theme')}</label>
         <select id={id} value={chosen} onChange={event => choose('theme', event.target.value)}>

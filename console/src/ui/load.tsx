@@ -1,24 +1,50 @@
-// Load and events of a span: on the overview, and on the page that tells what happened.
+// Load and events of a span: on the overview, and in Activity.
 
+import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
+import { get } from '../api';
 import { actOf, targetOf } from '../lib/acts';
 import { clock } from '../lib/format';
-import type { Happened, Happening } from '../lib/happened';
+import { type Happened, type Happening, type Wanted, happened as whatHappened } from '../lib/happened';
 import { sums } from '../lib/load';
-import { numbered, pins } from '../lib/pins';
-import type { Span } from '../lib/span';
+import { type Pin, numbered, pins } from '../lib/pins';
+import { type Range, type Span, spanOf } from '../lib/span';
 import type { OfNode } from '../pages/cluster';
-import { Axis } from './axis';
+import { useRights, useSession } from '../session';
+import { Axis, type Mark } from './axis';
 
 /** So many services are named on a mark. */
 const NAMED_MAX = 3;
 
+/** So many of the newest changes are counted. */
+const CHANGES_MAX = 500;
+
+/** What `Load` shows of a range; nothing is asked without one. Only administrators get the load of the nodes. */
+export function useLoad(range: Range | undefined, about: Wanted) {
+  const { isAdministrator } = useSession();
+  const sees = { losses: useRights().any('r', 'naming'), logins: false };
+  return useQuery({
+    queryKey: ['load', range, about],
+    enabled: range !== undefined,
+    queryFn: async () => {
+      const span = spanOf(range!);
+      const trends = isAdministrator ? get<OfNode[]>('v3/console/rnacos/trends', { range: range === 'hour' ? 'hour' : 'day' }) : null;
+      const [nodes, happened] = await Promise.all([trends, whatHappened({ ...about, ...span }, sees, CHANGES_MAX)]);
+      return { span, nodes, happened };
+    },
+    // The axis stays while somebody types a filter.
+    placeholderData: before => (range ? before : undefined),
+    refetchInterval: range === 'hour' ? 15_000 : 60_000,
+    retry: false,
+  });
+}
+
 /** `nodes`: without them, only events are shown. `to`: the page of what has happened between two moments. */
-export function Load({ span, nodes, happened, to }: { span: Span; nodes: OfNode[]; happened: Happened; to: (part: Span) => string }) {
+export function Load({ span, nodes, happened, to }: { span: Span; nodes: OfNode[] | null; happened: Happened; to: (part: Span) => string }) {
   const { t } = useTranslation();
   const { all, hasMore } = happened;
   const wide = span.toMs - span.fromMs;
-  const lanes = [
+  const lanes = nodes && [
     { name: t('Requests'), values: sums(nodes, ['http', 'grpc'], span.fromMs, wide) },
     { name: t('Pushes'), values: sums(nodes, ['pushes'], span.fromMs, wide) },
     { name: t('Server errors'), values: sums(nodes, ['errors'], span.fromMs, wide) },
@@ -28,9 +54,10 @@ export function Load({ span, nodes, happened, to }: { span: Span; nodes: OfNode[
       const { name, isText } = targetOf(one.act);
       return `${t(actOf(one.act))}, ${isText ? t(name) : name}`;
     }
+    if (one.login) return one.login.user;
     return one.isBack ? t('{{name}} has an instance again', { name: one.loss.name }) : t('{{name}} has lost its last instance', { name: one.loss.name });
   };
-  const marks = pins(all, hasMore ? span.fromMs : undefined, wide).map(pin => {
+  const markOf = (pin: Pin<Happening>): Mark => {
     const changes = pin.rows.filter(one => one.act).length;
     const losses = pin.rows.filter(one => one.loss && !one.isBack);
     const [lost] = losses;
@@ -42,7 +69,8 @@ export function Load({ span, nodes, happened, to }: { span: Span; nodes: OfNode[
     const told = [named.length > 0 && `${t('{{count}} services', { count: ofServices.length })}: ${named.join(', ')}`, hasChanges && ofChanges].filter(Boolean).join('; ');
     // A red mark counts lost services, not the changes around them.
     const many = lost || !hasChanges ? String(ofServices.length) : numbered(changes, pin.hasMore);
-    return { atMs: pin.fromMs, many, text: `${clock(new Date(lost?.atMs ?? pin.fromMs))} ${told}`, to: to({ fromMs: pin.fromMs, toMs: pin.toMs + 1 }), isBad: lost !== undefined };
-  });
-  return <Axis span={span} lanes={lanes} marks={marks} count={numbered(all.filter(one => one.act).length, hasMore)} />;
+    return { atMs: pin.toMs, many, text: `${clock(new Date(lost?.atMs ?? pin.fromMs))} ${told}`, to: to({ fromMs: pin.fromMs, toMs: pin.toMs + 1 }), isBad: lost !== undefined };
+  };
+  const marksFor = (widthPx: number): Mark[] => pins(all, hasMore ? span.fromMs : undefined, wide, widthPx).map(markOf);
+  return <Axis span={span} lanes={lanes ?? []} marksFor={marksFor} count={numbered(all.filter(one => one.act).length, hasMore)} />;
 }

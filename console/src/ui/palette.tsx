@@ -1,5 +1,5 @@
-// One field that finds configs, texts, services, machines, users and pages while somebody types, and offers what can be
-// done with them.
+// One field that finds configs, texts, services, AI entries, proposals, machines, users and pages while somebody
+// types, and offers what can be done with them.
 
 import { type KeyboardEvent, useEffect, useId, useState } from 'react';
 import { useTranslation } from 'react-i18next';
@@ -11,7 +11,7 @@ import { useRefresh } from '../session';
 import { TakeBack } from './back';
 import type { Early } from './palette/early';
 import { useFinds } from './palette/finds';
-import { type Act, type Item, type PageLink, useGroups } from './palette/items';
+import { type Act, type Item, useGroups } from './palette/items';
 import { Dialog } from './parts';
 import { TakeOut } from './takeout';
 import { useTell } from './told';
@@ -31,11 +31,11 @@ function useLater(text: string, pauseMs: number): string {
   return last;
 }
 
-export function Palette({ pages, early, onClose }: { pages: PageLink[]; early: Early; onClose: () => void }) {
+export function Palette({ early, onClose }: { early: Early; onClose: () => void }) {
   const [act, setAct] = useState<Act | null>(null);
   if (act?.what === 'back') return <TakeBack name={act.name} onClose={onClose} />;
   if (act?.what === 'out') return <TakeOutNow act={act} onClose={onClose} />;
-  return <Find pages={pages} early={early} onClose={onClose} onAct={setAct} />;
+  return <Find early={early} onClose={onClose} onAct={setAct} />;
 }
 
 function TakeOutNow({ act, onClose }: { act: Extract<Act, { what: 'out' }>; onClose: () => void }) {
@@ -56,7 +56,7 @@ function TakeOutNow({ act, onClose }: { act: Extract<Act, { what: 'out' }>; onCl
   );
 }
 
-function Find({ pages, early, onClose, onAct }: { pages: PageLink[]; early: Early; onClose: () => void; onAct: (act: Act) => void }) {
+function Find({ early, onClose, onAct }: { early: Early; onClose: () => void; onAct: (act: Act) => void }) {
   const { t } = useTranslation();
   const go = useNavigate();
   const { pathname } = useLocation();
@@ -70,7 +70,7 @@ function Find({ pages, early, onClose, onAct }: { pages: PageLink[]; early: Earl
   const asked = useLater(wanted.text, PAUSE_MS);
   const finds = useFinds(asked, useLater(wanted.text, LONG_PAUSE_MS) === asked);
   const isDone = finds.isDone && asked === wanted.text;
-  const groups = useGroups({ ...wanted, text: asked, finds, pages, here: pathname }).filter(group => group.items.length > 0);
+  const groups = useGroups({ ...wanted, text: asked, finds, here: pathname }).filter(group => group.items.length > 0);
   const items = groups.flatMap(group => group.items);
   const at = Math.min(chosen.typed === typed ? chosen.at : 0, items.length - 1);
   const take = (item: Item | undefined): void => {

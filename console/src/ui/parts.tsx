@@ -26,8 +26,10 @@ export function Head({ path, title, about, children }: { path?: ReactNode; title
   );
 }
 
-export function Tabs({ label, tabs }: { label: string; tabs: { to: string; name: string }[] }) {
-  const { pathname } = useLocation();
+/** `current`: the address of the tab that is open, if that is not the address of the page. */
+export function Tabs({ label, tabs, current: chosen }: { label: string; tabs: { to: string; name: string }[]; current?: string }) {
+  const here = useLocation().pathname;
+  const pathname = chosen ?? here;
   const list = useRef<HTMLElement>(null);
   useEffect(() => {
     // On a phone, the list is wider than the window.
@@ -37,7 +39,7 @@ export function Tabs({ label, tabs }: { label: string; tabs: { to: string; name:
   return (
     <nav className="tabs" aria-label={label} ref={list}>
       {tabs.map(({ to, name }) => (
-        <Link key={to} to={to} aria-current={decodeURI(pathname) === decodeURI(to) ? 'page' : undefined}>
+        <Link key={to} to={to} aria-current={decodeURI(pathname) === decodeURI(to.split('?')[0]!) ? 'page' : undefined}>
           {name}
         </Link>
       ))}
@@ -222,7 +224,7 @@ export function useFilters(): [(name: string) => string, (changes: Record<string
       before => {
         const after = new URLSearchParams(before);
         // Another search begins at its first page.
-        for (const place of ['page', 'below']) if (!(place in changes)) after.delete(place);
+        for (const place of ['page', 'below', 'before']) if (!(place in changes)) after.delete(place);
         for (const [name, value] of Object.entries(changes)) {
           if (value) after.set(name, value);
           else after.delete(name);

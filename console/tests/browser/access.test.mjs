@@ -1,6 +1,5 @@
 // Users, what they may do, tokens, and whether applications need a login.
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { PASSWORD, confirm, go, login, openPage, setUp, shoot, visit } from './server.mjs';
 
@@ -30,9 +29,7 @@ test('rights are given, looked at, and obeyed', async () => {
   await dialog.getByLabel(/^User/).fill('ann');
   await confirm(page, 'Assign');
   await page.getByText('readers').waitFor();
-  await page.getByRole('link', { name: 'Permissions', exact: true }).click();
-  await page.getByRole('button', { name: 'Add a permission' }).click();
-  await dialog.getByLabel(/^Role/).fill('readers');
+  await page.getByRole('row', { name: /^readers/ }).getByRole('button', { name: 'Add a permission…' }).click();
   await dialog.getByLabel('Group').fill('g');
   await confirm(page, 'Add permission');
   await page.getByText('*:g:*').waitFor();
@@ -58,13 +55,14 @@ test('rights are given, looked at, and obeyed', async () => {
   await shoot(ann.page, 'refused');
 
   // What was given is taken away again.
-  await go(page, 'access/permissions');
-  await page.getByRole('button', { name: 'Revoke…' }).click();
+  await go(page, 'access/roles');
+  await page.getByText('*:g:*').waitFor();
+  await shoot(page, 'roles');
+  await page.getByRole('button', { name: 'Remove…' }).click();
   await page.getByRole('dialog').getByText('Applications are not affected until logins are required.').waitFor();
-  await confirm(page, 'Revoke');
-  await page.getByText('No permission matches').waitFor();
+  await confirm(page, 'Remove');
+  await page.getByText('*:g:*').waitFor({ state: 'detached' });
   assert.deepEqual(await listed('permission', 'role'), []);
-  await page.getByRole('link', { name: 'Roles' }).click();
   const given = page.getByRole('row').filter({ hasText: 'readers' });
   await given.getByRole('button', { name: 'Revoke' }).click();
   await given.waitFor({ state: 'detached' });
@@ -104,6 +102,7 @@ test('people change their own password, and stay logged in', async () => {
   await page.getByRole('button', { name: 'Change your password…' }).click();
   await page.getByLabel('Current password').fill('not this one');
   await page.getByLabel('New password').fill('battery staple');
+  await page.getByLabel('Type it again').fill('battery staple');
   await page.getByRole('button', { name: 'Change password' }).click();
   await page.getByText('The current password is wrong.').waitFor();
   await page.getByLabel('Current password').fill(PASSWORD);
@@ -176,63 +175,20 @@ test('a role for several users: each of them is told', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('the audit shows what a change was, and only the time that is asked for', async () => {
-  for (const size of [10, 20]) await at.server.publish('changed.yaml', `size: ${size}\n`, { type: 'yaml' });
-  const { page, wrong } = await visit(at, 'access/audit?target=changed.yaml');
-  const rows = page.getByRole('rowheader', { name: /changed\.yaml/ });
-  await rows.nth(1).waitFor();
-  await page.getByRole('button', { name: 'Difference' }).first().click();
-  const dialog = page.getByRole('dialog');
-  await dialog.getByText('size: 10').waitFor();
-  await dialog.getByText('size: 20').waitFor();
-  await shoot(page, 'audit-difference');
-  await dialog.getByRole('button', { name: 'Close' }).click();
-  const minute = Math.floor(Date.now() / 60_000) * 60_000;
-  await go(page, `access/audit?target=changed.yaml&from=${minute - 60_000}&to=${minute}`);
-  await rows.nth(1).waitFor();
-  const hour = 3_600_000;
-  await go(page, `access/audit?target=changed.yaml&from=${Date.now() - 2 * hour}&to=${Date.now() - hour}`);
-  await page.getByText('No entry matches').waitFor();
-  await page.getByLabel('Until', { exact: true }).fill('');
-  await rows.first().waitFor();
-  await rows.first().getByRole('link').click();
-  await page.getByRole('heading', { name: 'changed.yaml', level: 1 }).waitFor();
-  assert.deepEqual(wrong, []);
-});
-
-test('a change is found from the audit, and undone', async () => {
-  for (let size = 1; size <= 33; size += 1) await at.server.publish('undone.yaml', `size: ${size}`, { type: 'yaml' });
-  const { page, wrong } = await visit(at, 'access/audit?target=undone.yaml');
-  const dialog = page.getByRole('dialog');
-  // The version before the first one that is tried stands on the next page of the history.
-  for (const [place, size] of [[29, 4], [30, 3], [0, 33]]) {
-    await go(page, 'access/audit?target=undone.yaml');
-    await page.getByRole('button', { name: 'Difference' }).nth(place).click();
-    await dialog.getByText(`size: ${size}`, { exact: true }).waitFor();
-    await dialog.getByRole('link', { name: 'Open its history' }).click();
-    await page.getByLabel(/^Older: /).getByText(`size: ${size - 1}`, { exact: true }).waitFor();
-    await page.getByLabel(/^Newer: /).getByText(`size: ${size}`, { exact: true }).waitFor();
-    await page.getByRole('button', { name: size === 33 ? /^Undo this change: / : /^Undo this and all later changes: / }).waitFor();
-  }
-  await shoot(page, 'audit-undo');
-  await page.getByRole('button', { name: /^Undo this change: roll back to / }).click();
-  await confirm(page, /^Roll back to /);
-  await page.getByText('Published to public.').waitFor();
-  assert.equal(await at.server.read('undone.yaml'), 'size: 32');
-  assert.deepEqual(wrong, []);
-});
-
 test('a role is created by its first permission, for a user', async () => {
   for (const username of ['dora', 'emil']) await at.server.ask('POST', '/v3/auth/user', { username, password: PASSWORD });
-  const { page, wrong } = await visit(at, 'access/permissions');
+  const { page, wrong } = await visit(at, 'access/roles');
   const dialog = page.getByRole('dialog');
-  await page.getByRole('button', { name: 'Add a permission' }).click();
+  await page.getByRole('button', { name: 'Add a permission', exact: true }).click();
   await dialog.getByLabel(/^Role/).fill('painters');
   await dialog.getByLabel(/^First user with this role/).fill('dora');
+  await dialog.getByLabel('Group').fill('no group of AI');
+  await dialog.getByLabel('Kind').selectOption('ai');
   await shoot(page, 'new-role');
   await confirm(page, 'Add permission');
   await page.getByRole('row').filter({ hasText: 'painters' }).waitFor();
   assert.ok((await listed('role', 'role', 'username')).includes('painters dora'));
+  assert.ok((await listed('permission', 'role', 'resource')).includes('painters *:*:ai/*'));
   // A new user gets a role where the list shows that there is none.
   await go(page, 'access?username=emil');
   await page.getByRole('button', { name: 'Assign a role…' }).click();
@@ -240,18 +196,6 @@ test('a role is created by its first permission, for a user', async () => {
   await shoot(page, 'first-role');
   await confirm(page, 'Assign');
   await page.getByRole('row').filter({ hasText: 'emil' }).getByText('painters').waitFor();
-  assert.deepEqual(wrong, []);
-});
-
-test('the audit is searched and saved', async () => {
-  await at.server.publish('audited.txt', 'x');
-  const { page, wrong } = await visit(at, 'access/audit?target=audited.txt');
-  await page.getByRole('rowheader', { name: /audited\.txt/ }).first().waitFor();
-  const [saved] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Export' }).click()]);
-  const rows = readFileSync(await saved.path(), 'utf8').trim().split('\n').map(line => JSON.parse(line));
-  assert.equal(rows.length, 1);
-  assert.match(rows[0].target, /audited\.txt/);
-  assert.equal(rows[0].user, 'nacos');
   assert.deepEqual(wrong, []);
 });
 

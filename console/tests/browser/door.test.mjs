@@ -12,6 +12,13 @@ test('the first administrator is made with the code of the log, then everything 
   await page.getByLabel('Set-up code').fill('wrong');
   await isAccessible(page);
   await page.getByLabel('Password').fill(PASSWORD);
+  await page.getByLabel('Type it again').fill('correct hrose');
+  await page.getByRole('button', { name: 'Create administrator' }).click();
+  await page.getByText('The two passwords differ.').waitFor();
+  await page.getByLabel('Show what I type').check();
+  assert.equal(await page.getByLabel('Password').getAttribute('type'), 'text');
+  await shoot(page, 'set-up');
+  await page.getByLabel('Type it again').fill(PASSWORD);
   await page.getByRole('button', { name: 'Create administrator' }).click();
   await page.getByText('This set-up code is wrong. Copy the one from the log of a node.', { exact: true }).waitFor();
   await page.getByLabel('Set-up code').fill(code);

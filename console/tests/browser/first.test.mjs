@@ -56,9 +56,9 @@ test('the audit says what happened to instances and variants', async () => {
   const name = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'told.txt', grayName: 'beta' };
   await at.server.ask('POST', '/v3/console/cs/config/gray', { ...name, content: 'other', grayType: 'beta', grayRuleExp: '10.0.0.1', grayPriority: 1 });
   await at.server.ask('DELETE', '/v3/console/cs/config/gray', name);
-  await go(page, 'access/audit?target=told');
+  await go(page, 'activity?part=told');
   await page.getByText(/DEFAULT_GROUP, 10\.3\.2\.1:80, until \d/).first().waitFor();
-  const acts = await page.locator('tbody td[title]').allInnerTexts();
+  const acts = (await page.locator('tbody th .under[title]').allInnerTexts()).map(line => line.split(',')[0]);
   assert.deepEqual(acts, ['Variant ended', 'Variant published', 'Put back into service', 'Taken out of service', 'Config published']);
   await isAccessible(page);
   await shoot(page, 'first-audit');
@@ -66,7 +66,8 @@ test('the audit says what happened to instances and variants', async () => {
 });
 
 test('the period of the audit is entered with 24 hours', async () => {
-  const { page, wrong } = await visit(at, 'access/audit');
+  const { page, wrong } = await visit(at, 'activity');
+  await page.getByRole('button', { name: 'Other period…' }).click();
   await page.getByLabel('Since', { exact: true }).fill('2026-01-31');
   const time = page.getByLabel('Since: time');
   await until('the time begins at midnight', async () => (await time.inputValue()) === '00:00');

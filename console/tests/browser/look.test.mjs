@@ -33,7 +33,7 @@ for (const colorScheme of ['light', 'dark']) {
     await check('import');
     await page.getByRole('button', { name: 'Cancel' }).click();
 
-    await go(page, 'access/audit');
+    await go(page, 'activity');
     await page.getByRole('button', { name: 'Difference' }).first().click();
     await areHalves(page);
     await check('change');

@@ -102,12 +102,11 @@ test('in users, roles, tokens, the audit and refusals', async () => {
   await isShown('access', [user]);
   await isShown('access', [user], opening('Delete…'));
   await isShown('access/roles', [user]);
-  await isShown('access/permissions', [user]);
   await isShown(`access/effective?user=${encodeURIComponent(user)}`, [user]);
   await isShown('access/tokens', [MARKUP]);
   await isShown('access/tokens', [MARKUP], opening('Revoke…'));
-  await isShown('access/audit', [user]);
-  await isShown('access/logins', [MARKUP]);
+  await isShown('activity', [user]);
+  await isShown('activity?kind=logins', [MARKUP]);
   await isShown('access/refused', [MARKUP]);
 });
 

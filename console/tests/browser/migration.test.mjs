@@ -19,6 +19,10 @@ test('everything of another registry is previewed, then imported', async context
   const other = await registry(context);
   await other.publish('shop.yaml', 'size: 1');
   await other.publish('cart.yaml', 'size: 2');
+  for (const username of ['ann', 'bob']) {
+    await other.ask('POST', '/v3/auth/user', { username, password: PASSWORD });
+    await other.ask('POST', '/v3/auth/role', { username, role: 'shop' });
+  }
   const { page, wrong } = await visit(at, '');
   await page.getByRole('link', { name: 'Import from Nacos' }).click();
   await page.getByRole('heading', { name: 'Migration' }).waitFor();
@@ -44,12 +48,15 @@ test('everything of another registry is previewed, then imported', async context
   await dialog.getByLabel('Password').fill(PASSWORD);
   await dialog.getByRole('button', { name: 'Log in' }).click();
   await page.getByText('Would be created: ').waitFor();
+  const promised = (await page.getByText('Would be created: ').innerText()).replace('Would be created', 'Created');
   assert.equal(await at.server.read('shop.yaml'), undefined);
   await shoot(page, 'import-preview');
 
   await page.getByRole('button', { name: 'Import', exact: true }).click();
   await page.getByText('All 2 configs have the same text on both sides.').waitFor();
   assert.equal(await at.server.read('shop.yaml'), 'size: 1');
+  // The result comes first, and is what the preview has promised.
+  assert.match(await page.getByRole('region', { name: 'Report' }).innerText(), new RegExp(`same text on both sides\\.\\s+${promised}\\b.*Not taken over`, 's'));
   await isAccessible(page);
   await looksRight(page, 'report');
   await shoot(page, 'import-report');

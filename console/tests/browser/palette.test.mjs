@@ -1,7 +1,7 @@
 // One field finds everything, and offers what can be done with it.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { confirm, fits, isAccessible, setUp, shoot, until, visit } from './server.mjs';
+import { confirm, fits, isAccessible, release, releaseAtOnce, releasing, setUp, shoot, until, visit } from './server.mjs';
 import { looksRight } from './sight.mjs';
 
 const at = setUp();
@@ -41,7 +41,7 @@ test('results come while somebody types, and Enter opens the best one', async ()
   assert.deepEqual(wrong, []);
 });
 
-test('a config is rolled back from anywhere, and that is undone', async () => {
+releasing('a config is rolled back from anywhere, and that is undone', async () => {
   for (const size of [10, 20]) await at.server.publish('pool.yaml', `size: ${size}`, { type: 'yaml' });
   const { page, wrong } = await visit(at, 'services');
   await open(page);
@@ -51,9 +51,9 @@ test('a config is rolled back from anywhere, and that is undone', async () => {
   await dialog.getByText('After the roll-back').waitFor();
   await isAccessible(page);
   await shoot(page, 'roll-back');
-  await confirm(page, 'Roll back pool.yaml');
+  await release(page, 'Roll back pool.yaml', { isOwn: true });
   await until('the old text is back', async () => (await at.server.read('pool.yaml')) === 'size: 10');
-  await page.getByRole('button', { name: 'Undo' }).click();
+  await releaseAtOnce(page, page.getByRole('button', { name: 'Undo' }));
   await until('the new text is back', async () => (await at.server.read('pool.yaml')) === 'size: 20');
   assert.deepEqual(wrong, []);
 });
@@ -76,6 +76,41 @@ test('a machine is taken out for half an hour, and put back', async () => {
   await until('it is out', async () => (await enabled()) === '10.20.0.20');
   await page.getByRole('button', { name: 'Undo' }).click();
   await until('it is back', async () => (await enabled()) === '10.20.0.19,10.20.0.20');
+  assert.deepEqual(wrong, []);
+});
+
+test('words are matched one by one, and tabs are found by other names', async () => {
+  await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'n-17', namespaceName: 'Production' });
+  for (const namespaceId of ['public', 'n-17']) await at.server.publish('router.yaml', 'a: 1', { namespaceId, groupName: 'edge' });
+  await at.server.publish('prod-router.yaml', 'a: 1');
+  const { page, wrong } = await visit(at, 'settings');
+  await open(page);
+  const configs = page.getByRole('group', { name: 'Configs', exact: true }).getByRole('option');
+  const found = { 'router prod': ['router.yaml Production, edge', 'prod-router.yaml public, DEFAULT_GROUP'], 'edge public ROUTER': ['router.yaml public, edge'] };
+  for (const [text, lines] of Object.entries(found)) {
+    await page.getByRole('dialog').getByRole('combobox').fill(text);
+    await until(text, async () => (await configs.allInnerTexts()).join().replace(/\s+/g, ' ') === lines.join());
+  }
+  await page.keyboard.press('Escape');
+  for (const [text, path] of [['audit', 'activity'], ['token', 'access/tokens'], ['备份', 'backups'], ['change password', 'settings?change=password']]) {
+    await open(page);
+    await page.getByRole('dialog').getByRole('combobox').fill(text);
+    await page.keyboard.press('Enter');
+    await page.waitForURL(url => url.hash === `#/${path}`);
+  }
+  await page.getByRole('dialog', { name: 'Change your password' }).waitFor();
+  assert.deepEqual(wrong, []);
+});
+
+test('a search for passwords shows none, and offers to change the own one', async () => {
+  await at.server.publish('db.yaml', 'db:\n  password: hunter2-of-prod\n', { type: 'yaml' });
+  const { page, wrong } = await visit(at, 'settings');
+  await open(page);
+  await page.keyboard.type('password');
+  await page.getByRole('group', { name: 'In the text of configs' }).getByRole('option', { name: /^db\.yaml.*password: •+$/ }).waitFor();
+  assert.doesNotMatch(await page.content(), /hunter2/);
+  assert.match(await page.getByRole('option', { selected: true }).last().innerText(), /^Change your password/);
+  await shoot(page, 'palette-password');
   assert.deepEqual(wrong, []);
 });
 

@@ -123,3 +123,16 @@ test('two people who change an instance at the same time keep both changes', asy
   assert.deepEqual({ enabled, weight, metadata }, { enabled: false, weight: 5, metadata: { version: '2', zone: 'b' } });
   assert.deepEqual(wrong, []);
 });
+
+test('the settings of a service keep what their form does not show', async () => {
+  const service = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', serviceName: 'selective' };
+  const [selector, metadata] = [{ type: 'label', expression: 'CONSUMER.label.zone = PROVIDER.label.zone' }, { 'note': 'two\nlines', 'a=b': 'c' }];
+  await at.server.ask('POST', '/v3/console/ns/service', { ...service, protectThreshold: 0, selector: JSON.stringify(selector), metadata: JSON.stringify(metadata) });
+  const { page, wrong } = await visit(at, 'service/public/DEFAULT_GROUP/selective/settings');
+  await page.getByLabel('Protection threshold').fill('0.5');
+  await page.getByRole('button', { name: 'Save' }).click();
+  await page.getByText('Saved.').waitFor();
+  const now = await at.server.ask('GET', '/v3/console/ns/service', service);
+  assert.deepEqual([now.protectThreshold, now.selector.expression, now.metadata], [0.5, selector.expression, metadata]);
+  assert.deepEqual(wrong, []);
+});

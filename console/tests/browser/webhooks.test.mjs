@@ -16,7 +16,7 @@ test('an address that is never contacted is refused when it is saved, and rows o
   await dialog.getByRole('textbox', { name: 'Name' }).fill('Chat');
   // The server itself would be the receiver.
   await dialog.getByLabel(/^Address/).fill(`${at.server.address}/hook`);
-  await dialog.getByLabel('Only configs of this namespace').selectOption({ label: 'The shop' });
+  await dialog.getByLabel('Only this namespace').selectOption({ label: 'The shop' });
   await dialog.getByRole('button', { name: 'Create' }).click();
   await dialog.getByText('127.0.0.1 must not be contacted').waitFor();
   await isAccessible(page);
@@ -29,8 +29,8 @@ test('an address that is never contacted is refused when it is saved, and rows o
   await page.getByRole('rowheader', { name: /^Chat/ }).getByText('The shop').waitFor();
   await page.getByRole('button', { name: 'Delete…' }).click();
   await confirm(page, 'Delete Chat');
-  await go(page, 'access/audit');
+  await go(page, 'activity');
   await page.getByRole('row', { name: /Chat.*Webhook deleted/ }).waitFor();
-  await page.getByRole('row', { name: /Chat.*Webhook changed/ }).waitFor();
+  await page.getByRole('row', { name: /Chat.*Webhook added/ }).waitFor();
   assert.deepEqual(wrong, []);
 });

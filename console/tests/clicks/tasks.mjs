@@ -75,7 +75,6 @@ async function allowTeam({ dialog, click, choose, type, press }) {
   await type(TEAM.join(', '));
   await click('button', 'Assign');
   await dialog.waitFor({ state: 'detached' });
-  await click('link', 'Permissions');
   await click('button', 'Add a permission');
   await type('mailers');
   // Past two selects, whose first choices are right.
@@ -226,8 +225,8 @@ async function restore({ click }) {
 
 async function whoChangedWhat({ page, click, press, type }) {
   await server.publish('other-9', 'size: 99');
-  await click('link', 'Audit log');
-  await click('searchbox', 'Name of a config, service, user…');
+  await click('link', 'Activity');
+  await click('searchbox', 'Name, address or reason');
   await type('other-9');
   await press('Tab');
   await page.getByRole('row').filter({ hasText: 'other-10' }).waitFor({ state: 'detached' });
@@ -237,19 +236,19 @@ async function whoChangedWhat({ page, click, press, type }) {
 
 async function lastNight({ page, click }) {
   await server.publish('other-8', 'size: 88');
-  await click('link', 'What happened');
+  await click('link', 'Activity');
   await click('radio', 'Last 24 hours');
   await click('button', 'Difference', page.getByRole('row').filter({ hasText: 'other-8' }));
   await page.getByRole('dialog').getByText('size: 88').waitFor();
 }
 
 async function addNode({ page, click }) {
-  await click('link', 'Cluster');
+  await click('link', 'Administration');
   await page.getByText(/RNACOS_RAFT_NODE_ID=2 RNACOS_RAFT_JOIN_ADDR=/).waitFor();
 }
 
 async function health({ page, click }) {
-  await click('link', 'Cluster');
+  await click('link', 'Administration');
   await page.getByText('The node responds.').waitFor();
 }
 

@@ -1,6 +1,12 @@
 /** The palette, and pages that join what several others show: what one of a thing is called. */
 export const pages: Record<string, string> = {
   'It was changed {{count}} times since then. These changes are taken back, too.': 'It was changed once since then. That change is taken back, too.',
+  'Log out and discard {{count}} drafts?': 'Log out and discard 1 draft?',
+  'at most {{count}} configs': 'at most 1 config',
+  '{{count}} alarms': '1 alarm',
+  '{{count}} exceptions': '1 exception',
+  '{{count}} proposals wait for you.': '1 proposal waits for you.',
+  '{{count}} roles': '1 role',
   'Next step: {{count}} addresses': 'Next step: 1 address',
   'was changed {{count}} minutes before, by {{user}}.': 'was changed a minute before, by {{user}}.',
   '{{count}} clients': '1 client',

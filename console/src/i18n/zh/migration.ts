@@ -112,4 +112,12 @@ export const migration: Record<string, string> = {
   'If a config differs:': '如果配置内容不同：',
   'Create the users that are not taken over here, with a new password. Import again afterwards: they then get their roles.': '请在此处创建未导入的用户并设置新密码，然后再次导入，他们会得到原有角色。',
   'Open the users': '打开用户列表',
+  'Cannot be stored': '无法保存',
+  'Everything else': '其他',
+  'is connected': '已连接',
+  'Never copied: {{count}}': '不会复制的内容：{{count}}',
+  'No service': '无关联服务',
+  'Only connected, for example to read configs': '仅保持连接，例如用于读取配置',
+  'Type it again: the stored one is never shown.': '请重新输入：已保存的密码不会显示。',
+  Variants: '灰度版本',
 };

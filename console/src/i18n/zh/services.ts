@@ -116,4 +116,6 @@ export const services: Record<string, string> = {
   'No other service matches': '没有其他匹配的服务',
   'Put back into service: {{machines}}': '已恢复：{{machines}}',
   'Put {{address}} back': '恢复 {{address}}',
+  'It read:': '它读取的配置：',
+  'Its last instance was {{address}}.': '最后一个实例是 {{address}}。',
 };

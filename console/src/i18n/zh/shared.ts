@@ -11,7 +11,6 @@ export const shared: Record<string, string> = {
   'All namespaces': '全部命名空间',
   'An administrator can grant you permission under Access.': '管理员可以在“访问控制”中授予你权限。',
   Application: '应用',
-  'Audit log': '审计日志',
   Backups: '备份',
   Before: '修改前',
   Cancel: '取消',
@@ -86,4 +85,10 @@ export const shared: Record<string, string> = {
   '{{count}} selected': '已选 {{count}} 个',
   '{{page}} of {{pages}}': '第 {{page}} / {{pages}} 页',
   'It was taken back.': '已撤销。',
+  Administration: '系统管理',
+  'Discard and log out': '丢弃并退出',
+  'Go to': '快捷入口',
+  'Log out and discard {{count}} drafts?': '退出登录并丢弃 {{count}} 份草稿？',
+  'What you have not published is removed from this browser, so that the next user cannot read it.': '尚未发布的内容会从此浏览器中删除，以免被下一位使用者看到。',
+  '{{count}} proposals wait for you.': '有 {{count}} 个变更申请待你处理。',
 };

@@ -7,7 +7,8 @@ import { Empty, Loaded } from '../../ui/loaded';
 import { NamespaceOptions, Resource } from '../../ui/namespace';
 import { Field, useFilters } from '../../ui/parts';
 import { text } from '../../lib/form';
-import { Offered } from './users';
+import { useAllowed } from './grant';
+import { Offered } from './names';
 
 interface Rule {
   role: string;
@@ -37,7 +38,7 @@ export function Effective() {
     name: filter('name'),
   };
   const query = useQuery({ queryKey: ['effective', params], enabled: params.username !== '', queryFn: () => get<Found>('v3/console/rnacos/access/effective', params) });
-  const actions: Record<string, string> = { r: t('read'), w: t('write'), rw: t('read and write') };
+  const actions = useAllowed();
   const told = (rule: Rule | null, may: string, mayNot: string): string => (rule ? `${may} (${rule.role}: ${rule.resource})` : mayNot);
   return (
     <>
@@ -59,6 +60,7 @@ export function Effective() {
           <select name="kind" defaultValue={filter('kind') || 'config'}>
             <option value="config">{t('Config')}</option>
             <option value="naming">{t('Service')}</option>
+            <option value="ai">AI</option>
           </select>
         </Field>
         <Field name={t('Namespace')}>

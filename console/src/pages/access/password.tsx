@@ -1,5 +1,39 @@
+// Fields for a new password. One that was mistyped unseen would lock its owner out.
+
+import i18next from 'i18next';
+import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Field } from '../../ui/parts';
+
+/** It can be made visible. `isOwn`: it is also typed twice. */
+export function NewPassword({ name, isOwn = false }: { name: string; isOwn?: boolean }) {
+  const { t } = useTranslation();
+  const [isShown, setIsShown] = useState(false);
+  const shared = { type: isShown ? 'text' : 'password', autoComplete: 'new-password', spellCheck: false, autoCapitalize: 'off', required: true };
+  return (
+    <>
+      <Field name={name} help={t('At least 8 characters.')}>
+        <input name="password" minLength={8} {...shared} />
+      </Field>
+      {isOwn && (
+        <Field name={t('Type it again')}>
+          <input name="again" {...shared} />
+        </Field>
+      )}
+      <label className="pick">
+        <input type="checkbox" checked={isShown} onChange={event => setIsShown(event.target.checked)} />
+        {t('Show what I type')}
+      </label>
+    </>
+  );
+}
+
+/** What was typed into `NewPassword`. */
+export function newPasswordOf(form: FormData): string {
+  const password = form.get('password') as string;
+  if (form.has('again') && form.get('again') !== password) throw new Error(i18next.t('The two passwords differ.'));
+  return password;
+}
 
 /** The fields of a dialog that sets a new password. For one's own, the server wants the present one too. */
 export function PasswordFields({ isOwn = false }: { isOwn?: boolean }) {
@@ -11,9 +45,7 @@ export function PasswordFields({ isOwn = false }: { isOwn?: boolean }) {
           <input name="current" type="password" autoComplete="current-password" required autoFocus />
         </Field>
       )}
-      <Field name={t('New password')} help={t('At least 8 characters.')}>
-        <input name="password" type="password" autoComplete="new-password" minLength={8} required />
-      </Field>
+      <NewPassword name={t('New password')} isOwn={isOwn} />
       <label className="pick">
         <input type="checkbox" name="keep" />
         {t('Keep existing sessions until they expire')}
@@ -25,5 +57,5 @@ export function PasswordFields({ isOwn = false }: { isOwn?: boolean }) {
 
 /** What the server needs to set the password from these fields. */
 export function passwordFrom(user: string, form: FormData) {
-  return { username: user, newPassword: form.get('password') as string, keepTokens: form.has('keep'), oldPassword: form.get('current') as string | null };
+  return { username: user, newPassword: newPasswordOf(form), keepTokens: form.has('keep'), oldPassword: form.get('current') as string | null };
 }

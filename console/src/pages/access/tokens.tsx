@@ -7,7 +7,7 @@ import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
 import { CopyButton } from '../../ui/copy';
 import { Dialog, Field, FormDialog, Time } from '../../ui/parts';
-import { RoleField } from './users';
+import { RoleField } from './names';
 
 interface Token {
   name: string;

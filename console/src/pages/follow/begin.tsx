@@ -51,7 +51,7 @@ export function Begin({ now, onDone }: { now?: Status; onDone?: () => void }) {
       <Field name={t('Address')} help={t('Such as http://10.0.0.1:8848. The nodes of this cluster must reach it.')} error={about === 'address' ? words : ''}>
         <input className="mono" required inputMode="url" readOnly={now !== undefined} value={typed.url} aria-invalid={about === 'address'} onChange={event => change({ url: event.target.value })} />
       </Field>
-      <Login {...typed} choose={change} error={about === 'login' ? words : ''} />
+      <Login {...typed} isAgain={!!now?.user && typed.user !== ''} choose={change} error={about === 'login' ? words : ''} />
       {!now?.isReadOnly && (
         <Field name={t('If a config was changed on both sides')}>
           <select value={typed.configs} onChange={event => change({ configs: event.target.value as Status['decides'] })}>

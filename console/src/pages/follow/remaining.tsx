@@ -6,6 +6,7 @@ import { get } from '../../api';
 import { type Status, type User, byService, movedOf } from '../../lib/following';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
+import { NamespaceName } from '../../ui/namespace';
 import { FOLLOW } from './status';
 
 /** The server asks the other registry for each service. */
@@ -35,6 +36,25 @@ export function Remaining({ status }: { status: Status }) {
   );
 }
 
+function ServiceName({ text }: { text: string }) {
+  const { t } = useTranslation();
+  const [namespaceId, groupName, ...name] = text.split('/');
+  return (
+    <>
+      {text ? name.join('/') : t('No service')}
+      <span className="under">
+        {text ? (
+          <>
+            <NamespaceName id={namespaceId || 'public'} />, {groupName}
+          </>
+        ) : (
+          t('Only connected, for example to read configs')
+        )}
+      </span>
+    </>
+  );
+}
+
 export function Users({ users }: { users: User[] }) {
   const { t } = useTranslation();
   return (
@@ -44,13 +64,12 @@ export function Users({ users }: { users: User[] }) {
         {byService(users).map(({ service, users }) => (
           <tr key={service}>
             <th scope="row">
-              {service.split('/').slice(2).join('/')}
-              <span className="under">{service.split('/').slice(0, 2).join(', ')}</span>
+              <ServiceName text={service} />
             </th>
             <td>
               {users.slice(0, NAMES_MAX).map(({ kind, who }) => (
                 <div key={kind + who}>
-                  <span className="mono">{who}</span> <span className="second">{kind === 'instance' ? t('is registered') : t('subscribes')}</span>
+                  <span className="mono">{who}</span> <span className="second">{kind === 'instance' ? t('is registered') : kind === 'connection' ? t('is connected') : t('subscribes')}</span>
                 </div>
               ))}
               {users.length > NAMES_MAX && <div className="second">{t('{{count}} more', { count: users.length - NAMES_MAX })}</div>}

@@ -1,16 +1,25 @@
 import { useTranslation } from 'react-i18next';
 import { Field } from '../../ui/parts';
 
+interface Typed {
+  user: string;
+  password: string;
+  choose: (change: { user?: string; password?: string }) => void;
+  error: string;
+  /** The server has a password, which it does not tell, and would replace it by an empty one. */
+  isAgain?: boolean;
+}
+
 /** Name and password at another registry. */
-export function Login({ user, password, choose, error }: { user: string; password: string; choose: (change: { user?: string; password?: string }) => void; error: string }) {
+export function Login({ user, password, choose, error, isAgain = false }: Typed) {
   const { t } = useTranslation();
   return (
     <>
       <Field name={t('User there')} help={t('An administrator. Leave empty if no login is required.')} error={error}>
         <input autoComplete="off" value={user} aria-invalid={error !== ''} onChange={event => choose({ user: event.target.value })} />
       </Field>
-      <Field name={t('Password there')}>
-        <input type="password" autoComplete="new-password" value={password} onChange={event => choose({ password: event.target.value })} />
+      <Field name={t('Password there')} help={isAgain ? t('Type it again: the stored one is never shown.') : undefined}>
+        <input type="password" autoComplete="new-password" required={isAgain} value={password} onChange={event => choose({ password: event.target.value })} />
       </Field>
     </>
   );

@@ -4,7 +4,7 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { remove } from '../../api';
 import { inOwnWords } from '../../i18n/server';
-import { type Job, type Outcome, pathOfItem, percentOf } from '../../lib/imports';
+import { type ItemKind, type Job, type Outcome, type Row, byKind, pathOfItem, percentOf } from '../../lib/imports';
 import { useRefresh } from '../../session';
 import { useAttempt } from '../../ui/attempt';
 import { Time } from '../../ui/parts';
@@ -13,7 +13,7 @@ import { JOB } from './job';
 const isOfUser = (what: string): boolean => /^(user|role) /.test(what);
 
 /** Lists up to this length are open at first. */
-const OPEN_MAX = 20;
+const OPEN_MAX = 5;
 
 export function Progress({ job }: { job: Job }) {
   const { t } = useTranslation();
@@ -38,24 +38,21 @@ export function Progress({ job }: { job: Job }) {
   );
 }
 
-interface Row {
-  what: string;
-  why: string;
-}
-
 export function Report({ job }: { job: Job }) {
   const { t } = useTranslation();
   const { dryRun, counts, items = [], leftOut = [], brokenOff, differing } = job.report;
   const rows = (outcome: Outcome): Row[] => items.filter(one => one.outcome === outcome).map(one => ({ what: one.item, why: one.why }));
-  const lists = [
-    { title: t('Could not be stored'), count: counts.refused, rows: rows('refused') },
+  const done = [
+    { title: dryRun ? t('Would be created') : t('Created'), count: counts.created, rows: rows('created') },
+    { title: dryRun ? t('Would be replaced') : t('Replaced'), count: counts.changed, rows: rows('changed') },
+    { title: t('Equal already'), count: counts.equal, rows: rows('equal') },
+  ].filter(list => list.count > 0);
+  const complaints = [
+    { title: dryRun ? t('Cannot be stored') : t('Could not be stored'), count: counts.refused, rows: rows('refused') },
     { title: t('Different here and left as they are'), count: counts.kept, rows: rows('kept') },
     { title: t('Not taken over'), count: job.leftOut, rows: leftOut },
-    { title: dryRun ? t('Would be replaced') : t('Replaced'), count: counts.changed, rows: rows('changed') },
-    { title: dryRun ? t('Would be created') : t('Created'), count: counts.created, rows: rows('created') },
-    { title: t('Equal already'), count: counts.equal, rows: rows('equal') },
-  ];
-  const isEmpty = lists.every(list => list.count === 0);
+  ].filter(list => list.count > 0);
+  const isEmpty = done.length + complaints.length === 0;
   return (
     <section className="stack" aria-label={t('Report')}>
       <h2>{dryRun ? t('Preview of {{source}}', { source: job.source }) : t('Import from {{source}}', { source: job.source })}</h2>
@@ -66,6 +63,13 @@ export function Report({ job }: { job: Job }) {
       {job.state === 'cancelled' && <Warning text={t('It was stopped. What was written stays; another import continues from there.')} />}
       {brokenOff && <Warning text={`${t('It ended too early. Another import continues from there.')} ${inOwnWords(brokenOff)}`} />}
       {isEmpty && !brokenOff && <p>{t('Nothing was found there.')}</p>}
+      {differing && job.configs > 0 && <Comparison job={job} differing={differing} />}
+      {done.map(list => (
+        <List key={list.title} {...list} />
+      ))}
+      {complaints.map(list => (
+        <List key={list.title} {...list} isOpen />
+      ))}
       {[...items.filter(one => one.outcome === 'refused').map(one => one.item), ...leftOut.map(one => one.what)].some(isOfUser) && (
         <div className="note" role="status">
           <p>{t('Create the users that are not taken over here, with a new password. Import again afterwards: they then get their roles.')}</p>
@@ -74,8 +78,6 @@ export function Report({ job }: { job: Job }) {
           </Link>
         </div>
       )}
-      {lists.filter(list => list.count > 0).map(list => <List key={list.title} {...list} />)}
-      {differing && job.configs > 0 && <Comparison job={job} differing={differing} />}
     </section>
   );
 }
@@ -88,8 +90,22 @@ function Warning({ text }: { text: string }) {
   );
 }
 
-function List({ title, count, rows }: { title: string; count: number; rows: Row[] }) {
+/** `isOpen`: its kinds are in sight at first. */
+function List({ title, count, rows, isOpen = false }: { title: string; count: number; rows: Row[]; isOpen?: boolean }) {
   const { t } = useTranslation();
+  const names: Record<ItemKind, string> = {
+    config: t('Configs'),
+    variant: t('Variants'),
+    namespace: t('Namespaces'),
+    service: t('Services'),
+    instance: t('Instances'),
+    prompt: t('Prompts'),
+    skill: t('Skills'),
+    user: t('Users'),
+    role: t('Roles'),
+    permission: t('Permissions'),
+    other: t('Everything else'),
+  };
   if (rows.length === 0) {
     return (
       <p>
@@ -98,19 +114,30 @@ function List({ title, count, rows }: { title: string; count: number; rows: Row[
     );
   }
   return (
-    <details open={count <= OPEN_MAX}>
+    <details className="outcome" open={isOpen}>
       <summary>
         {title}: {count}
       </summary>
-      <ul className="bullets">
-        {rows.map(({ what, why }, at) => (
-          <li key={at}>
-            <Item text={what} />
-            {why && <span className="under">{inOwnWords(why)}</span>}
-          </li>
-        ))}
-        {rows.length < count && <li>{t('{{count}} more', { count: count - rows.length })}</li>}
-      </ul>
+      {byKind(rows).map(({ kind, count: many, reasons }) => (
+        <details key={kind} open={many <= OPEN_MAX}>
+          <summary>
+            {names[kind]}: {many}
+          </summary>
+          {reasons.map(([why, items]) => (
+            <div key={why}>
+              <ul className="bullets">
+                {items.map((what, at) => (
+                  <li key={at}>
+                    <Item text={what} />
+                  </li>
+                ))}
+              </ul>
+              {why && <p className="help">{inOwnWords(why)}</p>}
+            </div>
+          ))}
+        </details>
+      ))}
+      {rows.length < count && <p className="second">{t('{{count}} more', { count: count - rows.length })}</p>}
     </details>
   );
 }
@@ -130,5 +157,5 @@ function Comparison({ job, differing }: { job: Job; differing: string[] }) {
       </div>
     );
   }
-  return <List title={t('Configs with another text here than there')} count={job.differing} rows={differing.map(name => ({ what: `config ${name}`, why: '' }))} />;
+  return <List title={t('Configs with another text here than there')} isOpen count={job.differing} rows={differing.map(name => ({ what: `config ${name}`, why: '' }))} />;
 }

@@ -1,9 +1,11 @@
 // How to connect the first application, with the address of this server. docs/getting-started.md has whole programs.
 
-import { useState } from 'react';
+import { useQuery } from '@tanstack/react-query';
+import { useEffect, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { useSession } from '../../session';
+import { type ConfigName, get } from '../../api';
+import { useRights, useSession } from '../../session';
 import { Command } from '../../ui/copy';
 import { useMembers } from '../cluster';
 import { FromNacos } from '../import/link';
@@ -56,12 +58,51 @@ curl 'http://${host}:${port}/nacos/v1/cs/configs?dataId=shop.yaml&group=DEFAULT_
 /** The host by which the browser reaches the server. The console may be served at a port of its own, which is not that of applications. */
 function useAddress(): [string, string] {
   const session = useSession();
-  const members = useMembers();
+  const members = useMembers(session.isAdministrator);
   const own = members.data?.find(one => one.id === session.node)?.httpAddress;
   return [location.hostname, own?.split(':').at(-1) || location.port || (location.protocol === 'https:' ? '443' : '80')];
 }
 
-export function Connect() {
+/** The listeners of so many of the newest configs are counted: clients over HTTP are in no other list. */
+const LISTENED_MAX = 3;
+
+async function hasClients(newest: ConfigName[], isAdministrator: boolean): Promise<boolean> {
+  const listeners = newest.map(async name => (await get<{ listening: number }>('v3/console/rnacos/configs/listeners', { ...name, first: 0 })).listening);
+  const connected = isAdministrator ? [get<{ totalCount: number }>('v3/console/rnacos/clients/processes', { pageNo: 1, pageSize: 1 }).then(found => found.totalCount)] : [];
+  return (await Promise.all([...listeners, ...connected])).some(count => count > 0);
+}
+
+/**
+ * Whether no application has connected yet, and how to say that one needs no help. The server only knows who is
+ * connected now, so the browser remembers that it has seen one. `services` and `configs` are missing until they are known.
+ */
+export function useIsUnused(services: number | undefined, configs: ConfigName[] | undefined): [boolean, () => void] {
+  const { cluster, isAdministrator } = useSession();
+  const canWrite = useRights().any('w', 'config');
+  const key = `connected:${cluster}`;
+  const [isHidden, setIsHidden] = useState(() => localStorage.getItem(key) !== null);
+  const newest = configs?.slice(0, LISTENED_MAX).map(({ namespaceId, groupName, dataId }) => ({ namespaceId, groupName, dataId }));
+  const isOpen = !isHidden && canWrite && services === 0 && newest !== undefined;
+  const { data: isConnected } = useQuery({
+    queryKey: ['has clients', newest],
+    enabled: isOpen,
+    queryFn: () => hasClients(newest!, isAdministrator),
+    refetchInterval: ({ state }) => !state.data && 10_000,
+    retry: false,
+  });
+  const isOver = isHidden || !!isConnected || !!services;
+  useEffect(() => {
+    try {
+      if (isOver) localStorage.setItem(key, 'yes');
+    } catch {
+      // The store is full: the page asks the server again the next time.
+    }
+  }, [isOver, key]);
+  return [isOpen && isConnected === false, () => setIsHidden(true)];
+}
+
+/** `isEmpty`: there is no config yet, either. */
+export function Connect({ isEmpty, onHide }: { isEmpty: boolean; onHide: () => void }) {
   const { t } = useTranslation();
   const session = useSession();
   const [chosen, setChosen] = useState(0);
@@ -73,6 +114,9 @@ export function Connect() {
         <h2>{t('Connect your first application')}</h2>
         <div className="row">
           <FromNacos />
+          <button type="button" className="button plain" onClick={onHide}>
+            {t('Hide')}
+          </button>
         </div>
       </div>
       <div className="bar">
@@ -90,7 +134,11 @@ export function Connect() {
       <Command text={code(host, port)} />
       <p className="pad second" style={{ paddingTop: 0 }}>
         {session.loginsRequired && <>{t('Applications must log in: add a user name and a password.')} </>}
-        {t('Or begin with your data:')} <Link to="/configs">{t('create a config or import a zip file from Nacos')}</Link>
+        {isEmpty && (
+          <>
+            {t('Or begin with your data:')} <Link to="/configs">{t('create a config or import a zip file from Nacos')}</Link>
+          </>
+        )}
       </p>
     </>
   );

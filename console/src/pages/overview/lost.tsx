@@ -5,8 +5,9 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type Lost, type Page, type ServiceHit, get, remove } from '../../api';
-import { servicePath } from '../../lib/paths';
+import { configPath, servicePath } from '../../lib/paths';
 import { useRefresh, useRights } from '../../session';
+import { Listed } from '../../ui/about';
 import { useAttempt } from '../../ui/attempt';
 import { NamespaceName } from '../../ui/namespace';
 import { Time } from '../../ui/parts';
@@ -123,7 +124,31 @@ function Facts({ one }: { one: Lost }) {
   const { t } = useTranslation();
   return (
     <>
-      <Time ms={one.atMs} />, <NamespaceName id={one.namespaceId} />, {one.groupName}. {one.subscribers > 0 && t('{{count}} clients subscribed to it at that time.', { count: one.subscribers })}
+      <Time ms={one.atMs} />, <NamespaceName id={one.namespaceId} />, {one.groupName}. {one.subscribers > 0 && t('{{count}} clients subscribed to it at that time.', { count: one.subscribers })}{' '}
+      <LastInstance of={one} />
+    </>
+  );
+}
+
+/** So many configs are named. */
+const READ_MAX = 5;
+
+/** What is known of the last instance of a lost service: its process can no longer be asked. */
+export function LastInstance({ of: { lastAddress, configs = [] } }: { of: Lost }) {
+  const { t } = useTranslation();
+  const links = configs.slice(0, READ_MAX).map(one => (
+    <Link key={configPath(one)} className="in-text" to={configPath(one)}>
+      {one.dataId}
+    </Link>
+  ));
+  return (
+    <>
+      {lastAddress && t('Its last instance was {{address}}.', { address: lastAddress })}{' '}
+      {links.length > 0 && (
+        <>
+          {t('It read:')} <Listed parts={links} /> {configs.length > READ_MAX && t('and {{count}} more', { count: configs.length - READ_MAX })}
+        </>
+      )}
     </>
   );
 }

@@ -4,14 +4,17 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type AuditRow, get } from '../../api';
+import { type AuditRow, type ConfigName, get } from '../../api';
 import { targetOf } from '../../lib/acts';
+import { ACTIVITY } from '../../lib/happened';
 import type { ServiceName } from '../../lib/instances';
 import { useNeighbours } from '../../lib/neighbours';
 import { configPath } from '../../lib/paths';
-import { useSession } from '../../session';
+import { reasonInWords } from '../../lib/reasons';
+import { useRights } from '../../session';
+import { EmergencyMark } from '../../ui/about';
 import { TakeBack } from '../../ui/back';
-import { ChangeDialog } from '../../ui/change';
+import { ChangeDialog, useCanTakeBack } from '../../ui/change';
 import { Time } from '../../ui/parts';
 
 /** Changes are looked for so long before it began, ms. */
@@ -21,45 +24,59 @@ const AFTER_MS = 1_000;
 const ASKED = 200;
 const MINUTE_MS = 60_000;
 
-export function Cause({ service, sinceMs }: { service: ServiceName; sinceMs: number }) {
+interface Failing {
+  service: ServiceName;
+  sinceMs: number;
+  /** The configs that its last instance has read, if it has none any more. */
+  read?: ConfigName[];
+  /** The page shows several services. */
+  isNamed?: boolean;
+}
+
+export function Cause({ service, sinceMs, read: remembered, isNamed }: Failing) {
   const { t } = useTranslation();
-  const { isAdministrator } = useSession();
+  const seesConfigs = useRights().any('r', 'config');
   const [asked, setAsked] = useState<'difference' | 'back' | null>(null);
-  const neighbours = useNeighbours(service, isAdministrator);
+  const neighbours = useNeighbours(service, seesConfigs && !remembered);
   const changes = useQuery({
     queryKey: ['changes before', sinceMs],
-    enabled: isAdministrator,
-    queryFn: () => get<{ items: AuditRow[] }>('v3/console/rnacos/audit', { action: 'config.', fromMs: sinceMs - BEFORE_MS, toMs: sinceMs + AFTER_MS, pageSize: ASKED }),
+    enabled: seesConfigs,
+    queryFn: () => get<{ items: AuditRow[] }>(ACTIVITY, { kind: 'config', fromMs: sinceMs - BEFORE_MS, toMs: sinceMs + AFTER_MS, pageSize: ASKED }),
     staleTime: 60_000,
     retry: false,
   });
-  const read = new Set(neighbours.data?.configs.map(configPath));
-  const isRead = (row: AuditRow): boolean => {
-    const config = targetOf(row).config;
-    if (!config) return false;
-    // A process that has died reads nothing any more; its configs usually have its name.
-    return read.has(configPath(config)) || (config.namespaceId === service.namespaceId && config.dataId.startsWith(service.serviceName));
-  };
-  const row = changes.data?.items.find(isRead);
+  const read = new Set((remembered ?? neighbours.data?.configs)?.map(configPath));
+  const latest = (fits: (config: ConfigName) => boolean): AuditRow | undefined =>
+    changes.data?.items.find(one => {
+      const { config } = targetOf(one);
+      return config && fits(config);
+    });
+  // The server does not know what clients over HTTP have read; configs usually have the name of their service.
+  const row = latest(one => read.has(configPath(one))) ?? latest(one => one.namespaceId === service.namespaceId && one.dataId.startsWith(service.serviceName));
   const config = row && targetOf(row).config;
+  const canTakeBack = useCanTakeBack(config);
   if (!row || !config) return null;
   const user = row.user || row.address;
   const minutes = Math.max(0, Math.round((sinceMs - row.atMs) / MINUTE_MS));
   return (
     <div className="note warn" role="status">
       <p>
+        {isNamed && `${service.serviceName}: `}
         <strong>
           <Link to={configPath(config)}>{config.dataId}</Link> {minutes === 0 ? t('was changed just before, by {{user}}.', { user }) : t('was changed {{count}} minutes before, by {{user}}.', { count: minutes, user })}
         </strong>{' '}
         <Time ms={row.atMs} />
-        {row.reason && `: ${row.reason}`}
+        {row.reason && `: ${reasonInWords(row.reason)}`}
+        <EmergencyMark row={row} />
       </p>
       <button type="button" className="button" onClick={() => setAsked('difference')}>
         {t('Difference')}
       </button>
-      <button type="button" className="button" onClick={() => setAsked('back')}>
-        {t('Roll back…')}
-      </button>
+      {canTakeBack && (
+        <button type="button" className="button" onClick={() => setAsked('back')}>
+          {t('Roll back…')}
+        </button>
+      )}
       {asked === 'difference' && <ChangeDialog row={row} onClose={() => setAsked(null)} />}
       {asked === 'back' && <TakeBack name={config} atMs={row.atMs} onClose={() => setAsked(null)} />}
     </div>

@@ -1,6 +1,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { type AuditRow, get } from '../../api';
+import { ACTIVITY } from '../../lib/happened';
 import type { ServiceName } from '../../lib/instances';
 import { Acts } from '../../ui/acts';
 import { Empty, Loaded } from '../../ui/loaded';
@@ -13,8 +14,8 @@ export function Changes({ service }: { service: ServiceName }) {
   const { namespaceId, groupName, serviceName } = service;
   const target = `${namespaceId}:${groupName}:naming/${serviceName}`;
   const query = useQuery({
-    queryKey: ['audit', 'service', target],
-    queryFn: () => get<{ items: AuditRow[] }>('v3/console/rnacos/audit', { target, pageSize: SIZE }),
+    queryKey: ['activity', 'service', target],
+    queryFn: () => get<{ items: AuditRow[] }>(ACTIVITY, { target, pageSize: SIZE }),
   });
   // The filter also finds services whose names begin so.
   const own = (all: AuditRow[]): AuditRow[] => all.filter(row => row.target === target || row.target.startsWith(`${target} `));

@@ -7,7 +7,7 @@ import type { Loss } from '../../lib/happened';
 import type { ServiceName } from '../../lib/instances';
 import { Missing } from '../../ui/loaded';
 import { Time } from '../../ui/parts';
-import { LostLine, idOf } from '../overview/lost';
+import { LastInstance, LostLine, idOf } from '../overview/lost';
 import { Cause } from './cause';
 
 /** Above the list of services. `unnamed`: how many the server has counted, but not named. */
@@ -39,10 +39,10 @@ export function WhenLost({ service }: { service: ServiceName }) {
           <strong>
             {t('Lost its last instance')}, <Time ms={last.atMs} />.
           </strong>{' '}
-          {t('It was not deregistered: the application has died, or cannot reach the cluster.')}
+          {t('It was not deregistered: the application has died, or cannot reach the cluster.')} <LastInstance of={last} />
         </p>
       </div>
-      <Cause service={service} sinceMs={last.atMs} />
+      <Cause service={service} sinceMs={last.atMs} read={last.configs} />
     </>
   );
 }

@@ -21,6 +21,7 @@ interface Described {
   metadata: Record<string, string>;
   protectThreshold: number;
   ephemeral: boolean;
+  selector: { type: string; contextType?: string } | null;
   clusterMap: Record<string, ClusterSet>;
 }
 
@@ -30,16 +31,23 @@ const lines = (metadata: Record<string, string>): string =>
     .map(([name, value]) => `${name}=${value}`)
     .join('\n');
 
-export const fromLines = (text: string): Record<string, string> =>
+const fromLines = (text: string): Record<string, string> =>
   Object.fromEntries(
     text
-      .split('\n')
+      .split(/\r\n?|\n/)
       .filter(line => line.trim() !== '')
       .map(line => {
         const at = line.indexOf('=');
         return at < 0 ? [line.trim(), ''] : [line.slice(0, at).trim(), line.slice(at + 1)];
       }),
   );
+
+/**
+ * What `MetadataField` makes of the newest metadata. Lines cannot hold every name and value, so what was typed is
+ * compared with what the same lines would have given untouched.
+ */
+export const metadataOf = (form: FormData, shown: Record<string, string>, now: Record<string, string>): Record<string, string> =>
+  together.metadata(fromLines(lines(shown)), fromLines(form.get('metadata') as string), now);
 
 export function MetadataField({ metadata }: { metadata: Record<string, string> }) {
   const { t } = useTranslation();
@@ -179,8 +187,10 @@ function Values({ service, found, canWrite }: { service: ServiceName; found: Des
   const save = async (form: FormData): Promise<void> => {
     const now = await get<Described>('v3/console/ns/service', { ...service });
     const protectThreshold = together.field(shown.protectThreshold, Number(form.get('threshold')), now.protectThreshold);
-    const metadata = together.metadata(shown.metadata, fromLines(form.get('metadata') as string), now.metadata);
-    await put('v3/console/ns/service', { ...service, protectThreshold, metadata: JSON.stringify(metadata) });
+    const metadata = metadataOf(form, shown.metadata, now.metadata);
+    // The server removes a selector that is not sent. It adds `contextType` by itself.
+    const selector = now.selector?.type === 'label' ? JSON.stringify({ ...now.selector, contextType: undefined }) : undefined;
+    await put('v3/console/ns/service', { ...service, protectThreshold, selector, metadata: JSON.stringify(metadata) });
     show({ shown: { ...now, protectThreshold, metadata }, count: count + 1 });
     await refresh();
   };

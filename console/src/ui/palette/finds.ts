@@ -1,10 +1,12 @@
 // What the server finds for the text in the palette. Each search has a small bound.
 
 import { keepPreviousData, useQueries } from '@tanstack/react-query';
-import { type ConfigHit, type Lost, type MachineInstance, type Page, type ServiceHit, get } from '../../api';
+import { type ConfigHit, type Lost, type MachineInstance, type Page, type Params, type ServiceHit, get } from '../../api';
+import { type AiHit, findAi } from '../../lib/ai';
 import { lostNamed } from '../../lib/lost';
-import { best, isLikeAddress } from '../../lib/wanted';
-import { useRights, useSession } from '../../session';
+import { best, hasWords, isLikeAddress, readingsOf } from '../../lib/wanted';
+import { useReadable, useRights, useSession } from '../../session';
+import { useNamespaceName } from '../namespace';
 
 /** So many names of a kind are asked for; the best of them are shown. */
 const ASKED = 30;
@@ -19,43 +21,59 @@ export interface Finds {
   contents: ConfigHit[];
   /** Also those that have lost their last instance. */
   services: NamedService[];
+  ai: AiHit[];
   machines: MachineInstance[];
   users: string[];
   /** Whether all names that were found belong to the text. */
   isDone: boolean;
 }
 
+const findConfigs = async (params: Params): Promise<ConfigHit[]> => (await get<Page<ConfigHit>>('v3/console/rnacos/configs', { ...params, withoutAi: true })).pageItems;
+
+async function findServices(params: Params & { name: string }): Promise<NamedService[]> {
+  const { pageItems, lost } = await get<Page<ServiceHit> & { lost?: Lost[] }>('v3/console/rnacos/services', params);
+  return [...pageItems, ...lostNamed(lost, params.name)];
+}
+
 /** `isRested`: nobody has typed for a while, so the texts of configs are searched, too. */
 export function useFinds(text: string, isRested: boolean): Finds {
   const rights = useRights();
   const { isAdministrator } = useSession();
+  const place = useNamespaceName();
+  const readings = readingsOf(text, useReadable());
   const [configs, services] = [rights.any('r', 'config'), rights.any('r', 'naming')];
   const search = <T,>(what: string, enabled: boolean, ask: () => Promise<T>) => ({
-    queryKey: ['palette', what, text],
+    queryKey: ['palette', what, text, readings],
     enabled: enabled && text !== '',
     queryFn: ask,
     placeholderData: keepPreviousData,
     staleTime: 5_000,
     retry: false,
   });
+  /** What any reading of the text finds, if each word is in its name or its place. `namesOf` has the name first. */
+  const byWords = async <One extends { namespaceId: string }>(ask: (params: Params & { name: string }) => Promise<One[]>, namesOf: (one: One) => string[]): Promise<One[]> => {
+    const found = (await Promise.all(readings.map(reading => ask({ ...reading, pageNo: 1, pageSize: ASKED })))).flat();
+    const once = new Map(found.map(one => [JSON.stringify([one.namespaceId, namesOf(one)]), one]));
+    const fitting = [...once.values()].filter(one => hasWords(text, [...namesOf(one), one.namespaceId, place(one.namespaceId)]));
+    return best(fitting, one => namesOf(one)[0]!, readings[0]!.name);
+  };
   const found = useQueries({
     queries: [
-      search('configs', configs, () => get<Page<ConfigHit>>('v3/console/rnacos/configs', { name: text, pageNo: 1, pageSize: ASKED })),
-      search('contents', configs && isRested && text.length >= CONTENT_CHARACTERS_MIN, () => get<Page<ConfigHit>>('v3/console/rnacos/configs', { content: text, pageNo: 1, pageSize: CONTENTS })),
-      search('services', services, () => get<Page<ServiceHit> & { lost?: Lost[] }>('v3/console/rnacos/services', { name: text, pageNo: 1, pageSize: ASKED })),
+      search('configs', configs, () => byWords(findConfigs, one => [one.dataId, one.groupName])),
+      search('contents', configs && isRested && text.length >= CONTENT_CHARACTERS_MIN, () => findConfigs({ content: text, pageNo: 1, pageSize: CONTENTS })),
+      search('services', services, () => byWords(findServices, one => [one.name, one.groupName])),
+      search('ai', rights.any('r', 'ai'), () => byWords(async params => (await findAi(params)).pageItems, one => [one.name, one.kind])),
       search('machines', services && isLikeAddress(text), () => get<MachineInstance[]>('v3/console/rnacos/machines', { address: text })),
       search('users', isAdministrator, () => get<string[]>('v3/auth/user/search', { username: text })),
     ],
   });
-  const [named, holding, offered, machines, users] = found;
-  if (text === '') return { configs: [], contents: [], services: [], machines: [], users: [], isDone: true };
-  const listed = offered.data?.pageItems ?? [];
-  const isListed = (lost: Lost): boolean => listed.some(one => one.namespaceId === lost.namespaceId && one.groupName === lost.groupName && one.name === lost.name);
-  const gone = lostNamed(offered.data?.lost, text).filter(one => !isListed(one));
+  const [named, holding, offered, ai, machines, users] = found;
+  if (text === '') return { configs: [], contents: [], services: [], ai: [], machines: [], users: [], isDone: true };
   return {
-    configs: best(named.data?.pageItems ?? [], one => one.dataId, text),
-    contents: text.length < CONTENT_CHARACTERS_MIN ? [] : (holding.data?.pageItems ?? []),
-    services: best<NamedService>([...listed, ...gone], one => one.name, text),
+    configs: named.data ?? [],
+    contents: text.length < CONTENT_CHARACTERS_MIN ? [] : (holding.data ?? []),
+    services: offered.data ?? [],
+    ai: ai.data ?? [],
     machines: isLikeAddress(text) ? (machines.data ?? []) : [],
     users: users.data ?? [],
     isDone: found.every(one => one === holding || !one.isFetching),

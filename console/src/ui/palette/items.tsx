@@ -1,13 +1,20 @@
 // The rows of the palette: where they lead, or what they do.
 
+import type { ReactNode } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { ConfigName, MachineInstance } from '../../api';
+import { aiKindName, aiPath } from '../../lib/ai';
+import { namespacePath } from '../../lib/namespaces';
 import { type Place, configPath, pathOfPlace, placeOf, servicePath } from '../../lib/paths';
 import { recent } from '../../lib/recent';
-import { type Verb, isLikeAddress } from '../../lib/wanted';
-import { useRights, useSession } from '../../session';
-import { useNamespaceName } from '../namespace';
+import { coveredLine } from '../../lib/secrets';
+import { useProposals } from '../../lib/waiting';
+import { type Verb, beginsWords, hasWords, isLikeAddress } from '../../lib/wanted';
+import { useReadable, useRights, useSession } from '../../session';
+import { NamespaceName, useNamespaceName } from '../namespace';
+import { ProposalState, useTitleOf } from '../proposal';
 import type { Finds } from './finds';
+import { type KnownPage, usePages, wordsOf } from './pages';
 
 /** An action asks first, in a dialog of its own. */
 export type Act = { what: 'back'; name: ConfigName } | { what: 'out'; working: MachineInstance[] };
@@ -16,7 +23,7 @@ export interface Item {
   id: string;
   title: string;
   /** Where it is, or what it is. */
-  hint: string;
+  hint: ReactNode;
   /** The page that it opens. */
   to?: string;
   act?: Act;
@@ -25,12 +32,6 @@ export interface Item {
 export interface Group {
   name: string;
   items: Item[];
-}
-
-/** A page of the console, by its name. */
-export interface PageLink {
-  to: string;
-  name: string;
 }
 
 const SHOWN = 6;
@@ -42,7 +43,6 @@ interface Wanted {
   verb: Verb;
   text: string;
   finds: Finds;
-  pages: PageLink[];
   /** Of the page behind the palette. */
   here: string;
 }
@@ -71,12 +71,45 @@ function useActions() {
   return { back, out };
 }
 
-export function useGroups({ verb, text, finds, pages, here }: Wanted): Group[] {
+const where = (namespaceId: string, more: string): ReactNode => (
+  <>
+    <NamespaceName id={namespaceId} />, {more}
+  </>
+);
+
+const ofPage = ({ to, name, within }: KnownPage): Item => ({ id: `page ${to}`, title: name, hint: within, to });
+
+/** By reason, number, author or what they change; open ones first. */
+function useFoundProposals(text: string): Item[] {
+  const { t } = useTranslation();
+  const titleOf = useTitleOf();
+  const place = useNamespaceName();
+  const { data = [] } = useProposals();
+  const found = data.filter(one => {
+    const namespaces = [...one.configs, ...(one.rules ? [one.rules] : [])].flatMap(({ namespaceId }) => [namespaceId, place(namespaceId)]);
+    const isNumber = text.replace(/^(proposal|变更申请)?\s*#?/i, '') === String(one.id);
+    return isNumber || hasWords(text, [titleOf(one), one.author, ...one.configs.map(({ dataId }) => dataId), ...namespaces]);
+  });
+  return [...found.filter(one => one.phase === 'open'), ...found.filter(one => one.phase !== 'open')].slice(0, SHOWN).map(one => ({
+    id: `proposal ${one.id}`,
+    title: titleOf(one),
+    hint: (
+      <>
+        {t('proposal {{number}}', { number: one.id })} <ProposalState proposal={one} />
+      </>
+    ),
+    to: `/proposals/${one.id}`,
+  }));
+}
+
+export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
   const { t } = useTranslation();
   const { user } = useSession();
   const place = useNamespaceName();
   const actions = useActions();
-  const where = (namespaceId: string, groupName: string): string => `${place(namespaceId)}, ${groupName}`;
+  const pages = usePages();
+  const proposals = useFoundProposals(text);
+  const namespaces = useReadable().filter(one => hasWords(text, [one.namespace, one.namespaceShowName]));
   const configs = finds.configs.map(one => ({ id: `config ${one.id}`, title: one.dataId, hint: where(one.namespaceId, one.groupName), to: configPath(one) }));
   const ofPlace = (one: Place): Item => ({ id: `recent ${pathOfPlace(one)}`, title: one.name, hint: where(one.namespaceId, one.groupName), to: pathOfPlace(one) });
   const open = placeOf(here);
@@ -92,18 +125,21 @@ export function useGroups({ verb, text, finds, pages, here }: Wanted): Group[] {
     return [
       { name: t('Opened last'), items: opened.filter(one => pathOfPlace(one) !== (open && pathOfPlace(open))).slice(0, SHOWN).map(ofPlace) },
       { name: t('Actions'), items: openConfig.flatMap(actions.back) },
-      { name: t('Pages'), items: pages.map(({ to, name }) => ({ id: `page ${to}`, title: name, hint: '', to })) },
+      { name: t('Pages'), items: pages.main.map(ofPage) },
     ];
   }
-  const matching = pages.filter(({ name, to }) => `${name} ${to}`.toLowerCase().includes(text.toLowerCase()));
+  const matching = pages.all.filter(page => beginsWords(text, wordsOf(page)));
   const machines = [...new Set(finds.machines.map(one => one.ip))];
   const query = encodeURIComponent(text);
   return [
     ...(isLikeAddress(text) ? [machinesOf(machines), { name: t('Actions'), items: actions.out(finds.machines).slice(0, ACTIONS) }] : []),
     { name: t('Configs'), items: configs.slice(0, SHOWN) },
     { name: t('Services'), items: finds.services.slice(0, SHOWN).map(one => ({ id: `service ${one.namespaceId} ${one.groupName} ${one.name}`, title: one.name, hint: where(one.namespaceId, one.groupName), to: servicePath(one.namespaceId, one.groupName, one.name) })) },
-    { name: t('Pages'), items: matching.slice(0, SHOWN).map(({ to, name }) => ({ id: `page ${to}`, title: name, hint: '', to })) },
-    { name: t('In the text of configs'), items: finds.contents.map(one => ({ id: `content ${one.id}`, title: one.dataId, hint: `${place(one.namespaceId)}: ${one.line?.text ?? ''}`, to: configPath(one) })) },
+    { name: 'AI', items: finds.ai.slice(0, SHOWN).map(({ kind, namespaceId, name }) => ({ id: `${kind} ${namespaceId} ${name}`, title: name, hint: where(namespaceId, aiKindName(t, kind)), to: aiPath(kind, namespaceId, name) })) },
+    { name: t('Pages'), items: matching.slice(0, SHOWN).map(ofPage) },
+    { name: t('Namespaces'), items: namespaces.slice(0, SHOWN).map(one => ({ id: `namespace ${one.namespace}`, title: one.namespaceShowName, hint: one.namespace, to: namespacePath(one.namespace) })) },
+    { name: t('Proposals'), items: proposals },
+    { name: t('In the text of configs'), items: finds.contents.map(one => ({ id: `content ${one.id}`, title: one.dataId, hint: `${place(one.namespaceId)}: ${one.line ? coveredLine(one.line, one.type) : ''}`, to: configPath(one) })) },
     { name: t('Users'), items: finds.users.slice(0, SHOWN).map(one => ({ id: `user ${one}`, title: one, hint: '', to: `/access/effective?user=${encodeURIComponent(one)}` })) },
     { name: t('Actions'), items: isLikeAddress(text) ? [] : finds.configs.slice(0, ACTIONS).flatMap(actions.back) },
     {

@@ -1,0 +1,124 @@
+// Dialogs that give a role to users, and a permission to a role.
+
+import { useQuery } from '@tanstack/react-query';
+import { useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import { type Page, get, post } from '../../api';
+import { text } from '../../lib/form';
+import { useNamespaces, useRefresh } from '../../session';
+import { NamespaceOptions } from '../../ui/namespace';
+import { Field, FormDialog, STAY } from '../../ui/parts';
+import { Offered, RoleField } from './names';
+
+/** What a permission allows, by the server's letters. */
+export function useAllowed(): Record<string, string> {
+  const { t } = useTranslation();
+  return { r: t('read'), w: t('write'), rw: t('read and write') };
+}
+
+/** One request for each user: what some have got and others have not is told for each of them. */
+export function AssignRole({ role, user, onClose }: { role?: string; user?: string; onClose: () => void }) {
+  const { t } = useTranslation();
+  const refresh = useRefresh();
+  const [results, setResults] = useState<{ user: string; error: string }[]>([]);
+  const assign = async (form: FormData): Promise<unknown> => {
+    const users = text(form, 'user').split(',').map(user => user.trim()).filter(Boolean);
+    const done: typeof results = [];
+    for (const user of users) {
+      const error = await post('v3/auth/role', { role: text(form, 'role'), username: user }).then(
+        () => '',
+        (refused: unknown) => (refused instanceof Error ? refused.message : String(refused)),
+      );
+      done.push({ user, error });
+    }
+    setResults(done);
+    await refresh();
+    return done.every(one => one.error === '') ? undefined : STAY;
+  };
+  return (
+    <FormDialog title={t('Assign a role')} action={t('Assign')} onClose={onClose} onDo={assign}>
+      <RoleField role={role} autoFocus={!role} />
+      <Field name={t('User')} help={t('Separate several users with commas.')}>
+        <input name="user" required autoFocus={!!role} defaultValue={user} list="known-users" autoComplete="off" />
+        <Offered id="known-users" path="v3/auth/user/list" field="username" />
+      </Field>
+      {results.length > 0 && (
+        <ul role="alert">
+          {results.map(one => (
+            <li key={one.user} className={one.error ? 'bad' : 'good'}>
+              <strong>{one.user}</strong>: {one.error || t('assigned')}
+            </li>
+          ))}
+        </ul>
+      )}
+    </FormDialog>
+  );
+}
+
+export function AddPermission({ role, onClose }: { role?: string; onClose: () => void }) {
+  const { t } = useTranslation();
+  const refresh = useRefresh();
+  const namespaces = useNamespaces();
+  const allowed = useAllowed();
+  const [kind, setKind] = useState('*');
+  const add = async (form: FormData): Promise<void> => {
+    const [role, user, name] = [text(form, 'role'), text(form, 'user'), text(form, 'name') || '*'];
+    if (user) await post('v3/auth/role', { role, username: user }).then(refresh);
+    const resource = `${text(form, 'namespaceId')}:${text(form, 'group') || '*'}:${kind === '*' && name === '*' ? '*' : `${kind}/${name}`}`;
+    await post('v3/auth/permission', { role, resource, action: text(form, 'action') });
+    await refresh();
+  };
+  return (
+    <FormDialog title={t('Add a permission')} action={t('Add permission')} onClose={onClose} onDo={add}>
+      <RoleWithUser known={role} />
+      <Field name={t('Allows')}>
+        <select name="action">
+          {Object.entries(allowed).map(([value, name]) => (
+            <option key={value} value={value}>
+              {name}
+            </option>
+          ))}
+        </select>
+      </Field>
+      <Field name={t('Namespace')}>
+        <select name="namespaceId">
+          <option value="*">{t('All namespaces')}</option>
+          <NamespaceOptions of={namespaces.data} />
+        </select>
+      </Field>
+      <Field name={t('Group')} help={kind === 'ai' ? t('AI entries have no groups.') : t('Leave empty for all groups. * matches any text.')}>
+        <input name="group" className="mono" disabled={kind === 'ai'} />
+      </Field>
+      <Field name={t('Kind')}>
+        <select value={kind} onChange={event => setKind(event.target.value)}>
+          <option value="*">{t('Configs, services and AI')}</option>
+          <option value="config">{t('Configs')}</option>
+          <option value="naming">{t('Services')}</option>
+          <option value="ai">{t('AI: MCP servers, agents, prompts and skills')}</option>
+        </select>
+      </Field>
+      <Field name={t('Name')} help={t('Leave empty for all. * matches any text.')}>
+        <input name="name" className="mono" />
+      </Field>
+    </FormDialog>
+  );
+}
+
+/** A role, for its permissions. It exists through its users, so a new one is given to its first user here. */
+function RoleWithUser({ known = '' }: { known?: string }) {
+  const { t } = useTranslation();
+  const [role, setRole] = useState(known);
+  const params = { search: 'accurate', role, pageNo: 1, pageSize: 1 };
+  const query = useQuery({ queryKey: ['v3/auth/role/list', params], enabled: role !== '', queryFn: () => get<Page<object>>('v3/auth/role/list', params) });
+  return (
+    <>
+      <RoleField role={known} autoFocus onType={setRole} />
+      {role !== '' && query.data?.totalCount === 0 && (
+        <Field name={t('First user with this role')} help={t('Nobody has this role yet. It is created when a user gets it.')}>
+          <input name="user" list="known-users" autoComplete="off" />
+          <Offered id="known-users" path="v3/auth/user/list" field="username" />
+        </Field>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,87 @@
+// Activity: who has changed what, which services were lost and who has logged in, as far as the user may read it.
+
+import { keepPreviousData, useQuery } from '@tanstack/react-query';
+import { useTranslation } from 'react-i18next';
+import { useSearchParams } from 'react-router';
+import { download } from '../api';
+import { ACTIVITY, type Older, happened, paramsOf } from '../lib/happened';
+import { type Span, spanOf } from '../lib/span';
+import { useRights, useSession } from '../session';
+import { useAttempt } from '../ui/attempt';
+import { Events } from '../ui/events';
+import { Load, useLoad } from '../ui/load';
+import { Empty, Loaded, Missing } from '../ui/loaded';
+import { Head, useFilters } from '../ui/parts';
+import { Filters, useChosen } from './activity/filters';
+
+const SIZE = 100;
+
+export function Activity() {
+  const { t } = useTranslation();
+  const { isAdministrator } = useSession();
+  const sees = { losses: useRights().any('r', 'naming'), logins: isAdministrator };
+  const attempt = useAttempt();
+  const [params] = useSearchParams();
+  const [filter, setFilters] = useFilters();
+  const { range, moments, about } = useChosen();
+  /** A range moves with the clock. Moments that somebody has chosen take its place. */
+  const wanted = () => ({ ...about, ...(moments ?? (range && spanOf(range))) });
+  const from: Older | undefined = filter('below') ? { below: Number(filter('below')), beforeMs: filter('before') ? Number(filter('before')) : undefined } : undefined;
+  const query = useQuery({
+    queryKey: ['activity', range, moments, about, from],
+    queryFn: () => happened(wanted(), sees, SIZE, from),
+    placeholderData: keepPreviousData,
+    refetchInterval: !from && 15_000,
+  });
+  const load = useLoad(about.kind === 'logins' ? undefined : range, about);
+  const pathOfPin = ({ fromMs, toMs }: Span): string => {
+    const kept = [...params].filter(([name]) => !['from', 'to', 'below', 'before'].includes(name));
+    return `/activity?${new URLSearchParams([...kept, ['from', String(fromMs)], ['to', String(toMs)]])}`;
+  };
+  const isFiltered = Object.values(about).some(Boolean);
+  return (
+    <>
+      <Head title={t('Activity')} about={isAdministrator ? t('Changes, lost services and logins.') : t('Changes and lost services, of what you may read.')} />
+      <Filters>
+        {about.kind !== 'logins' && (
+          <button type="button" className="button export" onClick={() => void attempt(() => download(`${ACTIVITY}/export`, paramsOf(wanted()), 'activity.jsonl'))}>
+            {t('Export')}
+          </button>
+        )}
+      </Filters>
+      {!query.error && <Missing query={load}>{t('The time axis could not be drawn.')}</Missing>}
+      {load.data && <Load {...load.data} to={pathOfPin} />}
+      <Loaded query={query}>
+        {({ all, older }) => (
+          <>
+            {all.length > 0 ? (
+              <Events all={all} caption={t('Activity')} withEffect />
+            ) : isFiltered || moments || older ? (
+              <Empty
+                title={about.part && !moments ? t('No event matches “{{text}}”', { text: about.part }) : t('No entry matches')}
+                about={older ? t('Only a part of the changes was searched. “Older” searches the next part.') : t('Change the filter, or choose another period.')}
+              />
+            ) : (
+              <Empty title={t('Nothing has happened')} about={t('No change, and no service has lost its last instance.')} />
+            )}
+            {(from || older) && (
+              <div className="foot">
+                <span className="grow" />
+                {from && (
+                  <button type="button" className="button" onClick={() => setFilters({})}>
+                    {t('Newest')}
+                  </button>
+                )}
+                {older && (
+                  <button type="button" className="button" onClick={() => setFilters({ below: String(older.below), before: String(older.beforeMs) })}>
+                    {t('Older')}
+                  </button>
+                )}
+              </div>
+            )}
+          </>
+        )}
+      </Loaded>
+    </>
+  );
+}

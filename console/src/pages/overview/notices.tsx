@@ -1,0 +1,64 @@
+// What waits for this user, and webhooks that fail. Nobody would open their pages to find out.
+
+import { useTranslation } from 'react-i18next';
+import { Link } from 'react-router';
+import { inOwnWords } from '../../i18n/server';
+import { useWaiting } from '../../lib/waiting';
+import { Missing } from '../../ui/loaded';
+import { Time } from '../../ui/parts';
+import { ProposalState, useTitleOf } from '../../ui/proposal';
+import { useHooks } from '../webhooks/hooks';
+
+/** So many proposals are named. */
+const NAMED_MAX = 3;
+
+export function WaitingProposals() {
+  const { t } = useTranslation();
+  const titleOf = useTitleOf();
+  const waiting = useWaiting();
+  if (waiting.length === 0) return null;
+  return (
+    <div className="note" role="status">
+      <div className="grow stack">
+        <strong>{t('{{count}} proposals wait for you.', { count: waiting.length })}</strong>
+        {waiting.slice(0, NAMED_MAX).map(one => (
+          <p key={one.id}>
+            <Link className="in-text" to={`/proposals/${one.id}`}>
+              {titleOf(one)}
+            </Link>{' '}
+            <span className="second">{one.author}</span> <ProposalState proposal={one} />
+          </p>
+        ))}
+      </div>
+      {waiting.length > NAMED_MAX && (
+        <Link className="button" to="/proposals">
+          {t('Open the list')}
+        </Link>
+      )}
+    </div>
+  );
+}
+
+export function FailingWebhooks() {
+  const { t } = useTranslation();
+  const query = useHooks(30_000);
+  if (query.error) return <Missing query={query}>{t('The state of the webhooks is unknown.')}</Missing>;
+  return query.data
+    ?.filter(hook => hook.isOn && hook.error)
+    .map(hook => (
+      <div key={hook.number} className="note warn" role="status">
+        <p>
+          <strong>{hook.isStopped ? t('The webhook {{name}} has stopped.', { name: hook.name || hook.host }) : t('The webhook {{name}} cannot deliver its messages.', { name: hook.name || hook.host })}</strong>{' '}
+          {inOwnWords(hook.error ?? '')}
+          {!!hook.failingSinceMs && (
+            <span className="under">
+              {t('Failing since')} <Time ms={hook.failingSinceMs} />
+            </span>
+          )}
+        </p>
+        <Link className="button" to="/webhooks">
+          {t('Open the webhooks')}
+        </Link>
+      </div>
+    ));
+}

@@ -1,0 +1,61 @@
+// The latest attempts to send a message to a webhook.
+
+import { useQuery } from '@tanstack/react-query';
+import { useTranslation } from 'react-i18next';
+import { get } from '../../api';
+import { inOwnWords } from '../../i18n/server';
+import { Columns } from '../../ui/columns';
+import { Empty, Loaded } from '../../ui/loaded';
+import { Dialog, Time } from '../../ui/parts';
+import { HOOKS, type Hook } from './hooks';
+
+interface Delivery {
+  atMs: number;
+  /** How many of each the message had. */
+  changes: number;
+  troubles: number;
+  isAccepted: boolean;
+  /** `null`: there was no answer. */
+  status: number | null;
+  error: string;
+  tookMs: number;
+}
+
+export function Deliveries({ hook, onClose }: { hook: Hook; onClose: () => void }) {
+  const { t } = useTranslation();
+  const query = useQuery({ queryKey: ['deliveries', hook.number], queryFn: () => get<Delivery[]>(`${HOOKS}/deliveries`, { number: hook.number }), refetchInterval: 5_000, gcTime: 0 });
+  const contentOf = ({ changes, troubles }: Delivery): string =>
+    [changes > 0 && t('{{count}} changes', { count: changes }), troubles > 0 && t('{{count}} alarms', { count: troubles })].filter(Boolean).join(', ') || t('Test');
+  return (
+    <Dialog title={t('Deliveries of {{name}}', { name: hook.name || hook.host })} open wide onClose={onClose}>
+      <p className="second">{t('The latest attempts. A node forgets its attempts when it is restarted.')}</p>
+      <Loaded query={query} empty={found => found.length === 0 && <Empty title={t('Nothing was sent yet')} />}>
+        {found => (
+          <table className="flush">
+            <Columns names={[t('When'), t('What'), t('Result'), [t('Duration'), 'n no-phone']]} />
+            <tbody>
+              {found.map((one, at) => (
+                <tr key={at}>
+                  <td className="moment">
+                    <Time ms={one.atMs} isExact />
+                  </td>
+                  <td>{contentOf(one)}</td>
+                  <td className={one.isAccepted ? 'second' : 'bad'}>
+                    {one.isAccepted ? t('Accepted') : t('Not accepted')}
+                    <span className="under">{one.error ? inOwnWords(one.error) : one.status}</span>
+                  </td>
+                  <td className="n no-phone second">{one.tookMs} ms</td>
+                </tr>
+              ))}
+            </tbody>
+          </table>
+        )}
+      </Loaded>
+      <div className="row end">
+        <button type="button" className="button main" onClick={onClose}>
+          {t('Close')}
+        </button>
+      </div>
+    </Dialog>
+  );
+}

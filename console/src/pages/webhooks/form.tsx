@@ -1,0 +1,129 @@
+// The form that adds a webhook or changes one. A change sends only what was changed in it.
+
+import { useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import { get, post, put } from '../../api';
+import { text } from '../../lib/form';
+import { field } from '../../lib/together';
+import { useNamespaces, useRefresh } from '../../session';
+import { NamespaceOptions } from '../../ui/namespace';
+import { Field, FormDialog } from '../../ui/parts';
+import { FORMS, HOOKS, type Hook, useKindNames } from './hooks';
+
+type Filter = Pick<Hook, 'kinds' | 'namespaceId' | 'groupName' | 'dataId'>;
+
+const changed = <Value,>(shown: Value, typed: Value): Value | undefined => (typed === shown ? undefined : typed);
+
+/** The server takes a filter as a whole, so what was left alone gets its newest value. */
+async function filterAfter(shown: Hook, typed: Filter): Promise<Filter> {
+  const now = (await get<Hook[]>(HOOKS)).find(one => one.number === shown.number) ?? shown;
+  const of = <Name extends keyof Filter>(name: Name): Filter[Name] => field<Filter[Name]>(shown[name], typed[name], now[name]);
+  return { kinds: of('kinds'), namespaceId: of('namespaceId'), groupName: of('groupName'), dataId: of('dataId') };
+}
+
+/** `hook`: as it was when the form was opened; `null` for a new one, whose secret `onSecret` gets. */
+export function HookForm({ hook, onSecret, onClose }: { hook: Hook | null; onSecret: (secret: string) => void; onClose: () => void }) {
+  const { t, i18n } = useTranslation();
+  const refresh = useRefresh();
+  const [format, setFormat] = useState(hook?.form ?? 'plain');
+  /** `null`: no box is ticked, which the server would take for all kinds. */
+  const [kinds, setKinds] = useState<string[] | null>(hook?.kinds ?? []);
+  const save = async (form: FormData): Promise<void> => {
+    if (!kinds) throw new Error(t('Choose at least one kind of message.'));
+    const given = (name: string): string | undefined => text(form, name) || undefined;
+    const [name, language, on] = [text(form, 'name'), given('language'), form.has('on')];
+    const filter = { kinds, namespaceId: text(form, 'namespace'), groupName: text(form, 'group'), dataId: text(form, 'dataId') };
+    const hidden = { url: given('url'), secret: given('secret') };
+    if (hook) {
+      const changes = { name: changed(hook.name, name), form: changed(hook.form, format), language: changed(hook.language ?? 'en', language), on: changed(hook.isOn, on) };
+      await put(HOOKS, { number: hook.number, ...hidden, ...changes, filter: JSON.stringify(await filterAfter(hook, filter)) });
+    } else onSecret((await post<{ secret: string }>(HOOKS, { ...hidden, name, form: format, language, on, filter: JSON.stringify(filter) })).secret);
+    await refresh();
+  };
+  return (
+    <FormDialog title={hook ? t('Edit {{name}}', { name: hook.name }) : t('New webhook')} action={hook ? t('Save') : t('Create')} onClose={onClose} onDo={save}>
+      <Field name={t('Name')}>
+        <input name="name" defaultValue={hook?.name} autoFocus />
+      </Field>
+      <Field name={t('Address')} help={hook ? t('Leave empty to keep it.') : 'https://…'}>
+        <input name="url" type="url" required={!hook} className="mono" />
+      </Field>
+      <Field name={t('Message format')}>
+        <select value={format} onChange={event => setFormat(event.target.value)}>
+          {Object.entries(FORMS).map(([value, name]) => (
+            <option key={value} value={value}>
+              {name}
+            </option>
+          ))}
+        </select>
+      </Field>
+      {/* JSON has no sentences. */}
+      {format !== 'plain' && (
+        <Field name={t('Language of the messages')}>
+          <select name="language" defaultValue={hook ? hook.language : i18n.language.slice(0, 2)}>
+            <option value="en">English</option>
+            <option value="zh">中文</option>
+          </select>
+        </Field>
+      )}
+      <Field name={t('Secret')} help={hook ? t('Leave empty to keep it.') : t('For JSON, one is created if you leave this empty.')}>
+        <input name="secret" className="mono" autoComplete="off" />
+      </Field>
+      <Kinds chosen={kinds} onChoose={setKinds} />
+      <Places hook={hook} />
+      <label className="pick">
+        <input type="checkbox" name="on" defaultChecked={hook?.isOn ?? true} />
+        {t('Send messages')}
+      </label>
+    </FormDialog>
+  );
+}
+
+/** With all boxes ticked the list is empty, so that the webhook also hears of kinds that later versions add. */
+function Kinds({ chosen, onChoose }: { chosen: string[] | null; onChoose: (kinds: string[] | null) => void }) {
+  const { t } = useTranslation();
+  const names = useKindNames();
+  const all = [...new Set([...Object.keys(names), ...(chosen ?? [])])];
+  const ticked = chosen?.length === 0 ? all : (chosen ?? []);
+  const toggle = (kind: string): void => {
+    const after = all.filter(one => ticked.includes(one) !== (one === kind));
+    onChoose(after.length === 0 ? null : after.length === all.length ? [] : after);
+  };
+  return (
+    <fieldset className="stack boxes">
+      <legend>{t('What it is told of')}</legend>
+      {all.map(kind => (
+        <label key={kind} className="pick">
+          <input type="checkbox" checked={ticked.includes(kind)} onChange={() => toggle(kind)} />
+          {names[kind] ?? kind}
+        </label>
+      ))}
+    </fieldset>
+  );
+}
+
+/** Which configs and services a webhook is told of. */
+function Places({ hook }: { hook: Hook | null }) {
+  const { t } = useTranslation();
+  const { data: namespaces = [] } = useNamespaces();
+  const chosen = hook?.namespaceId ?? '';
+  // Scripts can set a pattern, or a namespace that was deleted since.
+  const isOther = chosen !== '' && !namespaces.some(one => one.namespace === chosen);
+  return (
+    <>
+      <Field name={t('Only this namespace')} help={t('What concerns the whole cluster, such as nodes and users, is still sent.')}>
+        <select name="namespace" key={namespaces.length} defaultValue={chosen}>
+          <option value="">{t('All namespaces')}</option>
+          {isOther && <option value={chosen}>{chosen}</option>}
+          <NamespaceOptions of={namespaces} />
+        </select>
+      </Field>
+      <Field name={t('Only configs and services of this group')} help={t('Leave empty for all. * matches any text.')}>
+        <input name="group" className="mono" defaultValue={hook?.groupName} />
+      </Field>
+      <Field name={t('Only configs and services that are called')} help={t('Leave empty for all. * matches any text.')}>
+        <input name="dataId" className="mono" defaultValue={hook?.dataId} />
+      </Field>
+    </>
+  );
+}

@@ -1,0 +1,41 @@
+// Webhooks as the server lists them, and the names of their formats and kinds.
+
+import { useQuery } from '@tanstack/react-query';
+import { useTranslation } from 'react-i18next';
+import { get } from '../../api';
+
+export const HOOKS = 'v3/console/rnacos/webhooks';
+
+export interface Hook {
+  number: number;
+  name: string;
+  host: string;
+  form: string;
+  language?: string;
+  /** None: all. */
+  kinds: string[];
+  namespaceId: string;
+  groupName: string;
+  dataId: string;
+  isOn: boolean;
+  failingSinceMs?: number;
+  error?: string;
+  isStopped: boolean;
+}
+
+export const useHooks = (everyMs: number) => useQuery({ queryKey: ['webhooks'], queryFn: () => get<Hook[]>(HOOKS), refetchInterval: everyMs });
+
+export const FORMS: Record<string, string> = { plain: 'JSON', dingtalk: 'DingTalk', feishu: 'Feishu', wecom: 'WeCom', slack: 'Slack' };
+
+export function useKindNames(): Record<string, string> {
+  const { t } = useTranslation();
+  return {
+    config: t('Configs'),
+    proposal: t('Proposals'),
+    administration: t('Users, permissions, namespaces and services'),
+    service: t('Services that lose their last instance'),
+    node: t('Nodes that do not respond'),
+    login: t('Addresses with many wrong passwords'),
+    backup: t('Backups that fail'),
+  };
+}

@@ -1,0 +1,56 @@
+// Logging out. Drafts may hold passwords, so they leave the browser with their author.
+
+import { useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import { Link } from 'react-router';
+import { remove } from '../api';
+import { PROMPT_DRAFTS, aiPath } from '../lib/ai';
+import { draftsOf, forgetDrafts } from '../lib/drafts';
+import { configPath } from '../lib/paths';
+import { useAttempt } from './attempt';
+import { NamespaceName } from './namespace';
+import { FormDialog } from './parts';
+
+/** The next one who logs in begins on the first page: this one may be closed to them. */
+async function logOut(user: string): Promise<void> {
+  await remove('v3/console/rnacos/session');
+  forgetDrafts(user);
+  history.replaceState(null, '', '#/?login=out');
+  location.reload();
+}
+
+export function LogOut({ user }: { user: string }) {
+  const { t } = useTranslation();
+  const attempt = useAttempt();
+  const [drafts, setDrafts] = useState<ReturnType<typeof draftsOf>>([]);
+  const close = (): void => setDrafts([]);
+  const begin = (): void => {
+    const found = draftsOf(user);
+    if (found.length > 0) setDrafts(found);
+    else void attempt(() => logOut(user));
+  };
+  return (
+    <>
+      <button type="button" onClick={begin}>
+        {t('Log out')}
+      </button>
+      {drafts.length > 0 && (
+        <FormDialog title={t('Log out and discard {{count}} drafts?', { count: drafts.length })} action={t('Discard and log out')} danger onClose={close} onDo={() => logOut(user)}>
+          <p className="second">{t('What you have not published is removed from this browser, so that the next user cannot read it.')}</p>
+          <ul className="stack">
+            {drafts.map(one => (
+              <li key={configPath(one)}>
+                <Link to={one.groupName === PROMPT_DRAFTS ? aiPath('prompt', one.namespaceId, one.dataId) : configPath(one)} onClick={close}>
+                  {one.dataId}
+                </Link>
+                <span className="under">
+                  <NamespaceName id={one.namespaceId} />, {one.groupName === PROMPT_DRAFTS ? t('Prompt') : one.groupName}
+                </span>
+              </li>
+            ))}
+          </ul>
+        </FormDialog>
+      )}
+    </>
+  );
+}

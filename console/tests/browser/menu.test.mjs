@@ -1,0 +1,169 @@
+// The menu, what the overview tells unasked, and the addresses that pages had in earlier versions.
+import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
+import { test } from 'node:test';
+import { PASSWORD, configPage, fits, go, isAccessible, login, openPage, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
+
+const at = setUp();
+
+const menu = page => page.getByRole('navigation', { name: 'Main' });
+const entries = page => menu(page).getByRole('listitem').filter({ visible: true }).allInnerTexts();
+
+test('how to connect an application is told until one has connected', async () => {
+  await at.server.publish('shop.yaml', 'size: 1');
+  const { page, wrong } = await visit(at, '');
+  const help = page.getByRole('heading', { name: 'Connect your first application' });
+  await help.waitFor();
+  await page.getByRole('link', { name: 'shop.yaml' }).last().waitFor();
+  await shoot(page, 'connect');
+  const md5 = createHash('md5').update('size: 1').digest('hex');
+  const listening = at.server.call('POST', '/nacos/v1/cs/configs/listener', { 'Listening-Configs': `shop.yaml\u0002DEFAULT_GROUP\u0002${md5}\u0001` }, { 'Long-Pulling-Timeout': '60000' });
+  await help.waitFor({ state: 'detached' });
+  // The client gets its answer and leaves.
+  await at.server.publish('shop.yaml', 'size: 2');
+  await listening;
+  await page.reload();
+  await page.getByRole('heading', { name: 'Last hour' }).waitFor();
+  assert.equal(await help.count(), 0);
+  assert.deepEqual(wrong, []);
+});
+
+test('an administrator has nine entries, and further pages as tabs', async () => {
+  const { page, wrong } = await visit(at, '');
+  assert.deepEqual(await entries(page), ['Overview', 'Configs', 'Services', 'Proposals', 'AI', 'Activity', 'Namespaces', 'Access', 'Administration']);
+  const tabs = { Services: ['Services', 'Machines', 'Clients'], Access: ['Users', 'Roles', 'API tokens'], Administration: ['Cluster', 'Backups', 'Webhooks', 'Migration'] };
+  for (const [name, pages] of Object.entries(tabs)) {
+    await menu(page).getByRole('link', { name }).click();
+    const links = page.getByRole('navigation', { name }).getByRole('link');
+    await links.last().click();
+    await links.last().and(page.locator('[aria-current]')).waitFor();
+    assert.deepEqual(await links.allInnerTexts(), pages);
+    assert.equal(await menu(page).locator('[aria-current]:visible').innerText(), name);
+    await shoot(page, `menu-${name}`);
+  }
+  await menu(page).getByRole('link', { name: 'Settings' }).click();
+  await page.getByRole('heading', { name: 'Settings' }).waitFor();
+  await page.setViewportSize({ width: 400, height: 800 });
+  assert.deepEqual(await entries(page), ['Overview', 'Configs', 'Services', 'Search', 'More']);
+  assert.deepEqual(wrong, []);
+});
+
+const HOUR = Date.UTC(2026, 0, 31, 21);
+const CONFIG = configPage('shop.yaml');
+const SERVICE = 'service/public/DEFAULT_GROUP/cart';
+
+/** An old address, the heading of its page, and the new address if that is another one. */
+const OLD = [
+  ['happened', 'Activity', 'activity?range=hour'],
+  [`happened?range=night&part=shop&from=${HOUR}&to=${HOUR + 7}`, 'Activity', `activity?range=night&part=shop&from=${HOUR}&to=${HOUR + 7}`],
+  ['access/audit', 'Activity', 'activity'],
+  [`access/audit?user=nacos&action=config.publish&below=9&from=${HOUR}&to=${HOUR + 60_000}&target=a%26b`, 'Activity', `activity?user=nacos&action=config.publish&below=9&from=${HOUR}&to=${HOUR + 120_000}&part=a%26b`],
+  ['access/logins', 'Activity', 'activity?kind=logins'],
+  ['access/permissions?role=readers', 'Access', 'access/roles?role=readers'],
+  ['access/effective?user=nacos&kind=config&name=shop.yaml', 'Effective permissions'],
+  ['access/refused', 'Logins of applications'],
+  ['namespaces/compare?from=public&to=test', /stages/i, /^configs\/stages\?.*public.*test/],
+  ...['access?username=nac', 'access/roles?role=ADMIN', 'access/tokens'].map(path => [path, 'Access']),
+  ['configs?name=shop&namespaceId=public', 'Configs'],
+  ['configs/deleted', 'Deleted configs'],
+  ['configs/stages', /stages/i, /^configs\/stages/],
+  ...['', '/readers', '/history', '/details'].map(tab => [CONFIG + tab, 'shop.yaml']),
+  ['services?state=troubled', 'Services'],
+  ...['', '/callers', '/subscribers', '/changes', '/settings'].map(tab => [SERVICE + tab, 'cart']),
+  ['machines?address=10.0.0.1&state=out', 'Machines'],
+  ...['clients?part=10.', 'clients/busiest'].map(path => [path, 'Clients']),
+  ['client/gone', 'Client'],
+  ...['ai', 'ai/agents', 'ai/prompts', 'ai/skills'].map(path => [`${path}?namespaceId=test`, 'AI']),
+  ['namespaces', 'Namespaces'],
+  ['proposals?show=all', 'Proposals'],
+  ['cluster', 'Cluster'],
+  ['backups', 'Backups'],
+  ['webhooks', 'Webhooks'],
+  ...['migration', 'migration/following'].map(path => [path, 'Migration']),
+  ['settings', 'Settings'],
+];
+
+test('old addresses lead to the right page, with their parameters', async () => {
+  await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'test', namespaceName: 'test' });
+  await at.server.publish('shop.yaml', 'size: 2');
+  await at.server.register('cart', '10.0.0.1');
+  // The first one is opened as a bookmark is.
+  const { page, wrong } = await visit(at, OLD[0][0]);
+  const here = () => page.url().split('#/')[1];
+  for (const [old, name, now = old] of OLD) {
+    await go(page, old);
+    await until(() => `${old} leads to ${now}, not to ${here()}`, () => (typeof now === 'string' ? here() === now : now.test(here())));
+    await page.getByRole('heading', { name, level: 1, exact: true }).waitFor();
+  }
+  // "Back" does not end up at the old address, which would lead forward again.
+  await go(page, 'access/audit?target=shop');
+  await until('the search is filled in', async () => (await page.getByLabel('Name, address or reason').inputValue()) === 'shop');
+  await page.goBack();
+  await page.getByRole('heading', { name: 'Settings' }).waitFor();
+  assert.deepEqual(wrong, []);
+});
+
+test('an outage stands above the advice on logins, and a lost service names what its last instance was', async () => {
+  const { page, wrong } = await visit(at, 'settings');
+  // A real loss takes half a minute and a client over gRPC.
+  const config = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'pool.yaml' };
+  await at.server.publish('pool.yaml', 'size: 0');
+  await at.server.publish('unrelated.yaml', 'size: 1');
+  const lost = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', name: 'checkout', atMs: Date.now(), subscribers: 0, lastAddress: '10.0.0.7:8080', configs: [config] };
+  await page.route('**/v3/console/rnacos/services?*', route => route.fulfill({ json: { code: 0, data: { totalCount: 1, pageItems: [], troubled: 0, out: 0, lost: [lost], lostCount: 1 } } }));
+  await go(page, '');
+  await page.getByText('was changed just before').waitFor();
+  const notes = await page.locator('.note').allInnerTexts();
+  assert.match(notes[0], /checkout lost its last instance.*Its last instance was 10\.0\.0\.7:8080\. It read: pool\.yaml/s);
+  assert.match(notes[1], /^pool\.yaml was changed just before/);
+  assert.match(notes.at(-1), /without a login/);
+  await isAccessible(page);
+  await shoot(page, 'lost');
+  assert.deepEqual(wrong, []);
+});
+
+async function logInAs(username, options) {
+  const opened = await openPage(at.browser, at.server.address, options);
+  await opened.page.goto(`${at.server.address}/nacos/`);
+  await login(opened.page, username);
+  return opened;
+}
+
+test('a proposal that waits is counted in the menu, named on the overview, and found by the palette', async () => {
+  await at.server.ask('POST', '/v3/auth/user', { username: 'ann', password: PASSWORD });
+  await at.server.ask('POST', '/v3/auth/role', { username: 'ann', role: 'writers' });
+  await at.server.ask('POST', '/v3/auth/permission', { role: 'writers', resource: 'public:*:config/*', action: 'rw' });
+  await at.server.ask('PUT', '/v3/console/rnacos/approvals', { namespaceId: 'public', rules: JSON.stringify([{ groupName: 'ruled', dataId: '*', approvals: 1 }]) });
+  const changes = JSON.stringify([{ namespaceId: 'public', groupName: 'ruled', dataId: 'limits.yaml', content: 'a: 1' }]);
+  await at.server.ask('POST', '/v3/console/rnacos/proposals', { changes, reason: 'More room for the sale' });
+  const { page, wrong } = await logInAs('ann');
+  await page.getByRole('main').getByText('1 proposal waits for you.').waitFor();
+  assert.deepEqual((await entries(page)).map(text => text.replace(/\s+/, ' ')), ['Overview', 'Configs', 'Proposals 1', 'Activity', 'Namespaces']);
+  await page.getByRole('link', { name: 'More room for the sale' }).waitFor();
+  await isAccessible(page);
+  await shoot(page, 'waiting');
+  await page.setViewportSize({ width: 400, height: 800 });
+  await fits(page, 'the overview');
+  await shoot(page, 'waiting-phone');
+  await page.keyboard.press('Control+k');
+  await page.getByRole('dialog').getByRole('combobox').fill('sale limits');
+  await page.getByRole('group', { name: 'Proposals' }).getByRole('option', { name: /More room/ }).click();
+  await page.waitForURL(/#\/proposals\/\d+$/);
+  assert.deepEqual(wrong, []);
+});
+
+test('logging out asks about drafts, and removes them from the browser', async () => {
+  await at.server.publish('draft.yaml', 'a: 1');
+  const { page, wrong } = await logInAs('nacos');
+  const stored = () => page.evaluate(() => JSON.stringify([{ ...localStorage }, { ...window.sessionStorage }]));
+  await go(page, configPage('draft.yaml'));
+  await typeAtEnd(page, 'draft.yaml', ' unpublished');
+  await until('the draft is kept', async () => (await stored()).includes('unpublished'));
+  await page.getByRole('button', { name: 'Log out' }).click();
+  const dialog = page.getByRole('dialog', { name: 'Log out and discard 1 draft?' });
+  await dialog.getByRole('link', { name: 'draft.yaml' }).waitFor();
+  await dialog.getByRole('button', { name: 'Discard and log out' }).click();
+  await page.getByRole('button', { name: 'Log in' }).waitFor();
+  assert.doesNotMatch(await stored(), /unpublished/);
+  assert.deepEqual(wrong, []);
+});
