@@ -66,7 +66,11 @@ export function ahead(ms: number, language: string, now = new Date()): string {
 }
 
 /** A message of the server for a page: with a capital letter, unless it begins with a name, and with quotes for its backticks. */
-export const tidy = (said: string): string => said.replace(/`([^`]+|`)`/g, '“$1”').replace(/^[a-z](?=[a-z]*,? )(?<!^r(?=nacos))/, first => first.toUpperCase());
+export const tidy = (said: string): string =>
+  said
+    .replace(/`([^`]+|`)`/g, '“$1”')
+    .replace(/(?<=expected here, not |而不是 )[-.:,[\]{}]+$/, '“$&”')
+    .replace(/^[a-z](?=[a-z]*,? )(?<!^r(?=nacos))/, first => first.toUpperCase());
 
 /** The same as a whole sentence, so that another one can follow. */
 export function sentence(said: string): string {

@@ -1,7 +1,9 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { type Proposal, type ProposedText, waitingFor, waitsFor } from './proposals';
 import { stepOf } from './release';
 import { changesOf, renewed } from './renewed';
+
+vi.hoisted(() => Object.assign(globalThis, { location: new URL('http://localhost/nacos/') }));
 
 const proposal = (changes: Partial<Proposal>): Proposal => ({
   ...{ id: 7, revision: 7, author: 'ann', reason: '', openedMs: 0, configs: [], rules: null, oldRules: [], editors: ['ann'], approvals: [], comments: [] },

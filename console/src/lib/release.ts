@@ -150,7 +150,17 @@ async function sendOneByOne(steps: readonly Step[], { dryRun, reason }: Route): 
   return {};
 }
 
-export const sendChanges = (changes: readonly Change[], route: Route): Promise<Released> => sendSteps(changes.map(stepOf), route);
+/** Before they are proposed, so many changes are compared with what is published. */
+const COMPARED_MAX = 20;
+
+export async function sendChanges(changes: readonly Change[], route: Route): Promise<Released> {
+  if (route.propose && !route.dryRun) {
+    // The server would open a proposal that is outdated from the start.
+    const isOld = await Promise.all(changes.slice(0, COMPARED_MAX).map(async one => ((await newest(nameOf(one), one.grayName))?.md5 ?? '') !== one.md5));
+    if (isOld.includes(true)) throw new Refusal(409, 'somebody has changed it meanwhile');
+  }
+  return sendSteps(changes.map(stepOf), route);
+}
 
 /** Gives an open proposal other changes, which were made from one of its revisions. */
 export const revise = (proposal: number, revision: number, changes: readonly Change[], route: Route): Promise<Released> =>
@@ -163,15 +173,18 @@ export interface Made {
 }
 
 export interface Undone extends Released {
-  /** `keep`: it was changed since the release, and stays as it is. */
-  changes: (ConfigName & { grayName?: string; action: 'create' | 'change' | 'remove' | 'keep' })[];
+  /** `keep`: it was changed since the release, and stays as it is. `final`: nothing brings it back, such as a deleted version of a prompt. */
+  changes: (ConfigName & { grayName?: string; action: 'create' | 'change' | 'remove' | 'keep' | 'final' })[];
 }
+
+export const stays = ({ action }: Undone['changes'][number]): boolean => action === 'keep' || action === 'final';
 
 /** Takes a release back. What somebody has changed since then stays. */
 export async function undo({ release, changes = [] }: Made, route: Route): Promise<Undone> {
   const undone = release ? await postJson<Undone | null>(RELEASES, {}, { ...route, undo: { releases: [release] } }) : await publishEarlier(changes, route);
   if (!undone) throw new Error(i18next.t('The history does not have this release any more.'));
-  if (undone.changes.every(one => one.action === 'keep')) throw new Error(i18next.t('Somebody has published another text meanwhile.'));
+  if (undone.changes.every(one => one.action === 'final')) throw new Error(i18next.t('This change cannot be taken back.'));
+  if (undone.changes.every(stays)) throw new Error(i18next.t('Somebody has published another text meanwhile.'));
   return undone;
 }
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import http from 'node:http';
 import { test } from 'node:test';
-import { fits, go, isAccessible, publish, setUp, shoot, until, visit } from './server.mjs';
+import { fits, go, isAccessible, publish, published, release, releaseAtOnce, releasing, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
 import { looksRight } from './sight.mjs';
 
 const at = setUp();
@@ -35,7 +35,7 @@ function application(localAddress, dataId) {
   return { read: () => ask('GET', `/nacos/v1/cs/configs?dataId=${dataId}&group=${GROUP}`), end: () => (open = false) };
 }
 
-test('a new text goes to one client, then to everybody', async () => {
+releasing('a new text goes to one client, then to everybody', async () => {
   await at.server.publish('shop.yaml', 'size: 10', { type: 'yaml' });
   const all = ['127.0.0.11', '127.0.0.12', '127.0.0.13'].map(address => application(address, 'shop.yaml'));
   const name = { namespaceId: 'public', groupName: GROUP, dataId: 'shop.yaml' };
@@ -46,7 +46,7 @@ test('a new text goes to one client, then to everybody', async () => {
   await page.keyboard.type('0');
   await page.getByLabel('Why').fill('SHOP-7');
   await page.getByText('127.0.0.11 gets the text: 1 of 3 clients.').waitFor();
-  await page.getByRole('button', { name: 'Try it on one client first' }).click();
+  if (!(await releaseAtOnce(page, 'Try it on one client first'))) await page.getByRole('link', { name: 'Who has it' }).click();
   await page.getByRole('heading', { name: 'A new text is tried on 127.0.0.11' }).waitFor();
   await page.getByText('1 of 3 clients have it.').waitFor();
   assert.deepEqual(await Promise.all(all.map(one => one.read())), ['size: 100', 'size: 10', 'size: 10']);
@@ -54,29 +54,67 @@ test('a new text goes to one client, then to everybody', async () => {
   await isAccessible(page);
   await looksRight(page, 'release');
   await shoot(page, 'release');
-  await page.getByRole('button', { name: 'Give it to everybody' }).click();
+  await releaseAtOnce(page, 'Give it to everybody', { isOwn: true });
   await page.getByText('A new text is tried on').waitFor({ state: 'detached' });
   await until('all have it', async () => (await Promise.all(all.map(one => one.read()))).every(text => text === 'size: 100'));
-  await page.getByRole('button', { name: 'Undo' }).click();
+  await releaseAtOnce(page, 'Undo');
   await page.getByRole('heading', { name: 'A new text is tried on 127.0.0.11' }).waitFor();
-  await page.getByRole('button', { name: 'Stop' }).click();
+  await releaseAtOnce(page, 'Stop');
   await until('all have the old text', async () => (await Promise.all(all.map(one => one.read()))).every(text => text === 'size: 10'));
   await go(page, `config/public/${GROUP}/shop.yaml/history`);
-  const started = page.getByRole('row').filter({ hasText: 'started a variant' }).filter({ hasText: 'SHOP-7' });
-  await started.first().waitFor();
-  assert.equal(await started.count(), 2, 'the trial, and its return by Undo');
-  await page.getByRole('row').filter({ hasText: 'SHOP-7; Tried on 127.0.0.11' }).waitFor();
+  const started = page.getByRole('row').filter({ hasText: 'started a variant' });
+  await started.filter({ hasText: 'SHOP-7' }).waitFor();
+  await started.filter({ hasText: /Release \d+ undone/ }).waitFor();
+  await page.getByRole('row').filter({ hasText: 'SHOP-7; Tried on 127.0.0.11' }).first().waitFor();
 
   // Only the change whose text is published has an effect, also when a filter hides that change.
-  await go(page, 'happened');
-  await page.getByRole('row').filter({ hasText: 'Undone' }).getByText(/are up to date/).waitFor();
-  const asked = page.waitForResponse(/history\/list/);
-  await page.getByLabel('Only about').fill('SHOP-7');
-  await asked;
-  await page.getByRole('row').filter({ hasText: 'Variant published' }).first().waitFor();
-  await page.getByRole('row').filter({ hasText: 'Tried on' }).getByRole('button', { name: 'Difference' }).click();
+  await go(page, 'activity');
+  await page.getByRole('row').filter({ hasText: 'undone' }).getByText(/are up to date/).waitFor();
+  await page.getByRole('searchbox').fill('SHOP-7');
+  await page.getByRole('row').filter({ hasText: 'undone' }).first().waitFor({ state: 'detached' });
+  await page.getByRole('row').filter({ hasText: 'Tried on' }).filter({ hasText: 'Config published' }).getByRole('button', { name: 'Difference' }).click();
   await page.getByRole('dialog').getByText('size: 100').waitFor();
   assert.equal(await page.getByText(/are up to date/).count(), 0);
+  for (const one of all) one.end();
+  assert.deepEqual(wrong, []);
+});
+
+releasing('a fix during a trial does not count the client of the trial, and is kept when everybody gets the text', async () => {
+  const name = { namespaceId: 'public', groupName: GROUP, dataId: 'fixed.yaml' };
+  await at.server.publish(name.dataId, 'pool: 1\nname: shop\nhost: old', { type: 'yaml' });
+  await at.server.ask('POST', '/v3/console/cs/config/gray', { ...name, type: 'yaml', content: 'pool: 2\nname: shop\nhost: old', grayName: 'beta', grayType: 'beta', grayRuleExp: '127.0.0.21', grayPriority: 1 });
+  const all = ['127.0.0.21', '127.0.0.22'].map(address => application(address, name.dataId));
+  await until('both listen', async () => (await at.server.ask('GET', '/v3/console/rnacos/configs/listeners', name)).listening === all.length);
+  const trying = await visit(at, `config/public/${GROUP}/fixed.yaml/readers`);
+  await trying.page.getByRole('heading', { name: 'A new text is tried on 127.0.0.21' }).waitFor();
+
+  const { page, context, wrong } = await visit(at, `config/public/${GROUP}/fixed.yaml`);
+  await page.locator('.aside').getByText('These clients keep the text of their variant: 127.0.0.21').waitFor();
+  await typeAtEnd(page, name.dataId, 'er');
+  await published(page, /1 of 2 clients have it\. These clients keep the text of their variant: 127\.0\.0\.21\./, { isOwn: true });
+  await shoot(page, 'apart');
+  await context.close();
+
+  await trying.page.getByText('nacos has published another text since this variant began.').waitFor();
+  await trying.page.getByRole('button', { name: 'Give it to everybody' }).click();
+  assert.ok(await trying.page.getByLabel('Put both together').isChecked());
+  await shoot(trying.page, 'together');
+  await release(trying.page, 'Give it to everybody');
+  await until('both have both changes', async () => (await Promise.all(all.map(one => one.read()))).every(text => text === 'pool: 2\nname: shop\nhost: older'));
+  for (const one of all) one.end();
+  assert.deepEqual([...wrong, ...trying.wrong], []);
+});
+
+releasing('a roll-back can be tried on one client', async () => {
+  const name = { namespaceId: 'public', groupName: GROUP, dataId: 'careful.yaml' };
+  for (const size of [1, 2]) await at.server.publish(name.dataId, `size: ${size}`, { type: 'yaml' });
+  const all = ['127.0.0.31', '127.0.0.32'].map(address => application(address, name.dataId));
+  await until('both listen', async () => (await at.server.ask('GET', '/v3/console/rnacos/configs/listeners', name)).listening === all.length);
+  const { page, wrong } = await visit(at, `config/public/${GROUP}/careful.yaml/history`);
+  await page.getByRole('button', { name: /^Roll back to / }).click();
+  await page.getByLabel('Try it on 127.0.0.31 first: 1 of 2 clients').check();
+  if (await release(page, 'Begin the trial')) await page.getByRole('heading', { name: 'A new text is tried on 127.0.0.31' }).waitFor();
+  assert.deepEqual(await Promise.all(all.map(one => one.read())), ['size: 1', 'size: 2']);
   for (const one of all) one.end();
   assert.deepEqual(wrong, []);
 });
@@ -94,7 +132,7 @@ test('clients that share their only address are offered no trial', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('a variant for an address without a client reaches nobody', async () => {
+releasing('a variant for an address without a client reaches nobody', async () => {
   await at.server.publish('nobody.yaml', 'size: 10');
   const name = { namespaceId: 'public', groupName: GROUP, dataId: 'nobody.yaml' };
   await at.server.ask('POST', '/v3/console/cs/config/gray', { ...name, content: 'size: 20', grayName: 'beta', grayType: 'beta', grayRuleExp: '10.0.0.1', grayPriority: 1 });
@@ -105,7 +143,7 @@ test('a variant for an address without a client reaches nobody', async () => {
   await page.getByRole('textbox', { name: 'Content of nobody.yaml' }).click();
   await page.keyboard.press('Control+End');
   await page.keyboard.type('0');
-  await publish(page);
+  await publish(page, { isOwn: true });
   await page.getByText('No connected client gets this variant.').waitFor();
   await shoot(page, 'nobody');
   await go(page, `config/public/${GROUP}/nobody.yaml/readers`);

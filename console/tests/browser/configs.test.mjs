@@ -2,23 +2,22 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { confirm, go, isAccessible, publish as send, setUp, shoot, visit } from './server.mjs';
+import { UNDER_RULE, confirm, go, goOn, isAccessible, published, release, releaseAtOnce, releasing, setUp, shoot, visit } from './server.mjs';
 
 const at = setUp();
 
-test('a config is written, published, found by its content, changed, rolled back and deleted', async () => {
+releasing('a config is written, published, found by its content, changed, rolled back and deleted', async () => {
   const { page, wrong } = await visit(at, 'configs');
   const read = () => at.server.read('shop.yaml');
   await page.getByRole('button', { name: 'New config' }).first().click();
   await page.getByLabel('Name').last().fill('shop.yaml');
   await page.getByRole('button', { name: 'Continue' }).click();
   const editor = page.getByLabel('Content of shop.yaml');
-  await editor.click();
+  await page.locator('.cm-content:focus').waitFor();
   await page.keyboard.type('# orders\nurl: jdbc:mysql://10.2.0.9/shop\nsize: 20');
   await page.getByLabel('Why').fill('first try');
   await isAccessible(page);
-  await send(page);
-  await page.getByText('Published to public.').waitFor();
+  await published(page);
   await shoot(page, 'config');
   assert.match(await read(), /10\.2\.0\.9/);
 
@@ -34,7 +33,7 @@ test('a config is written, published, found by its content, changed, rolled back
   await page.getByText('Your draft, can be edited here').waitFor();
   await shoot(page, 'review');
   await page.keyboard.press('Control+Enter');
-  await page.getByText('Published to public.').waitFor();
+  if (!UNDER_RULE || (await release(page))) await page.getByText('Published to public.').waitFor();
   assert.match(await read(), /size: 200/);
 
   await page.getByRole('link', { name: 'History' }).click();
@@ -42,28 +41,27 @@ test('a config is written, published, found by its content, changed, rolled back
   await page.getByRole('radio', { name: 'Compare this text' }).last().check();
   await shoot(page, 'history');
   await page.getByRole('button', { name: /^Roll back to / }).click();
-  await confirm(page, /^Roll back to /);
+  await release(page, /^Roll back to /);
   assert.match(await read(), /size: 20$/);
 
   await page.getByRole('button', { name: 'Delete…' }).click();
   await page.getByRole('dialog', { name: 'Delete shop.yaml in public?' }).waitFor();
-  await confirm(page, 'Delete shop.yaml');
+  await release(page, 'Delete shop.yaml');
   assert.equal(await read(), undefined);
   await page.getByRole('button', { name: /^Restore the text of / }).click();
-  await confirm(page, 'Restore');
+  await release(page, 'Restore');
   assert.match(await read(), /size: 20$/);
   assert.deepEqual(wrong, []);
 });
 
-test('description, tags and type are published, and shown in the details', async () => {
+releasing('description, tags and type are published, and shown in the details', async () => {
   await at.server.publish('about.txt', '{"a":1}', { type: 'text', appName: 'shop' });
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/about.txt');
   await page.getByLabel('Description').fill('Limits of the shop');
   await page.getByLabel('Tags').fill('red,green');
   await page.getByLabel('Type').selectOption('json');
   await page.getByRole('button', { name: 'Format' }).click();
-  await send(page);
-  await page.getByText('Published to public.').waitFor();
+  await published(page);
   const found = await at.server.ask('GET', '/v3/admin/cs/config', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'about.txt' });
   assert.deepEqual([found.desc, found.configTags.split(',').sort(), found.type, found.appName, found.content], ['Limits of the shop', ['green', 'red'], 'json', 'shop', '{\n  "a": 1\n}\n']);
   await page.getByRole('link', { name: 'Details' }).click();
@@ -73,7 +71,7 @@ test('description, tags and type are published, and shown in the details', async
   assert.deepEqual(wrong, []);
 });
 
-test('of two people who change one config none loses anything', async () => {
+releasing('of two people who change one config none loses anything', async () => {
   const lines = Array.from({ length: 9 }, (_, at) => `line${at}: 0`).join('\n');
   const publish = content => at.server.publish('both.yaml', content, { type: 'yaml' });
   await publish(lines);
@@ -82,16 +80,15 @@ test('of two people who change one config none loses anything', async () => {
   await page.keyboard.press('Control+End');
   await page.keyboard.type('1');
   await publish(lines.replace('line0: 0', 'line0: 7'));
-  await send(page);
+  await goOn(page);
   await page.getByText('Both changes were put together.').waitFor();
   await shoot(page, 'merged');
   // The draft outlives the page.
   await page.reload();
   await page.getByText('line8: 01').waitFor();
-  await send(page);
+  await goOn(page);
   await page.getByText('Both changes were put together.').waitFor();
-  await send(page);
-  await page.getByText('Published to public.').waitFor();
+  await published(page);
   assert.match(await at.server.read('both.yaml'), /line0: 7[^]*line8: 01/);
   assert.deepEqual(wrong, []);
 });
@@ -102,39 +99,41 @@ test('a publish whose answer is lost is no change of somebody else', async () =>
   await page.getByLabel('Content of lost.txt').click();
   await page.keyboard.press('Control+End');
   await page.keyboard.type(' and after');
-  const path = '**/v3/console/cs/config';
+  const path = '**/v3/console/rnacos/releases*';
   await page.route(path, async route => {
     await route.fetch();
     await route.abort('connectionreset');
   });
-  await send(page);
+  await goOn(page);
   await page.getByText('Your draft is kept.').waitFor();
   assert.equal(await at.server.read('lost.txt'), 'before and after');
   await page.unroute(path);
-  await send(page);
-  await page.getByText('Published to public.').waitFor();
+  await published(page);
+  await page.getByRole('button', { name: 'Undo' }).click();
+  await page.getByText('The previous text is published again.').waitFor();
+  assert.equal(await at.server.read('lost.txt'), 'before');
   assert.deepEqual(wrong, []);
 });
 
-test('some clients get another text', async () => {
+releasing('some clients get another text', async () => {
+  await at.server.publish('both.yaml', 'line0: 0', { type: 'yaml' });
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/both.yaml');
   await page.getByRole('button', { name: 'Add a variant' }).click();
   await page.getByLabel('Who gets another text').selectOption('tag');
   await page.getByLabel('Which').fill('canary');
   await page.getByText('0 of 0 clients that listen now would get it.').waitFor();
-  await page.getByRole('button', { name: 'Add', exact: true }).click();
-  await page.getByRole('radio', { name: 'Tag canary' }).waitFor({ state: 'attached' });
+  await release(page, 'Add');
+  await page.getByRole('radio', { name: 'Tag canary' }).check();
   await page.getByLabel('Content of both.yaml').click();
   await page.keyboard.press('Control+Home');
   await page.keyboard.type('canary: true\n');
-  await send(page);
-  await page.getByText('Published to public, only for Tag canary.').waitFor();
+  await published(page, 'Published to public, only for Tag canary.', { isOwn: true });
   await shoot(page, 'variant');
   const read = async headers => (await at.server.call('GET', '/nacos/v1/cs/configs', { dataId: 'both.yaml', group: 'DEFAULT_GROUP' }, headers)).text;
   assert.match(await read({ 'Vipserver-Tag': 'canary' }), /^canary: true/);
   assert.match(await read({}), /^line0/);
   await page.getByRole('button', { name: 'End this variant…' }).click();
-  await confirm(page, 'End the variant');
+  await release(page, 'End the variant');
   assert.match(await read({ 'Vipserver-Tag': 'canary' }), /^line0/);
   assert.deepEqual(wrong, []);
 });
@@ -144,7 +143,7 @@ const choose = async (page, ...names) => {
   for (const name of names) await page.getByLabel(`Select ${name}, DEFAULT_GROUP, public`).check();
 };
 
-test('many configs are exported, imported with each policy, copied and deleted', async () => {
+releasing('many configs are exported, imported with each policy, copied and deleted', async () => {
   const { server } = at;
   for (const namespaceId of ['copies', 'imports']) await server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: namespaceId, namespaceName: namespaceId });
   for (const name of ['many-a', 'many-b', 'many-c']) await server.publish(name, `${name}: old`);
@@ -158,59 +157,53 @@ test('many configs are exported, imported with each policy, copied and deleted',
   await server.publish('many-a', 'many-a: new', { namespaceId: 'imports' });
   const texts = async place => Promise.all(['many-a', 'many-b'].map(name => server.read(name, 'DEFAULT_GROUP', place)));
   const dialog = page.getByRole('dialog');
-  /** First it is told what would happen, then it happens. */
-  const bring = async (policy, planned, done) => {
-    const before = await texts('imports');
+  const choice = async policy => {
     await page.getByRole('button', { name: 'Import…' }).click();
     await dialog.getByLabel('Zip file').setInputFiles(file);
     await dialog.getByLabel('Into namespace').selectOption('imports');
     await dialog.getByLabel('What exists already').selectOption(policy);
-    await dialog.getByRole('button', { name: 'Preview' }).click();
-    await dialog.getByText(planned).first().waitFor();
-    assert.deepEqual(await texts('imports'), before, 'a look changes nothing');
-    await shoot(page, `import-${policy}`);
-    await dialog.getByRole('button', { name: 'Import', exact: true }).click();
-    await dialog.getByText(done).waitFor();
-    await confirm(page, 'Close');
   };
-  await bring('ABORT', 'Would be refused: 1', '0 configs were written.');
-  assert.deepEqual(await texts('imports'), ['many-a: new', undefined]);
-  await bring('SKIP', 'Left as they are: 1', '1 config was written.');
+  await choice('ABORT');
+  await dialog.getByText('Would be refused: 1').waitFor();
+  // Another policy gets another preview.
+  await dialog.getByLabel('What exists already').selectOption('SKIP');
+  await dialog.getByText('Would be written: 1').waitFor();
+  await dialog.getByText('Left as they are: 1').waitFor();
+  assert.deepEqual(await texts('imports'), ['many-a: new', undefined], 'a look changes nothing');
+  await shoot(page, 'import');
+  if (await release(page, 'Import')) await page.getByText('1 config was written.').waitFor();
   assert.deepEqual(await texts('imports'), ['many-a: new', 'many-b: old']);
-  await bring('OVERWRITE', 'Would be written: 2', '2 configs were written.');
+  await choice('OVERWRITE');
+  await dialog.getByText('Would be written: 2').waitFor();
+  await release(page, 'Import', { isOwn: true });
   assert.deepEqual(await texts('imports'), ['many-a: old', 'many-b: old']);
-
-  await server.publish('many-a', 'many-a: guarded', { namespaceId: 'imports' });
-  await server.ask('PUT', '/v3/console/rnacos/approvals', { namespaceId: 'imports', rules: JSON.stringify([{ groupName: '', dataId: '*-a', approvals: 1 }]) });
-  await bring('OVERWRITE', 'Would be refused: 1', '1 config was written.');
-
-  // Another policy needs another look.
-  await page.getByRole('button', { name: 'Import…' }).click();
-  await dialog.getByLabel('Zip file').setInputFiles(file);
-  await dialog.getByRole('button', { name: 'Preview' }).click();
-  await dialog.getByRole('button', { name: 'Import', exact: true }).waitFor();
-  await dialog.getByLabel('What exists already').selectOption('OVERWRITE');
-  await dialog.getByRole('button', { name: 'Preview' }).waitFor();
-  await dialog.getByRole('button', { name: 'Cancel' }).click();
+  await releaseAtOnce(page, 'Undo', { isOwn: true });
+  await page.getByText('It was taken back.').waitFor();
+  assert.deepEqual(await texts('imports'), ['many-a: new', 'many-b: old']);
+  if (!UNDER_RULE) {
+    await choice('ABORT');
+    await dialog.getByRole('button', { name: 'Import', exact: true }).click();
+    await dialog.getByText('Could not be written: 1').waitFor();
+    await confirm(page, 'Close');
+  }
 
   await server.publish('many-a', 'many-a: new', { namespaceId: 'copies' });
-  const copy = async policy => {
+  const copy = async (policy, planned) => {
+    await choose(page, 'many-a', 'many-b');
     await page.getByRole('button', { name: 'Copy to namespace…' }).click();
     await dialog.getByLabel('To namespace').selectOption('copies');
     await dialog.getByLabel('What exists already').selectOption(policy);
-    await dialog.getByRole('button', { name: 'Copy', exact: true }).click();
+    await dialog.getByText(planned).waitFor();
+    await release(page, 'Copy');
   };
-  await copy('SKIP');
-  await dialog.getByText('1 config was written.').waitFor();
-  await dialog.getByText('Left as they are: 1').waitFor();
-  await confirm(page, 'Close');
+  await copy('SKIP', 'Left as they are: 1');
   assert.deepEqual(await texts('copies'), ['many-a: new', 'many-b: old']);
-  await copy('OVERWRITE');
-  await dialog.waitFor({ state: 'detached' });
+  await copy('OVERWRITE', 'Would be written: 2');
   assert.deepEqual(await texts('copies'), ['many-a: old', 'many-b: old']);
 
+  await choose(page, 'many-a', 'many-b');
   await page.getByRole('button', { name: 'Delete…' }).click();
-  await confirm(page, 'Delete 2 configs');
+  await release(page, 'Delete 2 configs');
   assert.deepEqual(await texts('public'), [undefined, undefined]);
   assert.equal(await server.read('many-c'), 'many-c: old');
   await page.getByLabel('Select many-b, DEFAULT_GROUP, public').waitFor({ state: 'detached' });
@@ -218,12 +211,12 @@ test('many configs are exported, imported with each policy, copied and deleted',
   await page.getByRole('heading', { name: 'Deleted configs' }).waitFor();
   await page.getByRole('link', { name: 'many-b' }).click();
   await page.getByRole('button', { name: /^Restore the text of / }).click();
-  await confirm(page, 'Restore');
+  await release(page, 'Restore');
   assert.equal(await server.read('many-b'), 'many-b: old');
   assert.deepEqual(wrong, []);
 });
 
-test('a selection goes over all pages of one search, and another search begins anew', async () => {
+releasing('a selection goes over all pages of one search, and another search begins anew', async () => {
   for (let number = 10; number < 65; number += 1) await at.server.publish(`seen-${number}`, `seen ${number}`);
   await at.server.publish('unseen', 'stays');
   const { page, wrong } = await visit(at, 'configs?name=seen-');
@@ -243,46 +236,66 @@ test('a selection goes over all pages of one search, and another search begins a
   await page.getByText('10 configs').waitFor();
   await page.getByLabel('Select this page').check();
   await page.getByRole('button', { name: 'Delete…' }).click();
-  await confirm(page, 'Delete 10 configs');
+  await release(page, 'Delete 10 configs');
   assert.deepEqual([await at.server.read('seen-10'), await at.server.read('seen-20'), await at.server.read('unseen')], [undefined, 'seen 20', 'stays']);
   assert.deepEqual(wrong, []);
 });
 
-test('a restored config has its type, application, tags and description again', async () => {
+releasing('a restored config has its type, application, tags and description again', async () => {
   const name = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'whole.yaml' };
   await at.server.publish(name.dataId, 'a: 1', { type: 'yaml', appName: 'shop', desc: 'about', configTags: 'red' });
   await at.server.ask('DELETE', '/v3/admin/cs/config', name);
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/whole.yaml/history');
   await page.getByRole('button', { name: /^Restore the text of / }).click();
-  await confirm(page, 'Restore');
+  await release(page, 'Restore');
   const found = await at.server.ask('GET', '/v3/admin/cs/config', name);
   assert.deepEqual([found.type, found.appName, found.desc, found.configTags], ['yaml', 'shop', 'about', 'red']);
   assert.deepEqual(wrong, []);
 });
 
-test('a second variant for addresses adds to the first, which is then given to everybody', async () => {
+releasing('a second variant for addresses adds to the first, which is then given to everybody', async () => {
   await at.server.publish('gray.txt', 'old');
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/gray.txt');
   const add = async (address, button) => {
     await page.getByRole('button', { name: 'Add a variant' }).click();
     await page.getByLabel('Which').fill(address);
-    await confirm(page, button);
+    await release(page, button, { isOwn: true });
   };
   await add('10.0.0.1', 'Add');
   await page.getByRole('radio', { name: '10.0.0.1' }).waitFor({ state: 'attached' });
   await page.getByLabel('Content of gray.txt').click();
   await page.keyboard.press('Control+End');
   await page.keyboard.type(' and new');
-  await send(page);
-  await page.getByText('Published to public, only for 10.0.0.1.').waitFor();
+  await published(page, 'Published to public, only for 10.0.0.1.', { isOwn: true });
   await add('10.0.0.2', 'Add addresses');
   await page.getByRole('radio', { name: '10.0.0.1, 10.0.0.2' }).waitFor({ state: 'attached' });
   await page.getByLabel('Content of gray.txt').getByText('old and new').waitFor();
   assert.equal(await at.server.read('gray.txt'), 'old');
   await page.getByRole('button', { name: 'Give it to everybody…' }).click();
   await shoot(page, 'everybody');
-  await confirm(page, 'Give it to everybody');
+  await release(page, 'Give it to everybody');
   assert.equal(await at.server.read('gray.txt'), 'old and new');
   await page.getByRole('radio', { name: '10.0.0.1, 10.0.0.2' }).waitFor({ state: 'detached' });
+  assert.deepEqual(wrong, []);
+});
+
+test('lists leave out the configs of AI entries until they are asked for, and a search shows no password', async () => {
+  await at.server.ask('POST', '/v3/admin/ai/mcp', { namespaceId: 'public', serverSpecification: JSON.stringify({ name: 'weather', protocol: 'stdio', versionDetail: { version: '1.0.0' } }) });
+  await at.server.publish('db.yaml', 'user: shop\npassword: hunter2', { type: 'yaml' });
+  const { page, wrong } = await visit(at, 'configs');
+  await page.getByRole('link', { name: 'db.yaml' }).waitFor();
+  const stored = page.getByRole('button', { name: 'mcp-server-versions' });
+  assert.equal(await stored.count(), 0);
+  await page.getByLabel('With those of AI entries').click();
+  await stored.waitFor();
+  await go(page, 'configs?content=password');
+  await page.locator('mark').waitFor();
+  assert.doesNotMatch(await page.locator('main').innerText(), /hunter2/);
+  await page.getByRole('link', { name: 'db.yaml' }).click();
+  const editor = page.getByLabel('Content of db.yaml');
+  await editor.getByText('••••••••').waitFor();
+  await page.getByLabel('Description').fill('The database');
+  await published(page);
+  assert.equal(await at.server.read('db.yaml'), 'user: shop\npassword: hunter2');
   assert.deepEqual(wrong, []);
 });

@@ -1,16 +1,11 @@
 // What is typed and not yet published, and what the editor does to a published text.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PASSWORD, configPage, go, login, openPage, publish as send, setUp, typeAtEnd, until, visit } from './server.mjs';
+import { PASSWORD, configPage, go, login, openPage, published as publish, releasing, setUp, typeAtEnd, until, visit } from './server.mjs';
 
 const at = setUp();
 
-const publish = async page => {
-  await send(page);
-  await page.getByText('Published to public.').waitFor();
-};
-
-test('a text with CRLF opens without a draft, and keeps its line ends', async () => {
+releasing('a text with CRLF opens without a draft, and keeps its line ends', async () => {
   await at.server.publish('crlf.txt', 'one\r\ntwo\r\n');
   const { page, wrong } = await visit(at, configPage('crlf.txt'));
   const discard = page.getByRole('button', { name: 'Discard draft' });
@@ -54,25 +49,25 @@ test('a draft is shown only to the user who has written it', async () => {
   await at.server.ask('POST', '/v3/auth/role', { username: 'ann', role: 'writers' });
   await at.server.ask('POST', '/v3/auth/permission', { role: 'writers', resource: 'public:*:*', action: 'rw' });
   await at.server.publish('owned.txt', 'published');
-  // Logging out ends the session, so that this one is not shared with other tests.
   const { page, context, wrong } = await openPage(at.browser, at.server.address);
   await page.goto(`${at.server.address}/nacos/#/${configPage('owned.txt')}`);
   await login(page);
   const editor = page.getByLabel('Content of owned.txt');
   await typeAtEnd(page, 'owned.txt', ' and secret');
 
-  await page.getByRole('button', { name: 'Log out' }).click();
+  // The session ends without a log-out, which would remove the draft.
+  await context.clearCookies();
+  await page.reload();
   await login(page, 'ann');
-  await page.getByText('Only what you may read:').waitFor();
   await go(page, configPage('owned.txt'));
   await page.getByText('Nothing has changed.').waitFor();
   assert.equal(await editor.innerText(), 'published');
   await typeAtEnd(page, 'owned.txt', ' by ann');
 
-  // The other user logs in again in another tab, with the same cookies.
+  // The other user logs in again in another tab, whose cookies this one shares.
   const other = await context.newPage();
+  await context.clearCookies();
   await other.goto(`${at.server.address}/nacos/#/settings`);
-  await other.getByRole('button', { name: 'Log out' }).click();
   await login(other);
   // This tab begins anew for the other user, too.
   await page.getByRole('heading', { name: /^(Overview|All is well|No service has problems)$/ }).waitFor({ timeout: 20_000 });

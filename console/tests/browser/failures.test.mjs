@@ -5,7 +5,7 @@ import { confirm, go, isAccessible, setUp, shoot, until, visit } from './server.
 
 const at = setUp();
 
-const PAGES = ['', 'configs', 'configs/deleted', 'config/public/DEFAULT_GROUP/some.txt', 'config/public/DEFAULT_GROUP/some.txt/history', 'config/public/DEFAULT_GROUP/some.txt/readers', 'services', 'service/public/DEFAULT_GROUP/some', 'service/public/DEFAULT_GROUP/some/subscribers', 'service/public/DEFAULT_GROUP/some/settings', 'machines?address=10', 'clients', 'namespaces', 'namespaces/compare?from=public&to=other', 'access', 'access/roles', 'access/permissions', 'access/refused', 'access/effective?user=nacos', 'access/tokens', 'access/audit', 'access/logins', 'cluster', 'backups', 'migration', 'migration/following'];
+const PAGES = ['', 'configs', 'configs/deleted', 'config/public/DEFAULT_GROUP/some.txt', 'config/public/DEFAULT_GROUP/some.txt/history', 'config/public/DEFAULT_GROUP/some.txt/readers', 'services', 'service/public/DEFAULT_GROUP/some', 'service/public/DEFAULT_GROUP/some/subscribers', 'service/public/DEFAULT_GROUP/some/settings', 'machines?address=10', 'clients', 'namespaces', 'namespaces/id/public', 'configs/stages', 'proposals', 'access', 'access/roles', 'access/refused', 'access/effective?user=nacos', 'access/tokens', 'activity', 'cluster', 'backups', 'migration', 'migration/following'];
 
 /** All requests of the page, but not the one that asks who uses it. */
 const DATA = /\/v3\/(?!console\/rnacos\/session)/;
@@ -54,6 +54,7 @@ test('a write that fails is told, and done when it is tried again', async () => 
   // A dialog stays open.
   await page.getByLabel('Select some.txt, DEFAULT_GROUP, public').check();
   await page.getByRole('button', { name: 'Delete…' }).click();
+  await page.getByRole('button', { name: 'Delete 1 config', disabled: false }).waitFor();
   await context.route(DATA, answer);
   await page.getByRole('button', { name: 'Delete 1 config' }).click();
   await page.getByRole('dialog').getByText('the disk is gone').waitFor();
@@ -63,7 +64,7 @@ test('a write that fails is told, and done when it is tried again', async () => 
   assert.equal(await at.server.read('some.txt'), undefined);
 
   // What has no dialog is told above the page.
-  await go(page, 'access/audit');
+  await go(page, 'activity');
   await page.getByRole('rowheader', { name: /some\.txt/ }).first().waitFor();
   await context.route(DATA, answer);
   await page.getByRole('button', { name: 'Export' }).click();

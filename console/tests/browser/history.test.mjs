@@ -1,7 +1,7 @@
 // Versions of a config: which text each of them shows, and going back to it.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { confirm, setUp, shoot, visit } from './server.mjs';
+import { release, releaseAtOnce, releasing, setUp, shoot, visit } from './server.mjs';
 
 const at = setUp();
 
@@ -18,13 +18,12 @@ const compare = async (page, message, text, label = 'Compare this text', side = 
   await page.getByLabel(side).getByText(text, { exact: true }).waitFor();
 };
 
-const rollBack = async page => {
+const rollBack = async (page, options) => {
   await page.getByRole('button', { name: /^Roll back to / }).click();
-  await confirm(page, /^Roll back to /);
-  await page.getByText('Published to public.').waitFor();
+  if (await release(page, /^Roll back to /, options)) await page.getByText('Published to public.').waitFor();
 };
 
-test('a version shows the text that was published with its message, and is published again', async () => {
+releasing('a version shows the text that was published with its message, and is published again', async () => {
   await publish('sizes.yaml', 1, 2, 3, 4);
   const { page, wrong } = await visit(at, path('sizes.yaml'));
   // At first the newest change is shown.
@@ -47,33 +46,32 @@ test('a version shows the text that was published with its message, and is publi
   assert.equal(await at.server.read('sizes.yaml'), 'size: 2');
 
   await page.getByRole('button', { name: 'Delete…' }).click();
-  await confirm(page, 'Delete sizes.yaml');
+  await release(page, 'Delete sizes.yaml');
   await compare(page, 'deleted', 'size: 2');
   await compare(page, 'size 4.', 'size: 4');
   await page.getByRole('button', { name: /^Restore the text of / }).click();
-  await confirm(page, 'Restore');
+  await release(page, 'Restore');
   assert.equal(await at.server.read('sizes.yaml'), 'size: 4');
   assert.deepEqual(wrong, []);
 });
 
-test('a text that is published again names the earlier version', async () => {
+releasing('a text that is published again names the earlier version', async () => {
   await publish('back.yaml', 1, 2, 3);
   const { page, wrong } = await visit(at, path('back.yaml'));
   const older = page.getByLabel(/^Older: /);
   await older.getByText('size: 2').waitFor();
-  await rollBack(page);
+  await rollBack(page, { isOwn: true });
   assert.equal(await at.server.read('back.yaml'), 'size: 2');
   // What the roll-back has changed.
   await older.getByText('size: 3').waitFor();
   await page.getByText('The older version was rolled back.').waitFor();
   await page.getByRole('row').filter({ hasText: 'published now' }).getByText(/^same text as \d/).waitFor();
-  await page.getByRole('button', { name: 'Undo' }).click();
-  await page.getByText('It was taken back.').waitFor();
+  if (await releaseAtOnce(page, 'Undo')) await page.getByText('It was taken back.').waitFor();
   assert.equal(await at.server.read('back.yaml'), 'size: 3');
   assert.deepEqual(wrong, []);
 });
 
-test('of two earlier versions, each can be published again', async () => {
+releasing('of two earlier versions, each can be published again', async () => {
   await publish('two.yaml', 1, 2, 3);
   const { page, wrong } = await visit(at, path('two.yaml'));
   await compare(page, 'size 1.', 'size: 1');
@@ -81,8 +79,7 @@ test('of two earlier versions, each can be published again', async () => {
   const buttons = page.getByRole('button', { name: /^Roll back to / });
   assert.equal(await buttons.count(), 2);
   await buttons.last().click();
-  await confirm(page, /^Roll back to /);
-  await page.getByText('Published to public.').waitFor();
+  if (await release(page, /^Roll back to /)) await page.getByText('Published to public.').waitFor();
   assert.equal(await at.server.read('two.yaml'), 'size: 2');
   assert.deepEqual(wrong, []);
 });

@@ -1,7 +1,7 @@
 // A node that is killed while somebody works: nothing typed is lost, and the page goes on when the node is back.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { confirm, go, publish, setUp, shoot, until, visit } from './server.mjs';
+import { confirm, go, goOn, published, releasing, setUp, shoot, until, visit } from './server.mjs';
 
 const at = setUp();
 
@@ -11,7 +11,7 @@ const isBack = async page => {
   await page.getByText('Node 1 is not responding.').waitFor({ state: 'detached', timeout: 30_000 });
 };
 
-test('a config is written and published across an outage', async () => {
+releasing('a config is written and published across an outage', async () => {
   await at.server.publish('shop.yaml', 'size: 1', { type: 'yaml' });
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/shop.yaml');
   const editor = page.getByLabel('Content of shop.yaml');
@@ -25,15 +25,14 @@ test('a config is written and published across an outage', async () => {
   await add(' and during');
   await page.getByLabel('Why').fill('while it was away');
   await isSilent(page);
-  await publish(page);
+  await goOn(page);
   await page.getByText('Not published:').waitFor({ timeout: 30_000 });
   await shoot(page, 'outage');
   // What the page has asked for in vain is no mistake in the text.
   assert.equal(await page.getByRole('button', { name: 'Publish anyway…' }).count(), 0);
   await isBack(page);
   assert.equal(await page.getByLabel('Why').inputValue(), 'while it was away');
-  await publish(page);
-  await page.getByText('Published to public.').waitFor();
+  await published(page);
   assert.equal(await at.server.read('shop.yaml'), 'size: 1\nname: before and during');
   assert.deepEqual(wrong, []);
 });

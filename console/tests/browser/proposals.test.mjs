@@ -1,7 +1,7 @@
 // Proposals: a change that others look at before it is published.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PASSWORD, configPage, confirm, go, isAccessible, login, openPage, review, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
+import { PASSWORD, approveAndPublish, configPage, confirm, fits, go, goOn, isAccessible, login, openPage, review, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
 
 const at = setUp();
 
@@ -22,7 +22,7 @@ test('a proposal has what somebody else has published while it was written', asy
   await page.getByRole('dialog').getByLabel('Publish at').first().fill(day);
   await page.getByRole('dialog').getByLabel('Publish at: time').fill('0930');
   await publish('a: 8\nb: 1\nc: 1', 'new');
-  await page.getByRole('dialog').getByRole('button', { name: 'Propose' }).click();
+  await page.getByRole('dialog').getByRole('button', { name: 'Publish at that time' }).click();
   await page.getByRole('dialog').waitFor({ state: 'detached' });
   await until('the newest text is there', async () => /a: 8[^]*c: 11/.test(await page.locator('.cm-merge-b').innerText()));
   await page.getByRole('button', { name: 'Propose, or publish later…' }).click();
@@ -106,16 +106,11 @@ test('an approver decides on the revision that was shown, although the author re
   await page.locator('.cm-merge-b').getByText('pool: 20').waitFor();
   await page.getByRole('button', { name: 'Approve' }).click();
   await propose({ id, revision: (await known(id)).revision, reason: 'second', changes: [{ ...name, content: 'db: elsewhere' }] });
-  // The page learns of the new revision while the dialog is open.
-  await page.locator('h1', { hasText: 'second' }).waitFor();
-  const answered = page.waitForResponse(response => response.request().method() === 'PUT');
-  await page.getByRole('dialog').getByRole('button', { name: 'Approve' }).click();
-  await answered;
+  // The server refuses it, unless the page has learnt of the new revision and has taken the button away.
+  await page.getByRole('dialog').getByRole('button', { name: 'Approve' }).click({ timeout: 1_000 }).catch(() => null);
+  await page.getByRole('dialog').getByText('The proposal was changed after you opened it.').waitFor();
   assert.deepEqual((await known(id)).approvals, []);
-  await page.getByRole('dialog').getByText('the proposal was changed meanwhile').waitFor();
-  await confirm(page, 'Cancel');
-  assert.ok(await page.getByRole('button', { name: 'Approve' }).isDisabled());
-  await page.getByRole('button', { name: 'Show the new revision' }).click();
+  await confirm(page, 'Show the new revision');
   await page.locator('.cm-merge-b').getByText('db: elsewhere').waitFor();
   await page.getByRole('button', { name: 'Approve' }).click();
   await confirm(page, 'Approve');
@@ -124,6 +119,7 @@ test('an approver decides on the revision that was shown, although the author re
   // An own revision is shown without a question.
   await page.getByRole('button', { name: 'Edit…' }).click();
   await typeAtEnd(page, name.dataId, '2');
+  await page.getByRole('button', { name: 'Continue' }).click();
   await confirm(page, 'Propose');
   await page.locator('.cm-merge-b').getByText('db: elsewhere2').waitFor();
   assert.deepEqual(wrong, []);
@@ -136,8 +132,8 @@ test('a proposal shows the rule of a variant, attributes, hidden characters and 
   const variant = { ...name, dataId: 'tried.txt', content: 'b', grayName: 'beta', grayType: 'beta', grayRuleExp: '10.0.0.7' };
   const id = await propose({ reason: 'all of it', changes: [{ ...name, content: 'a\u202eb\u2060c\u{e0041}\rd', desc: 'new\u200b' }, variant] });
   const { page, wrong } = await visit(at, `proposals/${id}`);
-  await page.getByText('desc: "old" → "new<U+200B>"').waitFor();
-  await page.getByText('grayRuleExp: "" → "10.0.0.7"').waitFor();
+  await page.getByText('old → new<U+200B>').waitFor();
+  await page.locator('.changed-attributes').getByText('10.0.0.7').waitFor();
   await page.locator('.cm-merge-b').getByText('a<U+202E>b<U+2060>c<U+E0041><U+000D>').waitFor();
   await isAccessible(page);
   await shoot(page, 'proposal-attributes');
@@ -145,7 +141,134 @@ test('a proposal shows the rule of a variant, attributes, hidden characters and 
   await at.server.ask('PUT', '/v3/console/rnacos/approvals', { namespaceId: 'public', rules: JSON.stringify([{ groupName: '', dataId: 'guarded*', approvals: 1 }]) });
   const dropping = await proposer(at.server.token)({ reason: 'no rules', rules: { namespaceId: 'public', rules: [] } });
   await go(page, `proposals/${dropping}`);
-  await page.getByRole('region', { name: 'Rules before' }).getByText('*/guarded*').waitFor();
+  await page.getByRole('region', { name: 'Rules before' }).getByText('guarded*').waitFor();
   await page.getByRole('region', { name: 'Proposed rules' }).getByText('No change needs an approval any more.').waitFor();
+  assert.deepEqual(wrong, []);
+});
+
+const GUARDED = [{ groupName: '', dataId: 'guarded*', approvals: 1 }];
+
+const guarded = (dataId, more) => ({ namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId, type: 'yaml', ...more });
+
+test('a reader proposes, learns of the rejection, proposes again, and the published change has its way back', async () => {
+  await at.server.addUser('lena', 'public:*:*', 'r');
+  await at.server.publish('again.yaml', 'name: a\nhost: b\npool: 1', { type: 'yaml', configTags: 'red' });
+  await at.server.guard('public', [...GUARDED, { groupName: '', dataId: 'again.yaml', approvals: 1 }]);
+  const lena = await visit(at, configPage('again.yaml'), { user: 'lena' });
+  await lena.page.getByRole('button', { name: 'Propose a change' }).click();
+  await typeAtEnd(lena.page, 'again.yaml', '\npool: 2');
+  await lena.page.getByLabel('Tags').fill('blue');
+  await lena.page.getByLabel('Why').fill('a larger pool');
+  await goOn(lena.page);
+  const dialog = lena.page.getByRole('dialog');
+  for (const text of ['Line 4: Map keys must be unique', 'red → blue']) await dialog.getByText(text).waitFor();
+  assert.equal(await dialog.getByLabel('Publish at').count(), 0);
+  await confirm(lena.page, 'Propose anyway');
+  await lena.page.getByRole('heading', { name: 'a larger pool' }).waitFor();
+  await go(lena.page, 'configs');
+
+  const { page, wrong } = await visit(at, configPage('again.yaml'));
+  await page.getByRole('link', { name: 'a larger pool' }).click();
+  for (const text of ['Syntax error.', 'red → blue']) await page.getByText(text).waitFor();
+  await page.getByRole('button', { name: 'Reject…' }).click();
+  await page.getByLabel('Reason').fill('One pool, please');
+  await confirm(page, 'Reject');
+
+  await go(lena.page, 'proposals');
+  await lena.page.reload();
+  await lena.page.getByRole('row', { name: /a larger pool.*public.*Rejected/ }).getByRole('link').click();
+  await lena.page.getByText('Rejected by nacos: One pool, please').waitFor();
+  await lena.page.locator('.cm-merge-b').getByText('pool: 2').waitFor();
+  await isAccessible(lena.page);
+  await shoot(lena.page, 'rejected');
+  await lena.page.getByRole('button', { name: 'Propose again…' }).click();
+  await typeAtEnd(lena.page, 'again.yaml', '');
+  await lena.page.keyboard.press('Home');
+  await lena.page.keyboard.type('other');
+  await lena.page.getByRole('button', { name: 'Continue' }).click();
+  await confirm(lena.page, 'Propose');
+  await lena.page.getByText('0 of 1 approvals').first().waitFor();
+  await go(page, new URL(lena.page.url()).hash.slice(2));
+  await go(lena.page, 'proposals');
+  await lena.page.getByText('Nothing waits for you').waitFor();
+
+  await approveAndPublish(page);
+  assert.equal(await at.server.read('again.yaml'), 'name: a\nhost: b\npool: 1\notherpool: 2');
+  await page.getByText('nacos approved it').waitFor();
+  await page.getByRole('button', { name: 'Undo…' }).waitFor();
+  await shoot(page, 'published-proposal');
+  await page.getByRole('button', { name: 'Undo…' }).click();
+  await page.getByRole('dialog').getByText('will get its earlier text').waitFor();
+  await confirm(page, 'Propose');
+  await page.locator('.cm-merge-a').getByText('otherpool: 2').waitFor();
+  await page.getByText('0 of 1 approvals').first().waitFor();
+  assert.deepEqual([...wrong, ...lena.wrong], []);
+});
+
+test('a time is told with its day and zone, and publishing before it says so', async () => {
+  const atMs = Date.now() + 14 * 86_400_000;
+  const id = await proposer(at.server.token)({ reason: 'later', atMs, changes: [guarded('later.yaml', { content: 'a: 1' })] });
+  const { page, wrong } = await visit(at, `proposals/${id}`, { timezoneId: 'Asia/Shanghai' });
+  const day = new Date(atMs).toLocaleDateString('en-US', { timeZone: 'Asia/Shanghai', day: 'numeric' });
+  await page.getByText(new RegExp(`Will be published on \\w{3} ${day} \\w{3}( \\d{4})?, \\d\\d:\\d\\d \\(UTC\\+8\\), in 14 days\\.`)).waitFor();
+  await page.getByRole('button', { name: 'Publish now instead…' }).click();
+  await page.getByText('It will be published now, and not on').waitFor();
+  await confirm(page, 'Publish now instead');
+  assert.equal(await at.server.read('later.yaml'), 'a: 1');
+  assert.deepEqual(wrong, []);
+});
+
+test('a rule that was set meanwhile brings its buttons, and only the role brings the emergency', async () => {
+  await at.server.addUser('kim');
+  await at.server.addUser('noor');
+  await at.server.allowEmergencies('noor');
+  await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'prod', namespaceName: 'Production' });
+  for (const size of [1, 2]) await at.server.publish('night.yaml', `size: ${size}`, { namespaceId: 'prod', type: 'yaml', desc: `size ${size}` });
+  const path = 'config/prod/DEFAULT_GROUP/night.yaml/history';
+  const buttons = page => page.getByRole('dialog').locator('.row.end button').allInnerTexts();
+  const { page, wrong } = await visit(at, path, { user: 'kim' });
+  await page.getByRole('button', { name: /^Roll back to / }).click();
+  await at.server.guard('prod');
+  await page.getByRole('dialog').getByRole('button', { name: /^Roll back to / }).click();
+  await page.getByText('Others must approve it first').waitFor();
+  assert.deepEqual(await buttons(page), ['Cancel', 'Propose']);
+  await isAccessible(page);
+  await shoot(page, 'ruled');
+  await confirm(page, 'Propose');
+  await page.getByText('kim proposed it').waitFor();
+  assert.equal(await page.getByRole('button', { name: /emergency/ }).count(), 0);
+
+  // Nobody approves it at night. On a phone, in Chinese and in the dark.
+  const night = await visit(at, new URL(page.url()).hash.slice(2), { user: 'noor', locale: 'zh-CN', colorScheme: 'dark', viewport: { width: 400, height: 800 } });
+  await night.page.getByText('待审批 0/1').first().waitFor();
+  await night.page.locator('.cm-content').waitFor();
+  await fits(night.page, 'a proposal');
+  await shoot(night.page, 'night-proposal');
+  await night.page.getByRole('button', { name: '紧急发布…' }).click();
+  await night.page.locator('[role=dialog] input:focus').fill('shop is down');
+  await fits(night.page, 'the release dialog');
+  await isAccessible(night.page);
+  await shoot(night.page, 'night-dialog');
+  await confirm(night.page, '立即发布');
+  assert.equal(await at.server.read('night.yaml', 'DEFAULT_GROUP', 'prod'), 'size: 1');
+  await night.page.getByText('已驳回').waitFor();
+  await go(night.page, path);
+  await night.page.getByText('紧急发布：shop is down').waitFor();
+  assert.deepEqual([...wrong, ...night.wrong], []);
+});
+
+test('proposals of a prompt and of an MCP server can be read', async () => {
+  const prompt = await at.server.ask('POST', '/v3/console/ai/prompt/draft', { namespaceId: 'public', promptKey: 'greeting', template: 'Hello {{name}},\nwelcome.', publish: true, propose: true });
+  const serverSpecification = JSON.stringify({ name: 'weather', protocol: 'stdio', description: 'Tells the weather', versionDetail: { version: '1.0.0' } });
+  const mcp = await at.server.ask('POST', '/v3/console/ai/mcp', { namespaceId: 'public', serverSpecification, propose: true });
+  const { page, wrong } = await visit(at, `proposals/${prompt.proposal}`);
+  await page.locator('.cm-merge-b').getByText('| welcome.', { exact: true }).waitFor();
+  assert.match(await page.getByRole('link', { name: 'greeting' }).getAttribute('href'), /ai\/prompts\/public\/greeting$/);
+  assert.equal(await page.getByRole('button', { name: 'Edit…' }).count(), 0);
+  await shoot(page, 'prompt-proposal');
+  await go(page, `proposals/${mcp.proposal}`);
+  await page.getByRole('heading', { name: 'weather', level: 1 }).waitFor();
+  await page.locator('.cm-merge-b .cm-line').filter({ hasText: /^\s+"description": "Tells the weather",?$/ }).first().waitFor();
+  await shoot(page, 'mcp-proposal');
   assert.deepEqual(wrong, []);
 });

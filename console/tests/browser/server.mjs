@@ -289,10 +289,15 @@ export async function review(page) {
   await page.getByText('Your draft, can be edited here').waitFor({ state: 'attached' });
 }
 
-/** Looks at the change of the open config, and presses the button that publishes it. Options and result are those of `release`. */
-export async function publish(page, options) {
+/** Looks at the change of the open config, and presses the button that publishes or proposes it. */
+export async function goOn(page) {
   await review(page);
   await next(page).click();
+}
+
+/** Publishes the change of the open config. Options and result are those of `release`. */
+export async function publish(page, options) {
+  await goOn(page);
   return UNDER_RULE ? release(page, null, options) : true;
 }
 
@@ -330,6 +335,11 @@ export async function release(page, name, { isOwn = false } = {}) {
 export async function releaseAtOnce(page, name, options) {
   await page.getByRole('button', { name, exact: typeof name === 'string' }).click();
   return UNDER_RULE ? release(page, null, options) : true;
+}
+
+/** As `publish`, and waits for the line that tells of it. */
+export async function published(page, line = 'Published to public.', options = {}) {
+  if (await publish(page, options)) await page.getByText(line).waitFor();
 }
 
 /** On the page of a proposal that needs one more approval. */

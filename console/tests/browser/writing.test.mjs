@@ -1,12 +1,10 @@
 // Writing a config: both halves of a difference can be read, nothing typed is lost, and nothing is published by accident.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PASSWORD, configPage, confirm, go, isAccessible, login, openPage, publish, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
+import { PASSWORD, configPage, confirm, go, goOn, isAccessible, login, openPage, published, releaseAtOnce, releasing, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
 import { areHalves } from './sight.mjs';
 
 const at = setUp();
-
-const published = page => page.getByText('Published to public.').waitFor();
 
 const LONG = `url: jdbc:mysql://db-prod-4.internal:3306/gateway?useSSL=true&serverTimezone=Asia/Shanghai&characterEncoding=utf8&${'x'.repeat(200)}`;
 
@@ -23,13 +21,12 @@ test('both halves of a difference are in sight: in the review, the history and a
     await shoot(page, `difference-history-${width}`);
     await go(page, configPage('long.yaml'));
     await at.server.publish('long.yaml', `${LONG}\npool: ${width}`, { type: 'yaml' });
-    await publish(page);
+    await goOn(page);
     await page.getByRole('button', { name: 'Take my lines' }).waitFor();
     await areHalves(page);
     await isAccessible(page);
     await shoot(page, `merge-${width}`);
     await page.getByRole('button', { name: 'Take my lines' }).click();
-    await publish(page);
     await published(page);
     assert.match(await at.server.read('long.yaml'), /\npool: \d+0$/);
     assert.deepEqual(wrong, []);
@@ -46,9 +43,9 @@ test('on a narrow screen, the page scrolls to what the button below the text has
   await page.getByRole('button', { name: 'Review and publish…' }).click();
   await isInSight('Your draft, can be edited here');
   await at.server.publish('tall.yaml', lines('a: 2'), { type: 'yaml' });
-  await publish(page);
+  await goOn(page);
   await isInSight('has published meanwhile');
-  await publish(page);
+  await goOn(page);
   await isInSight('Published to public.');
   assert.deepEqual(wrong, []);
 });
@@ -61,7 +58,7 @@ test('Ctrl+Enter shows the difference before it publishes, and asks when the tex
   await page.getByText('Your draft, can be edited here').waitFor();
   assert.equal(await at.server.read('keys.yaml'), 'a: 1');
   await page.keyboard.press('Control+Enter');
-  await published(page);
+  await page.getByText('Published to public.').waitFor();
   assert.equal(await at.server.read('keys.yaml'), 'a: 1\nb: 2');
 
   await typeAtEnd(page, 'keys.yaml', '\na: 3');
@@ -79,6 +76,45 @@ test('Ctrl+Enter shows the difference before it publishes, and asks when the tex
   await button.click();
   await confirm(page, 'Publish anyway');
   assert.equal(await at.server.read('keys.yaml'), 'a: 1\nb: 2\na: 3');
+  assert.deepEqual(wrong, []);
+});
+
+test('where the syntax check refuses, no button offers to publish a mistake', async () => {
+  await at.server.ask('PUT', '/v3/console/rnacos/syntax', { namespaceId: 'public', mode: 'off', patterns: JSON.stringify([{ dataId: 'strict.*', mode: 'refuse' }]) });
+  for (const [name, type] of [['strict.yaml', 'yaml'], ['strict.properties', 'properties']]) await at.server.publish(name, 'pool: 1', { type });
+  const { page, wrong } = await visit(at, configPage('strict.yaml'));
+  await typeAtEnd(page, 'strict.yaml', '\npool: 2');
+  await page.getByText('public refuses texts with a syntax error. Correct it first.').waitFor();
+  assert.equal(await page.locator('.aside button:enabled').count(), 0);
+  // The keys lead no further.
+  for (let press = 0; press < 2; press += 1) await page.keyboard.press('Control+Enter');
+  await page.getByRole('dialog').getByText(/^.*no valid YAML.*\.$/i).waitFor();
+  assert.deepEqual(await page.getByRole('dialog').locator('.row.end button:enabled').allInnerTexts(), ['Cancel']);
+  await confirm(page, 'Cancel');
+  // Only the server checks this format.
+  await go(page, configPage('strict.properties'));
+  await typeAtEnd(page, 'strict.properties', '\\u12');
+  await goOn(page);
+  await page.getByText(/^Not published: [^`]*\. Your draft is kept\.$/).waitFor();
+  assert.deepEqual(wrong, []);
+});
+
+test('a release without an id, as below feature level 4, is taken back by its earlier text', async () => {
+  await at.server.publish('older.txt', 'first', { desc: 'about' });
+  const { page, wrong } = await visit(at, configPage('older.txt'));
+  await page.route('**/v3/console/rnacos/releases*', async route => {
+    assert.equal(route.request().postDataJSON().undo, undefined);
+    const response = await route.fetch();
+    const json = await response.json();
+    await route.fulfill({ response, json: { ...json, data: { ...json.data, release: null } } });
+  });
+  await typeAtEnd(page, 'older.txt', ' and second');
+  await page.getByLabel('Description').fill('other');
+  await published(page);
+  await page.getByRole('button', { name: 'Undo' }).click();
+  await page.getByText('The previous text is published again.').waitFor();
+  const found = await at.server.ask('GET', '/v3/admin/cs/config', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'older.txt' });
+  assert.deepEqual([found.content, found.desc], ['first', 'about']);
   assert.deepEqual(wrong, []);
 });
 
@@ -100,7 +136,7 @@ test('Tab passes the editor until something is typed, and then indents', async (
   assert.deepEqual(wrong, []);
 });
 
-test('description and reason are part of the draft', async () => {
+releasing('description and reason are part of the draft', async () => {
   await at.server.publish('fields.txt', 'text');
   const { page, wrong } = await visit(at, configPage('fields.txt'));
   await page.getByLabel('Why').fill('after the alarm');
@@ -110,21 +146,19 @@ test('description and reason are part of the draft', async () => {
   assert.equal(await page.getByLabel('Why').inputValue(), 'after the alarm');
   await page.reload();
   assert.deepEqual([await page.getByLabel('Why').inputValue(), await page.getByLabel('Description').inputValue()], ['after the alarm', 'Limits']);
-  await publish(page);
   await published(page);
   await page.reload();
   assert.equal(await page.getByLabel('Why').inputValue(), '');
   assert.deepEqual(wrong, []);
 });
 
-test('what was published is taken back, and stays as a draft', async () => {
+releasing('what was published is taken back, and stays as a draft', async () => {
   await at.server.publish('undo.txt', 'first', { type: 'text', appName: 'shop', desc: 'about', configTags: 'red' });
   const { page, wrong } = await visit(at, configPage('undo.txt'));
   await typeAtEnd(page, 'undo.txt', ' and second');
-  await publish(page);
-  await published(page);
+  await published(page, 'Published to public.', { isOwn: true });
   await shoot(page, 'published');
-  await page.getByRole('button', { name: 'Undo' }).click();
+  await releaseAtOnce(page, 'Undo', { isOwn: true });
   await page.getByText('The previous text is published again.').waitFor();
   const found = await at.server.ask('GET', '/v3/admin/cs/config', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'undo.txt' });
   assert.deepEqual([found.content, found.appName, found.desc, found.configTags], ['first', 'shop', 'about', 'red']);
@@ -151,7 +185,7 @@ test('who may only read gets no editor', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('a link to a deleted or never made config says so', async () => {
+releasing('a link to a deleted or never made config says so', async () => {
   await at.server.publish('gone.txt', 'text');
   await at.server.ask('DELETE', '/v3/admin/cs/config', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'gone.txt' });
   const { page, wrong } = await visit(at, configPage('gone.txt'));
@@ -164,7 +198,6 @@ test('a link to a deleted or never made config says so', async () => {
   await page.getByText('There is no config with this name').waitFor();
   await page.getByRole('button', { name: 'Create it' }).click();
   await typeAtEnd(page, 'never.txt', 'now');
-  await publish(page);
   await published(page);
   assert.equal(await at.server.read('never.txt'), 'now');
   assert.deepEqual(wrong, []);

@@ -4,6 +4,7 @@ import { useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type ConfigHit, Refusal, postJson, upload } from '../../api';
 import { inOwnWords } from '../../i18n/server';
+import { useNamespaceSettings } from '../../lib/namespaces';
 import { type Released, isApprovalText } from '../../lib/release';
 import { useNamespaces, useRights } from '../../session';
 import { NamespaceOptions, useNamespaceName } from '../../ui/namespace';
@@ -148,11 +149,12 @@ export function Import({ onClose }: { onClose: () => void }) {
   /** `turn` tells a file from an earlier one with the same name. */
   const [{ file, turn }, setFile] = useState<{ file?: File; turn: number }>({ turn: 0 });
   const goal = chosen ?? { namespaceId: first, policy: 'SKIP' };
+  const { mayDiffer } = useNamespaceSettings()(goal.namespaceId);
   return (
     <Transfer
       title={t('Import configs')}
       action={t('Import')}
-      send={route => upload<Transferred>('v3/console/cs/config/import', { ...goal, ...route }, file!)}
+      send={route => upload<Transferred>('v3/console/cs/config/import', { ...goal, ...route, withRelease: true }, file!)}
       asked={[turn, goal]}
       isReady={file !== undefined && goal.namespaceId !== ''}
       done={({ succCount: count }) => t('{{count}} configs were written.', { count })}
@@ -162,6 +164,7 @@ export function Import({ onClose }: { onClose: () => void }) {
         <input type="file" accept=".zip" required onChange={event => setFile({ file: event.target.files?.[0], turn: turn + 1 })} />
       </Field>
       <GoalFields label={t('Into namespace')} goal={goal} onChange={setGoal} />
+      {goal.policy === 'OVERWRITE' && mayDiffer.length > 0 && <p className="warn">{t('An import overwrites the keys that may differ, too: {{keys}}', { keys: mayDiffer.join(', ') })}</p>}
       <FromNacos isLine />
     </Transfer>
   );
@@ -176,7 +179,7 @@ export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => 
     <Transfer
       title={t('Copy {{count}} configs', { count: chosen.length })}
       action={t('Copy')}
-      send={route => postJson<Transferred>('v3/console/cs/config/clone', { targetNamespaceId: goal.namespaceId, policy: goal.policy, ...route }, ids)}
+      send={route => postJson<Transferred>('v3/console/cs/config/clone', { targetNamespaceId: goal.namespaceId, policy: goal.policy, ...route, withRelease: true }, ids)}
       asked={goal}
       isReady={goal.namespaceId !== ''}
       done={({ succCount: count }) => t('{{count}} configs were copied to {{place}}.', { count, place: place(goal.namespaceId) })}

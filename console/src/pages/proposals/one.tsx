@@ -15,6 +15,7 @@ import { Head } from '../../ui/parts';
 import { ProposalState, useTitleOf } from '../../ui/proposal';
 import { SHOWN_MAX } from '../../ui/release/preview';
 import { Change, Title, entryOf } from './change';
+import { Hurry } from './hurry';
 import { Notes } from './notes';
 import { Revise } from './revise';
 import { Rules } from './rules';
@@ -82,6 +83,7 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
           </>
         }
       >
+        {canRevise && isOpen && proposal.canPublish && !proposal.isApproved && !proposal.isOutdated && <Hurry proposal={proposal} texts={texts} onReadAgain={onReadAgain} />}
         {canRevise && (
           <button type="button" className={isOwnRejection || (isOpen && proposal.isOutdated) ? 'button main' : 'button'} onClick={() => setRevised({ proposal, texts })}>
             {proposal.isOutdated || !isOpen ? t('Propose again…') : t('Edit…')}

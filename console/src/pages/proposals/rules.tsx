@@ -1,7 +1,9 @@
 // A proposal that changes the rules for approvals.
 
 import { useTranslation } from 'react-i18next';
+import { Link } from 'react-router';
 import { revealed } from '../../lib/hidden';
+import { namespacePath } from '../../lib/namespaces';
 import type { Proposal, Rule } from '../../lib/proposals';
 import { NamespaceName } from '../../ui/namespace';
 
@@ -10,7 +12,9 @@ export function Rules({ proposal: { rules, oldRules } }: { proposal: Proposal })
   return (
     <div className="pad stack">
       <h2>
-        <NamespaceName id={rules!.namespaceId} />
+        <Link to={namespacePath(rules!.namespaceId)}>
+          <NamespaceName id={rules!.namespaceId} />
+        </Link>
       </h2>
       <RuleList title={t('Rules before')} rules={oldRules} none={t('No change needs an approval.')} />
       <RuleList title={t('Proposed rules')} rules={rules!.rules} none={t('No change needs an approval any more.')} />

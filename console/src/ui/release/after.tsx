@@ -7,7 +7,7 @@ import { Link } from 'react-router';
 import type { ConfigName } from '../../api';
 import { configPath } from '../../lib/paths';
 import { type Spread, nameOf, readersOf, spreadOf } from '../../lib/published';
-import { type Made, type Undone, inverse, undo } from '../../lib/release';
+import { type Made, type Undone, inverse, stays, undo } from '../../lib/release';
 import { NamespaceName } from '../namespace';
 import { Cells } from '../parts';
 import { Release } from '../release';
@@ -74,7 +74,8 @@ export function Undoing({ made, asks = false, onUndone, onClose }: { made: Made;
   const isKnown = Boolean(made.changes?.length);
   const told = ({ changes }: Undone): string => {
     const count = changes.filter(one => one.action === 'keep').length;
-    return `${t('It was taken back.')} ${count > 0 ? t('{{count}} configs were changed since, and stay as they are.', { count }) : ''}`.trim();
+    const left = [count > 0 && t('{{count}} configs were changed since, and stay as they are.', { count }), changes.some(one => one.action === 'final') && t('A part of it cannot be taken back.')];
+    return [t('It was taken back.'), ...left].filter(Boolean).join(' ');
   };
   return (
     <Release
@@ -83,7 +84,7 @@ export function Undoing({ made, asks = false, onUndone, onClose }: { made: Made;
       atOnce={!asks}
       changes={made.changes && inverse(made.changes)}
       send={route => undo(made, route)}
-      preview={dry => <Listed changes={dry.changes.filter(one => !isKnown || one.action === 'keep')} />}
+      preview={dry => <Listed changes={dry.changes.filter(one => !isKnown || stays(one))} />}
       onDone={({ answer, isProposed }) => !isProposed && (onUndone ? onUndone() : tell({ text: told(answer) }))}
       onClose={onClose}
     />
@@ -92,7 +93,7 @@ export function Undoing({ made, asks = false, onUndone, onClose }: { made: Made;
 
 function Listed({ changes }: { changes: Undone['changes'] }) {
   const { t } = useTranslation();
-  const actions = { create: t('will be restored'), change: t('will get its earlier text and attributes'), remove: t('will be deleted'), keep: t('was changed since, and stays as it is') };
+  const actions = { create: t('will be restored'), change: t('will get its earlier text and attributes'), remove: t('will be deleted'), keep: t('was changed since, and stays as it is'), final: t('cannot be taken back') };
   if (changes.length === 0) return null;
   return (
     <ul>

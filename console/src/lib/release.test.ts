@@ -1,0 +1,72 @@
+import { expect, test, vi } from 'vitest';
+import type { Config, Variant } from '../api';
+import { ahead, sentence } from './format';
+import { type Reader, spreadOf, variantFor } from './published';
+import { indented, withTemplates } from './readable';
+import { partsOfReason } from './reasons';
+import { asVariant, changeOf, changedAttributes, inParts, inverse, stepOf } from './release';
+
+vi.hoisted(() => Object.assign(globalThis, { location: new URL('http://localhost/nacos/') }));
+
+const name = { namespaceId: 'prod', groupName: 'shop', dataId: 'app.yaml' };
+const config: Config = { ...name, id: '1', type: 'yaml', md5: 'aa', content: 'a: 1', appName: 'shop', desc: 'about', configTags: null, encryptedDataKey: null, createUser: 'ann', createTime: 1, modifyTime: 2 };
+
+test('a change keeps the attributes, and has only fields that the server knows', () => {
+  const change = changeOf(config, config, 'a: 2', { desc: undefined, copy: true });
+  expect(stepOf(change)).toEqual({ ...name, md5: 'aa', content: 'a: 2', type: 'yaml', appName: 'shop', configTags: '' });
+  expect(changedAttributes(change)).toEqual([{ name: 'desc', live: 'about', proposed: '' }]);
+  expect(stepOf(changeOf(name, config, null))).toEqual({ ...name, md5: 'aa' });
+});
+
+test('a trial is a new variant, and its inverse ends it', () => {
+  const beta = variantFor('beta', '10.0.0.1');
+  const trial = asVariant(changeOf(name, config, 'a: 2'), beta);
+  expect(stepOf(trial)).toMatchObject({ md5: '', grayName: 'beta', grayType: 'beta', grayRuleExp: '10.0.0.1', content: 'a: 2' });
+  expect(inverse([trial])[0]!.after).toBeNull();
+  const variant: Variant = { ...config, ...beta };
+  expect(stepOf(changeOf(name, variant, null))).toEqual({ ...name, grayName: 'beta', md5: 'aa' });
+});
+
+test('a large release is cut by the number and by the size of its texts', () => {
+  const sizes = (count: number, content: string): number[] => inParts(Array.from({ length: count }, () => ({ ...name, content }))).map(part => part.length);
+  expect(sizes(2_001, 'a')).toEqual([1_000, 1_000, 1]);
+  expect(sizes(3, 'a'.repeat(1_000_000))).toEqual([2, 1]);
+  expect(sizes(2, 'a'.repeat(3_000_000))).toEqual([1, 1]);
+});
+
+test('a client on a variant does not have the text for everyone', () => {
+  const client = (ip: string, variant: string, isCurrent = true): Reader => ({ ip, variant, isCurrent, id: '', md5: '' });
+  const found = { listening: 3, current: 2, onVariant: 1, clients: [client('c', '', false), client('a', 'beta'), client('b', '')], silent: [] };
+  expect(spreadOf(found)).toEqual({ have: 1, all: 3, late: ['c'], apart: { count: 1, addresses: ['a'] } });
+  expect(spreadOf(found, 'beta')).toMatchObject({ have: 1, all: 1 });
+  expect(spreadOf({ ...found, listening: 5_000, current: 4_999, onVariant: 10 })).toMatchObject({ have: 4_989, all: 5_000 });
+});
+
+test('what the server adds to a reason is told from the words of the author', () => {
+  expect(partsOfReason('more (a lot) (proposed by ann, bob, approved by eve); no valid YAML, line 1, column 4')).toMatchObject({
+    words: 'more (a lot)',
+    proposedBy: 'ann, bob',
+    approvedBy: 'eve',
+    syntax: { line: '1' },
+  });
+  expect(partsOfReason(' (approved by eve)')).toMatchObject({ words: '', approvedBy: 'eve' });
+  expect(partsOfReason('emergency: down; undo: release 7')).toMatchObject({ words: 'down', isEmergency: true, undoes: '7' });
+});
+
+test('a message of the server becomes a sentence, and a name keeps its letters', () => {
+  expect(sentence('no valid YAML: `]` is expected here, not :')).toBe('No valid YAML: “]” is expected here, not “:”.');
+  expect(sentence('shop/app.yaml: too large')).toBe('shop/app.yaml: too large.');
+  expect(sentence('内容过大')).toBe('内容过大。');
+});
+
+test('a time ahead has its day, its zone and its distance', () => {
+  const [now, at] = [new Date(2026, 11, 26, 5, 30), new Date(2027, 0, 9, 5, 30).getTime()];
+  expect(ahead(at, 'en', now)).toMatch(/^Sat 9 Jan 2027, 05:30 \(UTC[-+:\d]*\), in 14 days$/);
+  expect(ahead(at, 'zh-CN', now)).toMatch(/^2027年1月9日 周六 05:30（UTC[-+:\d]*，14天后）$/);
+});
+
+test('stored forms get lines, and lose nothing', () => {
+  expect(indented('{"a":[9223372036854775807,{}],"b":"x,{\\"y"}')).toBe('{\n  "a": [\n    9223372036854775807,\n    {}\n  ],\n  "b": "x,{\\"y"\n}');
+  expect(indented('{ no JSON')).toBe('{ no JSON');
+  expect(withTemplates('content of version 1:\n{"template":"a\\nb","variables":[]}\n')).toBe('content of version 1:\n| a\n| b\n{\n  "variables": []\n}\n');
+});
