@@ -174,7 +174,7 @@ export interface Made {
 
 export interface Undone extends Released {
   /** `keep`: it was changed since the release, and stays as it is. `final`: nothing brings it back, such as a deleted version of a prompt. */
-  changes: (ConfigName & { grayName?: string; action: 'create' | 'change' | 'remove' | 'keep' | 'final' })[];
+  changes: (ConfigName & { grayName?: string; isResource?: boolean; action: 'create' | 'change' | 'remove' | 'keep' | 'final' })[];
 }
 
 export const stays = ({ action }: Undone['changes'][number]): boolean => action === 'keep' || action === 'final';

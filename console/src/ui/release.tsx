@@ -80,6 +80,11 @@ export interface ReleaseProps<Answer> {
   onClose: () => void;
 }
 
+/** Whoever opens the dialog can type the reason at once, while the top of the difference stays in sight. */
+function focusIfFirst(field: HTMLInputElement | null): void {
+  if (field && field.form?.querySelector('input, select, textarea') === field) field.focus({ preventScroll: true });
+}
+
 export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
   const { title, action, danger, children, preview, isReady = true, isRevision = false, begin, onClose } = props;
   const { t } = useTranslation();
@@ -148,7 +153,7 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
           </label>
         )}
         <Field name={t('Why')} help={way === 'propose' ? t('Others see it before they approve.') : t('Shown in the history.')}>
-          <input maxLength={512} value={typed.why} onChange={event => setGiven({ ...given, why: event.target.value })} />
+          <input maxLength={512} ref={focusIfFirst} value={typed.why} onChange={event => setGiven({ ...given, why: event.target.value })} />
         </Field>
         {hasTime && <TimeField when={typed.when} onChange={when => setGiven({ ...given, when })} />}
         {way === 'emergency' && (
@@ -175,7 +180,7 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
               </p>
             )}
             {needsOthers && !isRevision && (
-              <p className="second whole" role="status">
+              <p className={`whole ${hasFailed ? 'warn' : 'second'}`} role="status">
                 {way === 'emergency'
                   ? t('It will be published at once, without an approval.')
                   : rights.write

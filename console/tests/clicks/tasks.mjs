@@ -207,7 +207,7 @@ async function importFile({ page, dialog, click, choose, steps }) {
   await dialog.getByLabel(/^Zip file/).setInputFiles({ name: 'test.zip', mimeType: 'application/zip', buffer });
   steps.push('Zip file');
   await choose('Into namespace', 'copy');
-  await click('button', 'Preview');
+  await dialog.getByText(/^Would be written/).waitFor();
   await click('button', 'Import');
   await isPublished('mail.yaml', 'host: db-7.example', 'mails', 'copy');
 }
@@ -280,6 +280,74 @@ async function requireLogins({ page, dialog, click }) {
   await page.getByText('Applications must log in.').waitFor();
 }
 
+/** The same hand for another user, on the first page after a login. Its clicks count, too. */
+async function as(hand, user) {
+  const { page } = hand;
+  await page.context().clearCookies();
+  const answer = await page.request.post(`${server.address}/v3/auth/user/login`, { headers: { 'X-Rnacos-Console': '1' }, form: { username: user, password: PASSWORD } });
+  assert.equal(answer.status(), 200, await answer.text());
+  await page.goto('about:blank');
+  await page.goto(`${server.address}/nacos/#/`);
+  await page.getByRole('heading', { level: 1 }).waitFor();
+  return hand;
+}
+
+/** A namespace in which one other must approve, with an author, a colleague, and somebody on call. Made by the first task that needs it. */
+let guarded;
+const guard = () =>
+  (guarded ??= (async () => {
+    await server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'prod', namespaceName: 'Production' });
+    for (const name of ['pay.yaml', 'cart.yaml', 'stock.yaml']) await server.publish(name, 'size: 1', { namespaceId: 'prod', type: 'yaml' });
+    for (const user of ['author', 'colleague', 'oncall']) await server.addUser(user, 'prod:*:*');
+    for (const user of ['nacos', 'oncall']) await server.allowEmergencies(user);
+    await server.guard('prod');
+  })());
+
+/** The last change was a mistake, and nobody is there to approve the way back. */
+async function rollBackAtNight(hand) {
+  await guard();
+  await server.publish('pay.yaml', 'size: mistaken', { namespaceId: 'prod', type: 'yaml', emergencyReason: 'a sale' });
+  const { page, click, type } = await as(hand, 'oncall');
+  await click('button', 'Roll back…', page.getByRole('row').filter({ hasText: 'pay.yaml' }).first());
+  await click('button', 'In an emergency…');
+  await type('payments fail');
+  await click('button', 'Publish now');
+  await isPublished('pay.yaml', 'size: 1', GROUP, 'prod');
+}
+
+/** The clicks of both people count. */
+async function proposeAndApprove(hand) {
+  await guard();
+  const author = await as(hand, 'author');
+  await author.open('cart.yaml');
+  await author.page.locator('.cm-content:focus').waitFor();
+  await author.press('Control+End');
+  await author.type('0');
+  await author.click('button', 'Review and propose…');
+  await author.click('button', 'Propose…');
+  await author.type('a larger cart');
+  await author.click('button', 'Propose');
+  await author.page.getByRole('heading', { name: 'a larger cart' }).waitFor();
+  const { page, click } = await as(hand, 'colleague');
+  await click('link', 'a larger cart');
+  await page.locator('.cm-merge-b').getByText('size: 10').waitFor();
+  await click('button', 'Approve');
+  await click('checkbox', 'Publish it now, too');
+  await click('button', 'Approve and publish');
+  await isPublished('cart.yaml', 'size: 10', GROUP, 'prod');
+}
+
+async function findWaiting(hand) {
+  await guard();
+  const changes = [{ namespaceId: 'prod', groupName: GROUP, dataId: 'stock.yaml', type: 'yaml', content: 'size: 2' }];
+  const headers = { accessToken: server.token, 'Content-Type': 'application/json' };
+  const response = await fetch(`${server.address}/v3/console/rnacos/releases`, { method: 'POST', headers, body: JSON.stringify({ reason: 'more stock', propose: true, changes }) });
+  assert.equal(response.status, 200, await response.text());
+  const { page, click } = await as(hand, 'colleague');
+  await click('link', 'more stock');
+  await page.locator('.cm-merge-b').getByText('size: 2').waitFor();
+}
+
 const PHONE = { viewport: { width: 390, height: 780 } };
 
 /** `limit`: clicks when the tasks were counted first, or fewer. Those that publish a change include a look at it. */
@@ -297,7 +365,7 @@ export const tasks = [
   { name: 'Find out why an instance fails', limit: 1, work: explainFailing },
   { name: 'Revoke a role', limit: 3, work: revoke },
   { name: 'Reset a password', limit: 3, work: resetPassword },
-  { name: 'Import a zip file', limit: 6, work: importFile },
+  { name: 'Import a zip file', limit: 5, work: importFile },
   { name: 'Export all configs', limit: 2, work: exportAll },
   { name: 'Restore a deleted config', limit: 5, work: restore },
   { name: 'See who changed a config, and what', limit: 3, work: whoChangedWhat },
@@ -307,5 +375,8 @@ export const tasks = [
   { name: 'Back up', limit: 2, work: backUp },
   { name: 'Publish while somebody else does', limit: 7, work: publishTogether },
   { name: 'Roll a config back on a phone', limit: 5, work: rollBack, options: PHONE },
+  { name: 'Roll back under a rule at night', limit: 4, work: rollBackAtNight },
+  { name: 'Propose and approve', limit: 8, work: proposeAndApprove },
+  { name: 'Find what waits for me', limit: 1, work: findWaiting },
   { name: 'Require logins', limit: 4, work: requireLogins },
 ];

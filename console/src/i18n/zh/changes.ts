@@ -155,6 +155,7 @@ export const changes: Record<string, string> = {
   'Take this release back?': '撤销这次发布？',
   'will be restored': '将被恢复',
   'will get its earlier text and attributes': '将恢复之前的内容和属性',
+  'will be as it was before': '将恢复到之前的状态',
   'will be deleted': '将被删除',
   'was changed since, and stays as it is': '此后又被修改，保持不变',
   'cannot be taken back': '无法撤销',

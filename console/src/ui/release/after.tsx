@@ -5,6 +5,7 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { ConfigName } from '../../api';
+import { AI_GROUPS, aiKindName } from '../../lib/ai';
 import { configPath } from '../../lib/paths';
 import { type Spread, nameOf, readersOf, spreadOf } from '../../lib/published';
 import { type Made, type Undone, inverse, stays, undo } from '../../lib/release';
@@ -94,15 +95,22 @@ export function Undoing({ made, asks = false, onUndone, onClose }: { made: Made;
 function Listed({ changes }: { changes: Undone['changes'] }) {
   const { t } = useTranslation();
   const actions = { create: t('will be restored'), change: t('will get its earlier text and attributes'), remove: t('will be deleted'), keep: t('was changed since, and stays as it is'), final: t('cannot be taken back') };
-  if (changes.length === 0) return null;
+  const lineOf = ({ namespaceId, groupName, dataId, grayName, action, isResource }: Undone['changes'][number]): [name: string, namespaceId: string, what: string] => {
+    const kind = isResource ? (groupName === 'skill' ? 'skill' : 'prompt') : AI_GROUPS[groupName];
+    if (!kind) return [[groupName, dataId, grayName].filter(Boolean).join(' / '), namespaceId, actions[action]];
+    // The configs that store an MCP server or an agent go back together, and make one line.
+    return [`${aiKindName(t, kind)}${isResource ? ` ${dataId}` : ''}`, namespaceId, action === 'keep' || action === 'final' ? actions[action] : t('will be as it was before')];
+  };
+  const lines = [...new Map(changes.map(lineOf).map(line => [line.join(), line]))];
+  if (lines.length === 0) return null;
   return (
     <ul>
-      {changes.slice(0, LISTED_MAX).map((one, at) => (
-        <li key={at}>
-          <code>{[one.groupName, one.dataId, one.grayName].filter(Boolean).join(' / ')}</code> (<NamespaceName id={one.namespaceId} />) {actions[one.action]}
+      {lines.slice(0, LISTED_MAX).map(([key, [name, namespaceId, what]]) => (
+        <li key={key}>
+          <strong>{name}</strong> (<NamespaceName id={namespaceId} />) {what}
         </li>
       ))}
-      {changes.length > LISTED_MAX && <li>{t('and {{count}} more', { count: changes.length - LISTED_MAX })}</li>}
+      {lines.length > LISTED_MAX && <li>{t('and {{count}} more', { count: lines.length - LISTED_MAX })}</li>}
     </ul>
   );
 }

@@ -35,7 +35,7 @@ export function TimeField({ when, onChange }: { when: When; onChange: (when: Whe
   const help = atMs ? t('Will be published on {{time}}.', { time: ahead(atMs, i18n.language) }) : t('In your time zone, {{zone}}. Leave empty to set no time.', { zone: timeZone });
   return (
     <Field name={t('Publish at')} help={help}>
-      <span className="row">
+      <span className="row release-time">
         <input type="date" min={today} value={when.day} onChange={event => onChange({ ...when, day: event.target.value })} />
         <input className="time" placeholder="22:30" aria-label={t('{{label}}: time', { label: t('Publish at') })} value={when.time} onChange={event => onChange({ ...when, time: event.target.value })} />
       </span>
