@@ -24,6 +24,8 @@ export interface AiHit extends AiName {
   /** The version that programs get, if one is published. */
   version: string | null;
   description: string | null;
+  /** Somebody has switched the MCP server or skill off. */
+  isOff?: boolean;
 }
 
 /** What stands for each kind in an address. */

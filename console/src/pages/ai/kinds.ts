@@ -1,95 +1,155 @@
-// What the registry holds. The server has a route for each kind, and their answers differ.
+// Reads the entries of the registry. The server has routes for each kind, and their answers differ.
 
-import { type Page, type Params, get, post, remove, upload } from '../../api';
+import { useQuery } from '@tanstack/react-query';
+import { type Page, type Params, Refusal, get, getBlob } from '../../api';
+import type { AiKind, AiName } from '../../lib/ai';
+import { type Row, listOf, rowOf, textOf } from './json';
+import { compare, nextAfter } from './numbers';
+import { type Files, skillIn, unzip } from './zip';
 
-export type Kind = 'mcp' | 'agents' | 'prompts' | 'skills';
-
-/** One row of a list. */
-export interface Entry {
-  name: string;
-  description: string;
-  /** The version that programs get; empty if none is published. */
+export interface Version {
   version: string;
+  state: 'draft' | 'online' | 'offline';
+  /** Known for prompts and skills. */
+  author: string;
+  message: string;
+  atMs: number;
+}
+
+export interface Entry extends AiName {
+  description: string;
+  /** The version for programs that name none; empty if none is online. */
+  latest: string;
+  /** The greatest first. */
+  versions: Version[];
+  /** Versions by label, without `latest`. */
+  labels: Record<string, string>;
+  tags: string[];
   isOff: boolean;
+  isPublic: boolean;
 }
 
-/** What is shown of one entry. */
-export interface Details {
-  versions: string[];
-  addresses: string[];
-  /** Tools of a server, or skills of an agent. */
-  parts: { name: string; description: string }[];
-  /** Template of a prompt, or the main file of a skill. */
-  text: string;
+export interface Variable {
+  name: string;
+  defaultValue: string | null;
+  description: string | null;
 }
 
-type Row = Record<string, unknown>;
+export interface Prompt {
+  template: string;
+  variables: Variable[];
+}
 
-const textOf = (value: unknown): string => (typeof value === 'string' ? value : '');
-const rowOf = (value: unknown): Row => (typeof value === 'object' && value !== null ? (value as Row) : {});
-const listOf = (value: unknown): Row[] => (Array.isArray(value) ? value.map(rowOf) : []);
-const partsOf = (value: unknown) => listOf(value).map(one => ({ name: textOf(one.name), description: textOf(one.description) }));
+/** What a version has. */
+export type Content = { kind: 'mcpServer'; server: Row } | { kind: 'agent'; card: Row } | ({ kind: 'prompt' } & Prompt) | { kind: 'skill'; files: Files; zip: Blob };
 
-/** Path and name of the parameter for one entry. */
-const ROUTES: Record<Kind, { path: string; by: string }> = {
-  mcp: { path: 'v3/admin/ai/mcp', by: 'mcpName' },
-  agents: { path: 'v3/admin/ai/a2a', by: 'agentName' },
-  prompts: { path: 'v3/admin/ai/prompt', by: 'promptKey' },
-  skills: { path: 'v3/admin/ai/skills', by: 'skillName' },
+/** Path of the routes, and the parameter that names an entry. */
+const ROUTES: Record<AiKind, { path: string; by: string }> = {
+  mcpServer: { path: 'v3/console/ai/mcp', by: 'mcpName' },
+  agent: { path: 'v3/console/ai/a2a', by: 'agentName' },
+  prompt: { path: 'v3/console/ai/prompt', by: 'promptKey' },
+  skill: { path: 'v3/console/ai/skills', by: 'skillName' },
 };
 
-export async function list(kind: Kind, namespaceId: string, name: string, page: Params): Promise<Page<Entry>> {
-  const { path, by } = ROUTES[kind];
-  const found = await get<Page<Row>>(`${path}/list`, { namespaceId, [by]: name, search: 'blur', ...page });
+export const routeOf = (kind: AiKind, rest = ''): string => `${ROUTES[kind].path}${rest}`;
+
+export const paramsOf = ({ kind, namespaceId, name }: AiName): Params => ({ namespaceId, [ROUTES[kind].by]: name });
+
+/** The most rows that the server gives at once. */
+const PAGE_MAX = 500;
+
+async function allPages(path: string, params: Params): Promise<Row[]> {
+  const rows: Row[] = [];
+  for (let pageNo = 1; ; pageNo += 1) {
+    const page = await get<Page<Row>>(path, { ...params, pageNo, pageSize: PAGE_MAX });
+    rows.push(...page.pageItems);
+    if (pageNo >= page.pagesAvailable) return rows;
+  }
+}
+
+/** What the versions of an entry have in common, and the versions. */
+async function rowsOf(name: AiName): Promise<[Row, Row[]]> {
+  const [{ kind }, params] = [name, paramsOf(name)];
+  if (isResource(name)) {
+    const whole = await get<Row>(routeOf(kind, kind === 'prompt' ? '/governance' : ''), params);
+    return [whole, listOf(whole.versionDetails ?? whole.versions)];
+  }
+  const [listed, versions] = await Promise.all([
+    get<Page<Row>>(routeOf(kind, '/list'), { ...params, search: 'accurate' }),
+    kind === 'agent' ? get<Row[]>(routeOf(kind, '/version/list'), params) : allPages(routeOf(kind, '/versions'), params),
+  ]);
+  return [rowOf(listed.pageItems[0]), listOf(versions)];
+}
+
+function versionOf(row: Row): Version {
+  const at = row.createTime ?? row.createdAt;
   return {
-    ...found,
-    pageItems: found.pageItems.map(row => ({
-      name: textOf(row.name) || textOf(row.promptKey),
-      description: textOf(row.description),
-      version: textOf(row.latestPublishedVersion) || textOf(row.latestVersion) || textOf(rowOf(row.labels).latest),
-      isOff: row.enabled === false || row.enable === false,
-    })),
+    version: textOf(row.version),
+    state: row.status === 'draft' || row.status === 'offline' ? row.status : 'online',
+    author: textOf(row.author),
+    message: textOf(row.commitMsg),
+    atMs: typeof at === 'number' ? at : Date.parse(textOf(at)) || 0,
   };
 }
 
-export async function details(kind: Kind, namespaceId: string, name: string): Promise<Details> {
-  const { path, by } = ROUTES[kind];
-  const named = { namespaceId, [by]: name };
-  if (kind === 'mcp') {
-    const server = await get<Row>(path, named);
-    const addresses = listOf(server.frontendEndpoints).length > 0 ? server.frontendEndpoints : server.backendEndpoints;
+/** `null`: there is none of that name. */
+export async function entryOf(name: AiName): Promise<Entry | null> {
+  try {
+    const [whole, rows] = await rowsOf(name);
+    const { latest, ...labels } = rowOf(whole.labels) as Record<string, string>;
     return {
-      versions: listOf(server.allVersions).map(one => textOf(one.version)),
-      addresses: listOf(addresses).map(one => `${textOf(one.address)}:${String(one.port)}${textOf(one.path)}`),
-      parts: partsOf(rowOf(server.toolSpec).tools),
-      text: '',
+      ...name,
+      description: textOf(whole.description),
+      latest: textOf(rows.find(row => row.latest === true)?.version) || (name.kind === 'mcpServer' ? '' : (latest ?? '')),
+      versions: rows.map(versionOf).sort((one, other) => compare(other.version, one.version)),
+      labels,
+      tags: (Array.isArray(whole.bizTags) ? whole.bizTags.map(textOf) : textOf(whole.bizTags).split(',')).filter(Boolean),
+      isOff: whole.enabled === false || whole.enable === false,
+      isPublic: whole.scope === 'PUBLIC',
     };
+  } catch (error) {
+    if (error instanceof Refusal && error.status === 404) return null;
+    throw error;
   }
-  if (kind === 'agents') {
-    const [card, versions] = await Promise.all([get<Row>(path, named), get<Row[]>(`${path}/version/list`, named)]);
-    const urls = [card, ...listOf(card.supportedInterfaces)].map(one => textOf(one.url)).filter(url => url !== '');
-    return { versions: listOf(versions).map(one => textOf(one.version)), addresses: [...new Set(urls)], parts: partsOf(card.skills), text: '' };
-  }
-  const isPrompt = kind === 'prompts';
-  const [whole, shown] = await Promise.all([
-    get<Row>(isPrompt ? `${path}/governance` : path, named),
-    get<Row>(`${path}/version`, named),
-  ]);
-  const versions = listOf(isPrompt ? whole.versionDetails : whole.versions).map(one => textOf(one.version));
-  return { versions, addresses: [], parts: [], text: textOf(isPrompt ? shown.template : shown.skillMd) };
 }
 
-export const drop = (kind: Kind, namespaceId: string, name: string): Promise<unknown> =>
-  remove(ROUTES[kind].path, { namespaceId, [ROUTES[kind].by]: name });
+export const useEntry = (name: AiName) => useQuery({ queryKey: ['ai', 'entry', name], queryFn: () => entryOf(name) });
 
-/** Makes a version of a prompt that programs get from now on. */
-export const publishPrompt = (namespaceId: string, prompt: { promptKey: string; version: string; template: string; description?: string; commitMsg: string }): Promise<unknown> =>
-  post(ROUTES.prompts.path, { namespaceId, ...prompt });
+/** The version that stands for an entry: the latest, or else the greatest. */
+export const mainVersion = (entry: Entry): string => entry.latest || (entry.versions[0]?.version ?? '');
 
-/** Uploads a zip file with a skill, and publishes it. */
-export async function publishSkill(namespaceId: string, file: File, commitMsg: string): Promise<void> {
-  const { path } = ROUTES.skills;
-  const skillName = await upload<string>(`${path}/upload`, { namespaceId, commitMsg, overwrite: true }, file);
-  const version = await post<string>(`${path}/submit`, { namespaceId, skillName });
-  await post(`${path}/publish`, { namespaceId, skillName, version });
+/** Prompts and skills have no history beside their versions, and their latest version is always the greatest online one. */
+export const isResource = ({ kind }: AiName): boolean => kind === 'prompt' || kind === 'skill';
+
+/** The greatest version that was published. It may be offline now. */
+export const newestOf = (entry: Entry | null): string => entry?.versions.find(one => one.state !== 'draft')?.version ?? '';
+
+export const draftOf = (entry: Entry | null): Version | undefined => entry?.versions.find(one => one.state === 'draft');
+
+export const nextOf = (entry: Entry | null): string => nextAfter(entry?.versions.map(one => one.version) ?? []);
+
+/** A card as it was released, with its own addresses. */
+export const releasedCard = (name: AiName, version: string): Promise<Row> => get(routeOf('agent'), { ...paramsOf(name), version, registrationType: 'URL' });
+
+export async function promptOf(name: AiName, version: string): Promise<Prompt> {
+  const { template, variables } = await get<Prompt>(routeOf('prompt', '/version'), { ...paramsOf(name), version });
+  return { template, variables };
 }
+
+export async function contentOf(name: AiName, version: string): Promise<Content> {
+  const [{ kind }, params] = [name, { ...paramsOf(name), version }];
+  if (kind === 'mcpServer') return { kind, server: await get<Row>(routeOf(kind), params) };
+  if (kind === 'agent') return { kind, card: await releasedCard(name, version) };
+  if (kind === 'prompt') return { kind, ...(await promptOf(name, version)) };
+  const zip = await getBlob(routeOf(kind, '/version/download'), params);
+  return { kind, zip, files: skillIn(await unzip(zip)) };
+}
+
+/** `null` without a version. */
+export const useContent = ({ kind, namespaceId, name }: AiName, version: string) =>
+  useQuery({
+    queryKey: ['ai', 'content', kind, namespaceId, name, version],
+    queryFn: () => (version ? contentOf({ kind, namespaceId, name }, version) : null),
+    // A skill can have 10 MiB.
+    refetchOnWindowFocus: kind !== 'skill',
+  });

@@ -1,0 +1,35 @@
+// Who has changed an entry, and when. It outlasts the entry.
+
+import { useInfiniteQuery } from '@tanstack/react-query';
+import { useTranslation } from 'react-i18next';
+import { type AuditRow, get } from '../../api';
+import type { AiName } from '../../lib/ai';
+import { Acts } from '../../ui/acts';
+import { Empty, Loaded } from '../../ui/loaded';
+
+export function Activity({ name }: { name: AiName }) {
+  const { t } = useTranslation();
+  const query = useInfiniteQuery({
+    queryKey: ['ai', 'activity', name],
+    queryFn: ({ pageParam }) => get<{ items: AuditRow[]; next: number | null }>('v3/console/rnacos/activity', { ...name, below: pageParam, pageSize: 100 }),
+    initialPageParam: null as number | null,
+    getNextPageParam: page => page.next,
+    select: ({ pages }) => pages.flatMap(page => page.items),
+  });
+  return (
+    <Loaded query={query} empty={rows => rows.length === 0 && !query.hasNextPage && <Empty title={t('Nothing here yet')} />}>
+      {rows => (
+        <>
+          <Acts rows={rows} caption={t('Activity')} />
+          {query.hasNextPage && (
+            <p className="pad">
+              <button type="button" className="button" disabled={query.isFetchingNextPage} onClick={() => void query.fetchNextPage()}>
+                {t('Show earlier changes')}
+              </button>
+            </p>
+          )}
+        </>
+      )}
+    </Loaded>
+  );
+}

@@ -1,0 +1,106 @@
+// Deletes a version or a whole entry. The history brings back an MCP server or agent. Prompts and skills have none, so
+// the page keeps the content of one version, which Undo publishes again.
+
+import { useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import { useNavigate } from 'react-router';
+import { type Params, post, remove, upload } from '../../api';
+import { type AiName, aiListPath } from '../../lib/ai';
+import { FormDialog, STAY } from '../../ui/parts';
+import { Change, WithEntry, useNamed } from './change';
+import { Differences } from './differences';
+import { type Content, type Entry, isResource, newestOf, routeOf, useContent } from './kinds';
+import { Labels } from './labels';
+import { labelsOf } from './parts';
+import { Afterwards, latestWithout } from './states';
+import { changesBetween, textsOfContent } from './texts';
+
+interface Props {
+  name: AiName;
+  /** Without one, all are deleted. */
+  version?: string;
+  onClose: () => void;
+}
+
+export const Delete = (props: Props) => (
+  <WithEntry name={props.name} onClose={props.onClose}>
+    {entry => <Chosen {...props} entry={entry} />}
+  </WithEntry>
+);
+
+function Chosen({ entry, version, onClose }: Props & { entry: Entry }) {
+  const { t } = useTranslation();
+  // The entry goes with its last version.
+  const [one] = useState(entry.versions.every(other => other.version === version) ? undefined : version);
+  const [labels] = useState(one === undefined ? '' : labelsOf(entry, one).join(', '));
+  const [setsLabels, setSetsLabels] = useState(false);
+  if (setsLabels) return <Labels name={entry} onClose={onClose} />;
+  if (!labels) return <Asking entry={entry} version={one} onClose={onClose} />;
+  const goOn = (): Promise<string> => {
+    setSetsLabels(true);
+    return Promise.resolve(STAY);
+  };
+  return (
+    <FormDialog title={t('Version {{version}} has a label', { version })} action={t('Change the labels…')} onClose={onClose} onDo={goOn}>
+      <p>{t('These labels point to it: {{labels}}', { labels })}</p>
+      <p className="second">{t('Move or remove them before you delete the version.')}</p>
+    </FormDialog>
+  );
+}
+
+/** The version of a prompt or skill that can be published again as it was; empty if there is none. */
+function restorable(entry: Entry, version: string | undefined): string {
+  if (!isResource(entry) || (entry.isOff && version === undefined)) return '';
+  if (version === undefined) return entry.latest;
+  const isOnline = entry.versions.some(one => one.version === version && one.state === 'online');
+  // An upload always gets a number above the published ones.
+  return isOnline && (entry.kind === 'prompt' || version === newestOf(entry)) ? version : '';
+}
+
+function Asking({ entry, version, onClose }: { entry: Entry; version?: string; onClose: () => void }) {
+  const { t } = useTranslation();
+  const go = useNavigate();
+  const facts = { ...useNamed(entry), version };
+  const kept = restorable(entry, version);
+  const { data: content, isPending } = useContent(entry, kept);
+  const isWhole = version === undefined;
+  const restore = content ? (close: () => void) => <Restore entry={entry} version={kept} content={content} isWhole={isWhole} onClose={close} /> : false;
+  return (
+    <Change
+      name={entry}
+      title={isWhole ? t('Delete {{name}} in {{place}}?', facts) : t('Delete version {{version}} of {{name}} in {{place}}?', facts)}
+      action={isWhole ? t('Delete {{name}}', facts) : t('Delete version {{version}}', facts)}
+      danger
+      done={isWhole ? t('{{name}} is deleted.', facts) : t('Version {{version}} is deleted.', facts)}
+      isReady={!isPending}
+      back={isResource(entry) ? restore : undefined}
+      send={params => remove(routeOf(entry.kind, isResource(entry) && !isWhole ? '/versions' : ''), { ...params, version })}
+      onDone={({ isProposed }) => {
+        if (isWhole && !isProposed) void go(aiListPath(entry.kind, entry.namespaceId));
+      }}
+      onClose={onClose}
+    >
+      <p className="second">{isWhole ? t('All its versions are deleted. Programs that use it no longer find it.') : t('Programs that ask for this version no longer find it.')}</p>
+      {isResource(entry) && !isPending && (
+        <p className="warn">{content ? t('The server keeps no copy. Until you leave the page, Undo can publish version {{version}} again.', { version: kept }) : t('The server keeps no copy. This cannot be undone.')}</p>
+      )}
+      {!isWhole && <Afterwards entry={entry} latest={latestWithout(entry, version)} />}
+    </Change>
+  );
+}
+
+function Restore({ entry, version, content, isWhole, onClose }: { entry: Entry; version: string; content: Content; isWhole: boolean; onClose: () => void }) {
+  const { t } = useTranslation();
+  const facts = { ...useNamed(entry), version };
+  const send = (params: Params): Promise<unknown> => {
+    const ofEntry = isWhole && { description: entry.description, bizTags: JSON.stringify(entry.tags), scope: entry.isPublic ? 'PUBLIC' : 'PRIVATE', latestVersion: '' };
+    const all = { ...params, ...ofEntry, targetVersion: version, commitMsg: entry.versions.find(one => one.version === version)?.message, publish: true };
+    if (content.kind === 'prompt') return post(routeOf('prompt', '/draft'), { ...all, template: content.template, variables: JSON.stringify(content.variables) });
+    return upload(routeOf('skill', '/upload'), all, new File(content.kind === 'skill' ? [content.zip] : [], `${entry.name}.zip`));
+  };
+  return (
+    <Change name={entry} title={t('Publish version {{version}} of {{name}} in {{place}}?', facts)} action={t('Publish {{version}}', facts)} done={t('Version {{version}} is online.', facts)} back={false} send={send} onClose={onClose}>
+      <Differences changes={changesBetween(new Map(), textsOfContent(t, content))} labels={[t('No version'), t('Version {{version}}', facts)]} />
+    </Change>
+  );
+}

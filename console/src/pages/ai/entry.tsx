@@ -1,0 +1,119 @@
+// The page of an MCP server, an agent, a prompt or a skill.
+
+import { useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import { Link, useParams } from 'react-router';
+import { type AiKind, type AiName, aiKindName, aiListPath, aiPath, aiVersionsPath } from '../../lib/ai';
+import { useRights } from '../../session';
+import { Empty, Loaded } from '../../ui/loaded';
+import { NamespaceName } from '../../ui/namespace';
+import { Head, Tabs } from '../../ui/parts';
+import { Activity } from './activity';
+import { Shown } from './content';
+import { Delete } from './delete';
+import { type Entry, draftOf, useEntry } from './kinds';
+import { Labels } from './labels';
+import { useKindsName } from './parts';
+import { PromptPage } from './prompt';
+import { Switch } from './states';
+import { Upload } from './upload';
+import { Versions } from './versions';
+
+export function EntryPage({ kind }: { kind: AiKind }) {
+  const { t } = useTranslation();
+  const { namespaceId = '', name = '', tab = '' } = useParams();
+  const kindsName = useKindsName();
+  const mayRead = useRights().ai('r', namespaceId, name);
+  const path = (
+    <>
+      <Link to={aiListPath(kind)}>{kindsName(kind)}</Link> /{' '}
+      <Link to={aiListPath(kind, namespaceId)}>
+        <NamespaceName id={namespaceId} />
+      </Link>
+    </>
+  );
+  if (mayRead) return <Readable key={aiPath(kind, namespaceId, name)} name={{ kind, namespaceId, name }} tab={tab} path={path} />;
+  return (
+    <>
+      <Head title={name} path={path} />
+      <Empty title={t('You cannot view this')} about={t('An administrator can grant you permission under Access.')} />
+    </>
+  );
+}
+
+type Asked = 'upload' | 'labels' | 'on' | 'off' | 'delete';
+
+function Readable({ name, tab, path }: { name: AiName; tab: string; path: React.ReactNode }) {
+  const { t } = useTranslation();
+  const { kind, namespaceId } = name;
+  const query = useEntry(name);
+  const canWrite = useRights().ai('w', namespaceId, name.name);
+  const [asked, setAsked] = useState<Asked | null>(null);
+  const close = (): void => setAsked(null);
+  const entry = query.data;
+  const here = aiPath(kind, namespaceId, name.name);
+  const button = (what: Asked, text: string, className = 'button') => (
+    <button type="button" className={className} onClick={() => setAsked(what)}>
+      {text}
+    </button>
+  );
+  return (
+    <>
+      <Head title={name.name} path={path} about={entry?.description || undefined}>
+        {entry && canWrite && (
+          <div className="row">
+            {kind === 'skill' && button('upload', t('Upload a new version…'), 'button main')}
+            {kind !== 'agent' && button('labels', t('Labels…'))}
+            {(kind === 'mcpServer' || kind === 'skill') && !entry.isOff && button('off', t('Switch off…'))}
+            {button('delete', t('Delete…'), 'button danger')}
+          </div>
+        )}
+      </Head>
+      <Tabs
+        label={aiKindName(t, kind)}
+        tabs={[
+          { to: here, name: t('Content') },
+          { to: `${here}/versions`, name: t('Versions') },
+          { to: `${here}/activity`, name: t('Activity') },
+        ]}
+      />
+      {entry?.isOff && (
+        <div className="note warn" role="status">
+          <p>{t('It is switched off. Programs do not use it.')}</p>
+          {canWrite && button('on', t('Switch on…'))}
+        </div>
+      )}
+      {entry && tab === '' && <Unpublished entry={entry} />}
+      {tab === 'activity' ? (
+        <Activity name={name} />
+      ) : (
+        <Loaded query={query}>
+          {found => {
+            if (kind === 'prompt' && tab !== 'versions') return <PromptPage name={name} entry={found} />;
+            if (!found || found.versions.length === 0) return <Empty title={t('Nothing is published under this name')} about={t('If it was deleted, Activity tells when and by whom.')} />;
+            return tab === 'versions' ? <Versions entry={found} /> : <Shown entry={found} />;
+          }}
+        </Loaded>
+      )}
+      {asked === 'upload' && <Upload namespaceId={namespaceId} name={name.name} onClose={close} />}
+      {asked === 'labels' && <Labels name={name} onClose={close} />}
+      {(asked === 'on' || asked === 'off') && <Switch name={name} isOn={asked === 'on'} onClose={close} />}
+      {asked === 'delete' && <Delete name={name} onClose={close} />}
+    </>
+  );
+}
+
+/** Tells of what is stored and does not reach programs. */
+function Unpublished({ entry }: { entry: Entry }) {
+  const { t } = useTranslation();
+  const draft = draftOf(entry)?.version;
+  if (!draft && (entry.latest || entry.versions.length === 0)) return null;
+  return (
+    <div className="note" role="status">
+      <p>{draft ? t('Version {{version}} is a draft on the server. Programs do not get it yet.', { version: draft }) : t('No version is online. Programs get nothing.')}</p>
+      <Link className="button" to={aiVersionsPath(entry.kind, entry.namespaceId, entry.name, draft)}>
+        {t('Show the versions')}
+      </Link>
+    </div>
+  );
+}

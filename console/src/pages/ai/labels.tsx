@@ -1,0 +1,83 @@
+// Labels such as `stable`, by which programs ask for a version.
+
+import { useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import { Refusal, put } from '../../api';
+import type { AiName } from '../../lib/ai';
+import { Change, WithEntry, useNamed } from './change';
+import { pretty } from './json';
+import { type Entry, entryOf, routeOf } from './kinds';
+
+interface Props {
+  name: AiName;
+  /** What the form begins with, in place of the present labels. */
+  first?: Entry['labels'];
+  onClose: () => void;
+}
+
+export const Labels = (props: Props) => (
+  <WithEntry name={props.name} onClose={props.onClose}>
+    {entry => <Form {...props} entry={entry} />}
+  </WithEntry>
+);
+
+function Form({ entry, first, onClose }: Props & { entry: Entry }) {
+  const { t } = useTranslation();
+  const facts = useNamed(entry);
+  const before = new Map(Object.entries(entry.labels));
+  /** Only what was changed here, so that labels which others set meanwhile stay. An empty version removes a label. */
+  const [moved, setMoved] = useState(() => new Map(first ? [...[...before.keys()].map((label): [string, string] => [label, '']), ...Object.entries(first)] : []));
+  const usable = entry.versions.filter(one => one.state === 'online' || (one.state === 'offline' && entry.kind !== 'mcpServer')).map(one => one.version);
+  const [added, setAdded] = useState({ label: '', version: entry.latest || (usable[0] ?? '') });
+  const rows = new Map([...before, ...moved]);
+  const label = added.label.trim();
+  const labels = Object.fromEntries([...new Map([...rows, [label, added.version]])].filter(([name, version]) => name && version));
+  const lost = Object.keys(labels).find(name => !usable.includes(labels[name]!));
+  const mistake = label === 'latest' ? t('The server sets the label “latest” by itself.') : lost ? t('Choose a published version for {{label}}, or remove it.', { label: lost }) : '';
+  const options = usable.map(version => <option key={version}>{version}</option>);
+  return (
+    <Change
+      name={entry}
+      title={t('Labels of {{name}} in {{place}}', facts)}
+      action={t('Set the labels')}
+      done={t('The labels are set.')}
+      isReady={mistake === '' && pretty(labels) !== pretty(entry.labels)}
+      asked={pretty(labels)}
+      back={close => <Labels name={entry} first={entry.labels} onClose={close} />}
+      send={async params => {
+        // The request replaces all labels.
+        if (!params.dryRun && pretty((await entryOf(entry))?.labels) !== pretty(entry.labels)) throw new Refusal(409, 'somebody has changed it meanwhile');
+        return put(routeOf(entry.kind, '/labels'), { ...params, labels: JSON.stringify(labels) });
+      }}
+      onClose={onClose}
+    >
+      <p className="second">{t('A program can ask for a label such as “stable” in place of a version.')}</p>
+      {[...rows].map(([name, version]) => (
+        <label key={name} className="row">
+          <code className="grow">{name}</code>
+          {version !== before.get(name) && before.has(name) && <span className="second">{before.get(name)} →</span>}
+          <select aria-label={t('Version of {{label}}', { label: name })} value={version} onChange={event => setMoved(new Map([...moved, [name, event.target.value]]))}>
+            {version !== '' && !usable.includes(version) && <option>{version}</option>}
+            {options}
+            <option value="">{t('Remove the label')}</option>
+          </select>
+        </label>
+      ))}
+      {usable.length === 0 ? (
+        <p className="second">{t('No version is online. Programs get nothing.')}</p>
+      ) : (
+        <div className="row">
+          <input className="grow" aria-label={t('New label')} placeholder={t('New label')} maxLength={128} value={added.label} onChange={event => setAdded({ ...added, label: event.target.value })} />
+          <select aria-label={t('Version of the new label')} value={added.version} onChange={event => setAdded({ ...added, version: event.target.value })}>
+            {options}
+          </select>
+        </div>
+      )}
+      {mistake && (
+        <p className="bad" role="alert">
+          {mistake}
+        </p>
+      )}
+    </Change>
+  );
+}

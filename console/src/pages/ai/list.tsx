@@ -1,0 +1,140 @@
+// The entries of one kind, in all namespaces that the user may read or in one.
+
+import { useQuery } from '@tanstack/react-query';
+import { useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import { Link, useNavigate } from 'react-router';
+import { AI_KINDS, type AiKind, aiListPath, aiPath, findAi } from '../../lib/ai';
+import { text } from '../../lib/form';
+import { FOUND } from '../../lib/paths';
+import { useReadable, useRights } from '../../session';
+import { Columns } from '../../ui/columns';
+import { Empty, Loaded } from '../../ui/loaded';
+import { NamespaceName, NamespaceOptions } from '../../ui/namespace';
+import { Field, FormDialog, Head, Pager, SearchField, Tabs, useFilters } from '../../ui/parts';
+import { NamespaceField, useKindsName } from './parts';
+import { Upload } from './upload';
+
+const SIZE = 50;
+
+export function List({ kind }: { kind: AiKind }) {
+  const { t } = useTranslation();
+  const [filter, setFilters] = useFilters();
+  const readable = useReadable('ai');
+  const rights = useRights();
+  const kindsName = useKindsName();
+  const [adds, setAdds] = useState(false);
+  const [name, pageNo] = [filter('name'), filter('page') || 1];
+  // A link may name a namespace that is closed to this user.
+  const namespaceId = rights.any('r', 'ai', filter('namespaceId')) ? filter('namespaceId') : '';
+  const query = useQuery({
+    queryKey: ['ai', 'list', kind, namespaceId, name, pageNo],
+    queryFn: () => findAi({ kind, namespaceId: namespaceId || undefined, name: name || undefined, pageNo, pageSize: SIZE }),
+    placeholderData: (before, asked) => (asked?.queryKey[2] === kind ? before : undefined),
+  });
+  const canAdd = rights.any('w', 'ai', namespaceId || undefined);
+  const about = {
+    mcpServer: t('Tools that language models call. Programs publish their own servers here, and gateways read them.'),
+    agent: t('Agents that other programs find and talk to.'),
+    prompt: t('Texts for language models. Programs get a new version without a release.'),
+    skill: t('Instructions and scripts for coding agents.'),
+  }[kind];
+  return (
+    <>
+      <Head title="AI" about={about}>
+        {canAdd && (kind === 'prompt' || kind === 'skill') && (
+          <button type="button" className="button main" onClick={() => setAdds(true)}>
+            {kind === 'prompt' ? t('New prompt') : t('Upload a skill')}
+          </button>
+        )}
+      </Head>
+      <Tabs label="AI" tabs={AI_KINDS.map(one => ({ to: aiListPath(one, namespaceId), name: kindsName(one) }))} />
+      <div className="bar row" role="search">
+        <div className="search">
+          <SearchField name="name" label={t('Name')} />
+        </div>
+        <select aria-label={t('Namespace')} value={namespaceId} onChange={event => setFilters({ namespaceId: event.target.value })}>
+          <option value="">{t('All namespaces')}</option>
+          <NamespaceOptions of={readable} />
+        </select>
+      </div>
+      <Loaded query={query} empty={found => found.totalCount === 0 && <Nothing kind={kind} name={name} namespaceId={namespaceId} canAdd={canAdd} />}>
+        {found => (
+          <>
+            <table>
+              <Columns names={[t('Name'), [t('Description'), 'no-phone'], t('Namespace'), t('Version')]} />
+              <tbody>
+                {found.pageItems.map(one => (
+                  <tr key={`${one.namespaceId} ${one.name}`}>
+                    <th scope="row" className="clip">
+                      <Link to={aiPath(kind, one.namespaceId, one.name)}>{one.name}</Link>
+                      {one.isOff && <span className="tag">{t('switched off')}</span>}
+                    </th>
+                    <td className="no-phone second">{one.description}</td>
+                    <td>
+                      <NamespaceName id={one.namespaceId} />
+                    </td>
+                    <td>{one.version ? <code>{one.version}</code> : <span className="second">{t('none online')}</span>}</td>
+                  </tr>
+                ))}
+              </tbody>
+            </table>
+            <Pager total={found.totalCount} size={SIZE} what={t('{{count}} entries', { count: found.totalCount })} />
+          </>
+        )}
+      </Loaded>
+      {adds && kind === 'prompt' && <NewPrompt namespaceId={namespaceId} onClose={() => setAdds(false)} />}
+      {adds && kind === 'skill' && <Upload namespaceId={namespaceId} onClose={() => setAdds(false)} />}
+    </>
+  );
+}
+
+function Nothing({ kind, name, namespaceId, canAdd }: { kind: AiKind; name: string; namespaceId: string; canAdd: boolean }) {
+  const { t } = useTranslation();
+  const [, setFilters] = useFilters();
+  const mayRead = useRights().any('r', 'ai');
+  if (!mayRead) return <Empty title={t('You cannot view this')} about={t('An administrator can grant you permission under Access.')} />;
+  const about = {
+    mcpServer: t('A server appears when a program publishes it, for example one with Spring AI.'),
+    agent: t('An agent appears when it publishes its card.'),
+    prompt: canAdd ? t('Create one here, or with “rnacos prompt put”.') : undefined,
+    skill: canAdd ? t('Upload a zip file with a SKILL.md, or a folder with “rnacos skill push”.') : undefined,
+  }[kind];
+  return (
+    <Empty title={name ? t('Nothing has this name') : t('Nothing here yet')} about={name ? undefined : about}>
+      {namespaceId && (
+        <button type="button" className="button" onClick={() => setFilters({ namespaceId: '' })}>
+          {t('Look in all namespaces')}
+        </button>
+      )}
+    </Empty>
+  );
+}
+
+/** The most bytes of a name (crates/domain/src/ai/resource.rs). */
+const NAME_BYTES_MAX = 128;
+
+/** Asks for the name. The text is written on the page of the prompt. */
+function NewPrompt({ namespaceId, onClose }: { namespaceId: string; onClose: () => void }) {
+  const { t } = useTranslation();
+  const go = useNavigate();
+  const rights = useRights();
+  return (
+    <FormDialog
+      title={t('New prompt')}
+      action={t('Continue')}
+      onClose={onClose}
+      onDo={async form => {
+        const [place, name] = [text(form, 'namespaceId'), text(form, 'name').trim()];
+        if (name === '' || new TextEncoder().encode(name).length > NAME_BYTES_MAX) throw new Error(t('A name has 1 to 128 bytes; a Chinese character takes three.'));
+        if (!rights.ai('w', place, name)) throw new Error(t('Your permissions do not cover the name {{name}}.', { name }));
+        await go(`${aiPath('prompt', place, name)}?new=true`, { state: FOUND });
+      }}
+    >
+      <Field name={t('Name')} help={t('Programs ask for the prompt by this name.')}>
+        <input name="name" required autoFocus />
+      </Field>
+      <NamespaceField first={namespaceId} />
+    </FormDialog>
+  );
+}

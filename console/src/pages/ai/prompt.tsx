@@ -1,0 +1,247 @@
+// The content of a prompt: whoever may change it gets the editor, the others read it and can propose a change.
+
+import { useQuery, useQueryClient } from '@tanstack/react-query';
+import { Suspense, useEffect, useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import { useLocation } from 'react-router';
+import type { AiName } from '../../lib/ai';
+import { kept } from '../../lib/drafts';
+import { plain } from '../../lib/ends';
+import { choose, merge } from '../../lib/merge';
+import { part } from '../../lib/part';
+import { FOUND } from '../../lib/paths';
+import { isSecretKey } from '../../lib/secrets';
+import { intoSight } from '../../lib/sight';
+import { useRefresh, useRights } from '../../session';
+import { useAttempt } from '../../ui/attempt';
+import { Empty, Loaded } from '../../ui/loaded';
+import { Field, useFilters } from '../../ui/parts';
+import { useNamed } from './change';
+import { Shown } from './content';
+import { type Draft, type Published, baseOf, publishedOf, useDraft, useDraftName } from './draft';
+import type { Entry, Prompt } from './kinds';
+import { Publish } from './publish';
+
+const Editor = part(() => import('../../ui/editor'), 'Editor');
+
+export function PromptPage({ name, entry }: { name: AiName; entry: Entry | null }) {
+  const { t } = useTranslation();
+  const [filter, setFilters] = useFilters();
+  const canWrite = useRights().ai('w', name.namespaceId, name.name);
+  const draftName = useDraftName(name);
+  const [wants, setWants] = useState(() => (canWrite && filter('new') !== '') || kept(draftName) !== null);
+  const write = (): void => {
+    setWants(true);
+    setFilters({ version: '' });
+  };
+  if (entry && entry.versions.length > 0) {
+    if (!filter('version') && (canWrite || wants)) return <Writable name={name} />;
+    return (
+      <Shown entry={entry}>
+        <button type="button" className="button" onClick={write}>
+          {canWrite ? t('Edit the latest version') : t('Propose a change')}
+        </button>
+      </Shown>
+    );
+  }
+  if (wants) return <Writable name={name} />;
+  return (
+    <Empty title={t('Nothing is published under this name')} about={t('If it was deleted, Activity tells when and by whom.')}>
+      {canWrite && (
+        <button type="button" className="button main" onClick={write}>
+          {t('Write this prompt')}
+        </button>
+      )}
+    </Empty>
+  );
+}
+
+const keyOf = (name: AiName) => ['ai', 'prompt', name];
+
+function Writable({ name }: { name: AiName }) {
+  // The editor begins with what is on the server now, and whoever writes is not disturbed.
+  const query = useQuery({ queryKey: keyOf(name), queryFn: () => publishedOf(name), gcTime: 0, refetchOnWindowFocus: false, refetchOnReconnect: false });
+  return <Loaded query={query}>{published => <Writing name={name} published={published} />}</Loaded>;
+}
+
+function Writing({ name, published }: { name: AiName; published: Published }) {
+  const { t } = useTranslation();
+  const client = useQueryClient();
+  const attempt = useAttempt();
+  const refresh = useRefresh();
+  const { state: opened } = useLocation() as { state: unknown };
+  const draft = useDraft(name, published);
+  const { writing } = draft;
+  /** What the release dialog shows and sends. */
+  const [review, setReview] = useState<{ before: Published; after: Prompt } | null>(null);
+  /** What was typed in a dialog that a conflict has closed. */
+  const [why, setWhy] = useState('');
+  /** The version of somebody else that was put together with the draft. */
+  const [theirs, setTheirs] = useState<{ user: string; version: string } | null>(null);
+  // A line of equals signs alone is a heading in Markdown, and no mark of a merge.
+  const isMarked = /^<{7} .*\n[^]*^={7}$[^]*^>{7} /m.test(writing.text) && !writing.original.includes('<<<<<<< ');
+
+  /** What is published now, unless the draft began from something else. Then both are put together. */
+  const current = async (): Promise<Published | null> => {
+    const now = await publishedOf(name);
+    if (now.version === writing.base.md5 && now.template === writing.base.text && now.entry?.latest === published.entry?.latest) return now;
+    const user = now.entry?.versions.find(one => one.version === now.version)?.author || t('Somebody');
+    // The draft of a prompt that was deleted stays as it is.
+    if (now.version) writing.write(merge(writing.now(), writing.original, plain(now.template), { mine: t('Your draft'), theirs: `${user}, ${now.version}` }).text);
+    writing.rebase(baseOf(now));
+    client.setQueryData(keyOf(name), now);
+    setTheirs({ user, version: now.version });
+    setReview(null);
+    await refresh();
+    return null;
+  };
+  const reason = writing.text.trim() === '' ? t('A prompt cannot be empty.') : isMarked ? t('Choose one of the two texts at each mark first.') : !draft.isChanged ? t('Nothing has changed.') : '';
+  const goOn = (): void =>
+    void attempt(async () => {
+      const before = await current();
+      if (before) setReview({ before, after: draft.prompt() });
+    });
+
+  useEffect(() => {
+    const onKey = (event: KeyboardEvent): void => {
+      if (event.key !== 'Enter' || !(event.ctrlKey || event.metaKey) || document.querySelector('[role=dialog]')) return;
+      event.preventDefault();
+      const text = writing.now();
+      if (text.trim() !== '' && !isMarked && (draft.isChanged || text !== writing.original)) goOn();
+    };
+    addEventListener('keydown', onKey);
+    return () => removeEventListener('keydown', onKey);
+  });
+
+  return (
+    <>
+      {(theirs !== null || isMarked) && (
+        <div className="note warn" role="alert" key={theirs?.version} ref={intoSight}>
+          <p>
+            {theirs && <strong>{theirs.version ? t('Version {{version}} by {{user}} is the latest now.', theirs) : t('The prompt was deleted meanwhile.')}</strong>}{' '}
+            {isMarked ? t('You have both changed the same lines: choose at each mark.') : theirs?.version ? t('Both changes were put together. Look at them before you go on.') : t('Your draft is kept.')}
+          </p>
+          {isMarked &&
+            (['mine', 'theirs'] as const).map(whose => (
+              <button key={whose} type="button" className="button" onClick={() => writing.write(choose(writing.now(), whose))}>
+                {whose === 'mine' ? t('Take my lines') : t('Take their lines')}
+              </button>
+            ))}
+        </div>
+      )}
+      {draft.isOld && !review && (
+        <div className="note warn" role="status">
+          <p>
+            <strong>{t('This is your draft of an older text.')}</strong> {t('Another text was published after you began it.')}
+          </p>
+          <button type="button" className="button" onClick={() => void attempt(current)}>
+            {t('Put both together')}
+          </button>
+        </div>
+      )}
+      <div className="split">
+        <div className="fill">
+          <div className="bar row between">
+            <span className="second">
+              {!writing.base.md5 ? t('New prompt') : draft.isChanged ? t('Your draft, from version {{version}}', { version: writing.base.md5 }) : t('Version {{version}}', { version: writing.base.md5 })}
+            </span>
+            <button
+              type="button"
+              className="button plain"
+              style={{ visibility: draft.isChanged ? undefined : 'hidden' }}
+              onClick={() => {
+                draft.discard();
+                setTheirs(null);
+              }}
+            >
+              {t('Discard draft')}
+            </button>
+          </div>
+          <Suspense fallback={<div className="editor" />}>
+            <Editor text={writing.text} edition={writing.edition} type="text" label={t('Content of {{name}}', { name: name.name })} autoFocus={opened === FOUND} onChange={writing.typed} />
+          </Suspense>
+        </div>
+        <Side name={name} draft={draft} reason={reason} onGoOn={goOn} />
+      </div>
+      {review && (
+        <Publish
+          name={name}
+          {...review}
+          about={writing.fields}
+          reason={why}
+          onConflict={async typed => {
+            setWhy(typed.why);
+            const before = await current();
+            if (before) setReview({ ...review, before });
+          }}
+          onPublished={version => {
+            draft.published(baseOf({ ...review.after, version }));
+            setTheirs(null);
+            setWhy('');
+          }}
+          onClose={() => setReview(null)}
+        />
+      )}
+    </>
+  );
+}
+
+/** Beside the template: the button, the variables, and what the prompt has beside its versions. `reason` says why the button is off. */
+function Side({ name, draft, reason, onGoOn }: { name: AiName; draft: Draft; reason: string; onGoOn: () => void }) {
+  const { t } = useTranslation();
+  const canWrite = useRights().ai('w', name.namespaceId, name.name);
+  const { place } = useNamed(name);
+  const { fields, setField } = draft.writing;
+  return (
+    <form
+      className="aside"
+      onSubmit={event => {
+        event.preventDefault();
+        onGoOn();
+      }}
+    >
+      <section className="stack">
+        <h2>{canWrite ? t('Publish to {{place}}', { place }) : t('Propose for {{place}}', { place })}</h2>
+        <Field name={t('Description')}>
+          <input value={fields.description} maxLength={2048} onChange={event => setField('description', event.target.value)} />
+        </Field>
+        <Field name={t('Tags')} help={t('Separated by commas.')}>
+          <input value={fields.tags} onChange={event => setField('tags', event.target.value)} />
+        </Field>
+        <button type="submit" className="button wide main" disabled={reason !== ''}>
+          {canWrite ? t('Review and publish…') : t('Review and propose…')}
+        </button>
+        {reason ? (
+          <p className="help">{reason}</p>
+        ) : (
+          <p className="help no-phone">
+            <kbd>Ctrl</kbd> <kbd>Enter</kbd> {t('does the same')}
+          </p>
+        )}
+        <p className="help no-phone">
+          <kbd>Esc</kbd> <kbd>Tab</kbd> {t('leaves the editor')}
+        </p>
+      </section>
+      <section className="stack">
+        <h3>{t('Variables')}</h3>
+        <p className="help">{t('Programs fill in what stands in double braces.')}</p>
+        {draft.variables.map(({ name: variable, defaultValue, description }) => (
+          <fieldset key={variable} className="entry-variable">
+            <legend>
+              <code>{variable}</code>
+            </legend>
+            <input
+              type={isSecretKey(variable) ? 'password' : 'text'}
+              autoComplete={isSecretKey(variable) ? 'new-password' : 'off'}
+              aria-label={t('Default value of {{name}}', { name: variable })}
+              placeholder={t('Default value')}
+              value={defaultValue ?? ''}
+              onChange={event => draft.edit(variable, { defaultValue: event.target.value || null })}
+            />
+            <input aria-label={t('Meaning of {{name}}', { name: variable })} placeholder={t('Meaning')} value={description ?? ''} onChange={event => draft.edit(variable, { description: event.target.value || null })} />
+          </fieldset>
+        ))}
+      </section>
+    </form>
+  );
+}

@@ -1,0 +1,79 @@
+// The way back to an earlier version. For an MCP server or agent, that version becomes the latest again. The latest
+// version of a prompt or skill is always the greatest, so its content is published under the next number.
+
+import { useTranslation } from 'react-i18next';
+import { type Params, post, put } from '../../api';
+import type { AiName } from '../../lib/ai';
+import { Change, ReplacesDraft, WithEntry, asVersion, useNamed } from './change';
+import { Compared } from './differences';
+import { textOf, without } from './json';
+import { type Entry, isResource, newestOf, nextOf, releasedCard, routeOf } from './kinds';
+import { compare } from './numbers';
+
+/** What a prompt has beside its versions. */
+export interface About {
+  description: string;
+  /** Separated by commas. */
+  tags: string;
+}
+
+export const aboutOf = (entry: Entry | null): About => ({ description: entry?.description ?? '', tags: entry?.tags.join(', ') ?? '' });
+
+interface Props {
+  name: AiName;
+  version: string;
+  /** Is brought back, too. */
+  about?: About;
+  onClose: () => void;
+}
+
+export const RollBack = (props: Props) => (
+  <WithEntry name={props.name} onClose={props.onClose}>
+    {entry => <Asking {...props} entry={entry} />}
+  </WithEntry>
+);
+
+function Asking({ entry, version, about, onClose }: Props & { entry: Entry }) {
+  const { t } = useTranslation();
+  const facts = { ...useNamed(entry), version };
+  const { kind, latest } = entry;
+  const isEarlier = compare(version, latest) <= 0;
+  /** Without a number, the server adds no version for a content that it has. */
+  const next = isResource(entry) && (version !== latest || version !== newestOf(entry)) ? nextOf(entry) : undefined;
+  const send = async (params: Params): Promise<unknown> => {
+    if (kind === 'mcpServer') return post(routeOf(kind, '/online'), { ...params, version, latest: true });
+    if (kind !== 'agent') return post(routeOf(kind, '/draft'), { ...asVersion(params, entry, next), basedOnVersion: version, description: about?.description, bizTags: about?.tags });
+    const card = await releasedCard(entry, version);
+    return put(routeOf(kind), { ...params, agentCard: JSON.stringify(without(card, 'latestVersion')), registrationType: textOf(card.registrationType), setAsLatest: true });
+  };
+  return (
+    <Change
+      name={entry}
+      title={isEarlier ? t('Roll back {{name}} in {{place}} to version {{version}}?', facts) : t('Make version {{version}} of {{name}} in {{place}} the latest?', facts)}
+      action={isEarlier ? t('Roll back to version {{version}}', facts) : t('Make {{version}} the latest', facts)}
+      reason={isEarlier ? t('Back to version {{version}}', facts) : undefined}
+      done={next ? t('The content of {{version}} is published as version {{next}}.', { version, next }) : t('Version {{version}} is the latest.', facts)}
+      back={latest !== '' && (close => <RollBack name={entry} version={latest} about={about && aboutOf(entry)} onClose={close} />)}
+      asked={latest}
+      send={send}
+      onClose={onClose}
+    >
+      <p className="second">{next ? t('Its content is published as version {{next}}. Programs that name no version get it.', { next }) : t('Programs that name no version get {{version}}.', facts)}</p>
+      {isResource(entry) && <ReplacesDraft entry={entry} />}
+      {about && <AboutChanges before={aboutOf(entry)} after={about} />}
+      <Compared name={entry} before={latest} after={version} />
+    </Change>
+  );
+}
+
+export function AboutChanges({ before, after }: { before: About; after: About }) {
+  const { t } = useTranslation();
+  const names = { description: t('Description'), tags: t('Tags') };
+  return (['description', 'tags'] as const)
+    .filter(one => before[one] !== after[one])
+    .map(one => (
+      <p key={one} className="attributes">
+        {`${names[one]}: “${before[one]}” → “${after[one]}”`}
+      </p>
+    ));
+}

@@ -1,0 +1,36 @@
+// A version of a skill: its files, one of them open.
+
+import { useTranslation } from 'react-i18next';
+import { bytes } from '../../lib/format';
+import { revealed } from '../../lib/hidden';
+import { CoveredText } from '../../ui/covered';
+import { useFilters } from '../../ui/parts';
+import { typeOfFile } from './texts';
+import { type Files, MAIN } from './zip';
+
+export function Skill({ files }: { files: Files }) {
+  const { t } = useTranslation();
+  const [filter, setFilters] = useFilters();
+  const open = files.has(filter('file')) ? filter('file') : MAIN;
+  const { text } = files.get(open)!;
+  return (
+    <div className="split list entry-files">
+      <nav aria-label={t('Files')}>
+        <ul>
+          {[...files].map(([path, file]) => (
+            <li key={path}>
+              <button type="button" aria-current={path === open} onClick={() => setFilters({ file: path === MAIN ? '' : path })}>
+                <code className="grow">{revealed(path)}</code>
+                <span className="second nowrap">{bytes(file.bytes)}</span>
+              </button>
+            </li>
+          ))}
+        </ul>
+      </nav>
+      <div className="pad stack">
+        <h2 className="mono">{revealed(open)}</h2>
+        {text === null ? <p className="second">{t('This file is not text. Download the skill to open it.')}</p> : <CoveredText key={open} text={text} type={typeOfFile(open)} label={open} />}
+      </div>
+    </div>
+  );
+}

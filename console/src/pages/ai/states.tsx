@@ -1,0 +1,90 @@
+// Hides a version or a whole entry from programs, and shows it again.
+
+import { useTranslation } from 'react-i18next';
+import { post, put } from '../../api';
+import type { AiName } from '../../lib/ai';
+import { Change, WithEntry, useNamed } from './change';
+import { Compared } from './differences';
+import { type Entry, routeOf } from './kinds';
+import { compare } from './numbers';
+import { labelsOf } from './parts';
+
+interface Props {
+  name: AiName;
+  /** The state afterwards. */
+  isOn: boolean;
+  onClose: () => void;
+}
+
+/** Publishes a draft, takes a version offline, or puts it online again. */
+export const Turn = (props: Props & { version: string }) => (
+  <WithEntry name={props.name} onClose={props.onClose}>
+    {entry => <Turning {...props} entry={entry} />}
+  </WithEntry>
+);
+
+function Turning({ entry, version, isOn, onClose }: Props & { entry: Entry; version: string }) {
+  const { t } = useTranslation();
+  const facts = { ...useNamed(entry), version };
+  const isDraft = entry.versions.some(one => one.version === version && one.state === 'draft');
+  const labels = labelsOf(entry, version).join(', ');
+  const [title, action] = !isOn
+    ? [t('Take version {{version}} of {{name}} in {{place}} offline?', facts), t('Take {{version}} offline', facts)]
+    : isDraft
+      ? [t('Publish version {{version}} of {{name}} in {{place}}?', facts), t('Publish {{version}}', facts)]
+      : [t('Put version {{version}} of {{name}} in {{place}} online?', facts), t('Put {{version}} online', facts)];
+  return (
+    <Change
+      name={entry}
+      title={title}
+      action={action}
+      danger={!isOn}
+      done={isOn ? t('Version {{version}} is online.', facts) : t('Version {{version}} is offline.', facts)}
+      // The latest version of an MCP server need not be the greatest, so only the undo of the release is exact.
+      back={entry.kind === 'mcpServer' ? undefined : close => <Turn name={entry} version={version} isOn={!isOn} onClose={close} />}
+      send={params => post(routeOf(entry.kind, isDraft ? '/submit' : isOn ? '/online' : '/offline'), { ...params, version })}
+      onClose={onClose}
+    >
+      {!isOn && <p className="second">{t('Programs that ask for this version no longer get it. It stays stored.')}</p>}
+      {!isOn && labels && <p className="warn">{t('These labels point to it: {{labels}}', { labels })}</p>}
+      <Afterwards entry={entry} latest={isOn ? (compare(version, entry.latest) > 0 ? version : entry.latest) : latestWithout(entry, version)} />
+    </Change>
+  );
+}
+
+/** The latest version once this one is gone or offline. */
+export const latestWithout = (entry: Entry, version: string): string =>
+  entry.latest === version ? (entry.versions.find(one => one.state === 'online' && one.version !== version)?.version ?? '') : entry.latest;
+
+/** What programs get after a change, and how that differs from what they get now. */
+export function Afterwards({ entry, latest }: { entry: Entry; latest: string }) {
+  const { t } = useTranslation();
+  if (latest === '') return <p className="warn">{t('No version will be online. Programs will get nothing.')}</p>;
+  if (latest === entry.latest) return <p className="second">{t('Programs that name no version keep {{version}}.', { version: latest })}</p>;
+  return (
+    <>
+      <p className="second">{t('Programs that name no version get {{version}}.', { version: latest })}</p>
+      <Compared name={entry} before={entry.latest} after={latest} />
+    </>
+  );
+}
+
+/** Switches an MCP server or a skill off, or on again. */
+export function Switch({ name, isOn, onClose }: Props) {
+  const { t } = useTranslation();
+  const facts = useNamed(name);
+  return (
+    <Change
+      name={name}
+      title={isOn ? t('Switch {{name}} in {{place}} on?', facts) : t('Switch {{name}} in {{place}} off?', facts)}
+      action={isOn ? t('Switch on') : t('Switch off')}
+      danger={!isOn}
+      done={isOn ? t('{{name}} is switched on.', facts) : t('{{name}} is switched off.', facts)}
+      back={close => <Switch name={name} isOn={!isOn} onClose={close} />}
+      send={params => (name.kind === 'skill' ? post(routeOf('skill', isOn ? '/online' : '/offline'), { ...params, scope: 'skill' }) : put(routeOf('mcpServer', '/status'), { ...params, enabled: isOn }))}
+      onClose={onClose}
+    >
+      <p className="second">{isOn ? t('Programs can use it again.') : t('Programs no longer use it, also when a new version is published. Its versions stay stored.')}</p>
+    </Change>
+  );
+}

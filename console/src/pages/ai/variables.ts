@@ -1,0 +1,20 @@
+// The variables of a prompt: those in its template, with what an author says about them.
+
+import type { Prompt, Variable } from './kinds';
+
+/** What was typed for one variable. The rest stays as published, also when somebody else publishes meanwhile. */
+export type Edit = Partial<Omit<Variable, 'name'>>;
+
+export const namesIn = (template: string): string[] => [...new Set([...template.matchAll(/\{\{([\p{L}\p{N}_.-]+)\}\}/gu)].map(found => found[1]!))];
+
+/** All variables of a template that was made from `published`. One goes with its last place in the template. */
+export function variablesOf(template: string, published: Prompt, edits: ReadonlyMap<string, Edit> = new Map()): Variable[] {
+  const [now, before] = [namesIn(template), namesIn(published.template)];
+  const kept = published.variables.filter(({ name }) => now.includes(name) || !before.includes(name));
+  const added = now.filter(name => !kept.some(one => one.name === name)).map(name => ({ name, defaultValue: null, description: null }));
+  return [...kept, ...added].map(one => ({ ...one, ...edits.get(one.name) }));
+}
+
+/** Those that are stored with a version: the published ones, and those with a default or a description. */
+export const declared = (variables: Variable[], published: Prompt): Variable[] =>
+  variables.filter(one => one.defaultValue !== null || one.description !== null || published.variables.some(({ name }) => name === one.name));
