@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { crc32, deflateRawSync } from 'node:zlib';
-import { fits, go, isAccessible, release, releaseAtOnce, releasing, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
+import { UNDER_RULE, fits, go, isAccessible, release, releaseAtOnce, releasing, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
 
 const at = setUp();
 
@@ -11,6 +11,7 @@ const AI = '/v3/admin/ai';
 const MARKUP = '<img src=x onerror=alert(1)>';
 
 const button = (page, name) => page.getByRole('button', { name, exact: true });
+const review = page => button(page, UNDER_RULE ? 'Review and propose…' : 'Review and publish…');
 const tab = (page, name) => page.locator('.tabs').getByRole('link', { name, exact: true });
 const sees = (part, text) => until(`"${text}" is shown`, async () => (await part.innerText()).includes(text));
 
@@ -26,7 +27,7 @@ const becomes = (name, version, template) =>
   });
 
 function putServer(name, version, tools, more = {}) {
-  const front = { type: 'mcp-streamable', protocol: 'https', endpointType: 'DIRECT', endpointData: 'gateway.example:443', path: '/mcp', headers: [{ name: 'Authorization', value: 'Bearer hush-header' }] };
+  const front = { type: 'mcp-streamable', protocol: 'https', endpointType: 'DIRECT', endpointData: 'gateway.example:443', path: '/mcp', headers: [{ name: 'Authorization', value: 'Bearer hush-header' }, { name: 'X-Api-Key', value: 'hush-key' }, { name: 'X-Tenant', value: 'hush-tenant', isSecret: true }] };
   const server = { name, description: `Weather ${MARKUP}`, protocol: 'mcp-streamable', versionDetail: { version, is_latest: true }, remoteServerConfig: { exportPath: '/mcp', frontEndpointConfigList: [front] } };
   return at.server.ask('POST', `${AI}/mcp/version`, {
     serverSpecification: JSON.stringify(server),
@@ -87,7 +88,7 @@ releasing('a prompt is corrected like a config, and the change can be taken back
   await sees(page.getByLabel('Content of summary'), ': {{text}}');
   assert.equal(await page.getByLabel('Meaning of text').inputValue(), 'What is summarized');
   await shoot(page, 'ai-prompt');
-  await button(page, 'Review and publish…').click();
+  await review(page).click();
   const dialog = page.getByRole('dialog');
   await sees(dialog, 'What is summarized');
   assert.equal(await dialog.getByLabel('New version').inputValue(), '1.0.1');
@@ -114,19 +115,19 @@ test('a version that somebody else publishes meanwhile is put together with the 
   const { page, wrong } = await visit(at, 'ai/prompts/public/greeting');
   await typeAtEnd(page, 'greeting', '!');
   await putPrompt('greeting', '1.0.1', 'Hi\nand\nbye');
-  await button(page, 'Review and publish…').click();
+  await review(page).click();
   await page.getByText('Version 1.0.1 by nacos is the latest now.').waitFor();
   await sees(page.getByLabel('Content of greeting'), 'Hi\nand\nbye!');
-  await button(page, 'Review and publish…').click();
+  await review(page).click();
   // A number of one's own does not collide with that of the other.
   await page.getByRole('dialog').getByLabel('New version').fill('2.0.0');
   await putPrompt('greeting', '1.0.2', 'Hi\nand\nfarewell');
   await release(page, 'Publish to public');
   await button(page, 'Take my lines').waitFor();
   assert.equal((await prompt('greeting')).version, '1.0.2');
-  assert.ok(await button(page, 'Review and publish…').isDisabled());
+  assert.ok(await review(page).isDisabled());
   await button(page, 'Take my lines').click();
-  await button(page, 'Review and publish…').click();
+  await review(page).click();
   await release(page, 'Publish to public');
   await becomes('greeting', '1.0.3', 'Hi\nand\nbye!');
   assert.deepEqual(wrong, []);
@@ -140,7 +141,7 @@ releasing('a new prompt gets any name, and a deleted one comes back', async () =
   await button(page, 'Continue').click();
   await page.getByRole('heading', { name, level: 1 }).waitFor();
   await typeAtEnd(page, name, 'Be kind');
-  await button(page, 'Review and publish…').click();
+  await review(page).click();
   await release(page, 'Publish to public');
   await becomes(name, '1.0.0', 'Be kind');
   await page.getByText('Nothing has changed.').waitFor();
@@ -183,13 +184,25 @@ releasing('versions of a prompt are opened, compared, labelled, taken offline an
   assert.deepEqual(wrong, []);
 });
 
+test('a change of the tags alone adds no version, and keeps a description that somebody else has set', async () => {
+  await putPrompt('motto', '1.0.0', 'Onward', { description: 'old' });
+  const { page, wrong } = await visit(at, 'ai/prompts/public/motto');
+  await page.getByLabel('Tags').fill('short, bold');
+  await at.server.ask('PUT', `${AI}/prompt/description`, { promptKey: 'motto', description: 'new' });
+  await review(page).click();
+  await release(page, 'Publish to public');
+  const { description, bizTags, versions } = await at.server.ask('GET', `${AI}/prompt/governance`, { promptKey: 'motto' });
+  assert.deepEqual([description, bizTags, versions], ['new', ['short', 'bold'], ['1.0.0']]);
+  assert.deepEqual(wrong, []);
+});
+
 test('a draft on the server is told, and does not stand in the way', async () => {
   await putPrompt('advice', '1.0.0', 'Old');
   await at.server.ask('POST', `${AI}/prompt/draft`, { promptKey: 'advice', template: 'Unfinished' });
   const { page, wrong } = await visit(at, 'ai/prompts/public/advice');
   await page.getByText('Version 1.0.1 is a draft on the server.').waitFor();
   await typeAtEnd(page, 'advice', 'er');
-  await button(page, 'Review and publish…').click();
+  await review(page).click();
   await sees(page.getByRole('dialog'), 'This deletes the draft 1.0.1 on the server.');
   await release(page, 'Publish to public');
   await becomes('advice', '1.0.2', 'Older');
@@ -312,6 +325,9 @@ test('a reader of one namespace sees its entries and no button that changes them
   await page.getByRole('dialog').getByRole('button', { name: /^Propose/ }).click();
   await page.getByRole('heading', { name: 'More polite', level: 1 }).waitFor();
   await sees(page.getByRole('main'), 'No, sorry');
+  await go(page, 'ai/prompts/prod/answer');
+  await page.getByText('ann has proposed a change:').waitFor();
+  await sees(page.getByLabel('Content of answer'), 'No, sorry');
   assert.equal((await prompt('answer', { namespaceId: 'prod' })).template, 'No');
   assert.deepEqual([refused, wrong], [[], []]);
 });
@@ -327,9 +343,9 @@ test('the pages fit a phone, are accessible in both themes and languages, and ke
   const pages = [
     ['ai/prompts', 'tbody tr'],
     [`ai/mcp/public/${long}`, '.entry-table'],
-    [`ai/agents/public/${long}`, 'tbody tr'],
+    [`ai/agents/public/${long}`, 'td:text("JSONRPC")'],
     [`ai/prompts/public/${long}`, '.cm-content'],
-    [`ai/prompts/public/${long}?version=1.0.0`, 'pre'],
+    [`ai/prompts/public/${long}?version=1.0.0`, '.covered-text'],
     [`ai/skills/public/${long}`, '.entry-files'],
     [`ai/skills/public/${long}/versions`, '.cm-content'],
     ['ai/mcp/public/missing', '.empty'],

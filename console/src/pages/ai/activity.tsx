@@ -4,6 +4,7 @@ import { useInfiniteQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { type AuditRow, get } from '../../api';
 import type { AiName } from '../../lib/ai';
+import { ACTIVITY } from '../../lib/happened';
 import { Acts } from '../../ui/acts';
 import { Empty, Loaded } from '../../ui/loaded';
 
@@ -11,7 +12,7 @@ export function Activity({ name }: { name: AiName }) {
   const { t } = useTranslation();
   const query = useInfiniteQuery({
     queryKey: ['ai', 'activity', name],
-    queryFn: ({ pageParam }) => get<{ items: AuditRow[]; next: number | null }>('v3/console/rnacos/activity', { ...name, below: pageParam, pageSize: 100 }),
+    queryFn: ({ pageParam }) => get<{ items: AuditRow[]; next: number | null }>(ACTIVITY, { ...name, below: pageParam, pageSize: 100 }),
     initialPageParam: null as number | null,
     getNextPageParam: page => page.next,
     select: ({ pages }) => pages.flatMap(page => page.items),

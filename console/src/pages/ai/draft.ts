@@ -7,7 +7,7 @@ import { plain, withEndsOf } from '../../lib/ends';
 import { useSession } from '../../session';
 import { type Base, useWriting } from '../config/draft';
 import { type Entry, type Prompt, entryOf, mainVersion, promptOf } from './kinds';
-import { aboutOf } from './rollback';
+import { type About, aboutOf } from './rollback';
 import { type Edit, declared, variablesOf } from './variables';
 
 /** A prompt as it is on the server. A new one has no entry, no version and an empty template. */
@@ -69,6 +69,12 @@ export function useDraft(name: AiName, published: Published) {
     prompt: (): Prompt => {
       const template = withEndsOf(writing.base.text, writing.now());
       return { template, variables: declared(variablesOf(template, published, edits), published) };
+    },
+    /** Description and tags as they would be published. What was not typed here is as `now` has it. */
+    about: (now: Published): About => {
+      const [shown, newest] = [aboutOf(published.entry), aboutOf(now.entry)];
+      const pick = (field: keyof About): string => (writing.fields[field] === shown[field] && now.entry ? newest[field] : writing.fields[field]);
+      return { description: pick('description'), tags: pick('tags') };
     },
     published: (base: Base): void => {
       writing.published(base);

@@ -15,6 +15,7 @@ import { type Entry, draftOf, useEntry } from './kinds';
 import { Labels } from './labels';
 import { useKindsName } from './parts';
 import { PromptPage } from './prompt';
+import { OpenProposals } from './proposed';
 import { Switch } from './states';
 import { Upload } from './upload';
 import { Versions } from './versions';
@@ -77,6 +78,7 @@ function Readable({ name, tab, path }: { name: AiName; tab: string; path: React.
           { to: `${here}/activity`, name: t('Activity') },
         ]}
       />
+      <OpenProposals name={name} />
       {entry?.isOff && (
         <div className="note warn" role="status">
           <p>{t('It is switched off. Programs do not use it.')}</p>

@@ -8,8 +8,10 @@ import type { AiName } from '../../lib/ai';
 import { kept } from '../../lib/drafts';
 import { plain } from '../../lib/ends';
 import { choose, merge } from '../../lib/merge';
+import { useNamespaceSettings } from '../../lib/namespaces';
 import { part } from '../../lib/part';
 import { FOUND } from '../../lib/paths';
+import { matches } from '../../lib/rights';
 import { isSecretKey } from '../../lib/secrets';
 import { intoSight } from '../../lib/sight';
 import { useRefresh, useRights } from '../../session';
@@ -21,6 +23,7 @@ import { Shown } from './content';
 import { type Draft, type Published, baseOf, publishedOf, useDraft, useDraftName } from './draft';
 import type { Entry, Prompt } from './kinds';
 import { Publish } from './publish';
+import type { About } from './rollback';
 
 const Editor = part(() => import('../../ui/editor'), 'Editor');
 
@@ -73,7 +76,7 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
   const draft = useDraft(name, published);
   const { writing } = draft;
   /** What the release dialog shows and sends. */
-  const [review, setReview] = useState<{ before: Published; after: Prompt } | null>(null);
+  const [review, setReview] = useState<{ before: Published; after: Prompt; about: About } | null>(null);
   /** What was typed in a dialog that a conflict has closed. */
   const [why, setWhy] = useState('');
   /** The version of somebody else that was put together with the draft. */
@@ -99,7 +102,7 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
   const goOn = (): void =>
     void attempt(async () => {
       const before = await current();
-      if (before) setReview({ before, after: draft.prompt() });
+      if (before) setReview({ before, after: draft.prompt(), about: draft.about(before) });
     });
 
   useEffect(() => {
@@ -167,12 +170,11 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
         <Publish
           name={name}
           {...review}
-          about={writing.fields}
           reason={why}
           onConflict={async typed => {
             setWhy(typed.why);
             const before = await current();
-            if (before) setReview({ ...review, before });
+            if (before) setReview({ ...review, before, about: draft.about(before) });
           }}
           onPublished={version => {
             draft.published(baseOf({ ...review.after, version }));
@@ -189,7 +191,9 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
 /** Beside the template: the button, the variables, and what the prompt has beside its versions. `reason` says why the button is off. */
 function Side({ name, draft, reason, onGoOn }: { name: AiName; draft: Draft; reason: string; onGoOn: () => void }) {
   const { t } = useTranslation();
-  const canWrite = useRights().ai('w', name.namespaceId, name.name);
+  const { rules } = useNamespaceSettings()(name.namespaceId);
+  const isRuled = rules.some(rule => rule.approvals > 0 && rule.groupName === 'prompt' && matches(rule.dataId || '*', name.name));
+  const publishes = useRights().ai('w', name.namespaceId, name.name) && !isRuled;
   const { place } = useNamed(name);
   const { fields, setField } = draft.writing;
   return (
@@ -201,7 +205,7 @@ function Side({ name, draft, reason, onGoOn }: { name: AiName; draft: Draft; rea
       }}
     >
       <section className="stack">
-        <h2>{canWrite ? t('Publish to {{place}}', { place }) : t('Propose for {{place}}', { place })}</h2>
+        <h2>{publishes ? t('Publish to {{place}}', { place }) : t('Propose for {{place}}', { place })}</h2>
         <Field name={t('Description')}>
           <input value={fields.description} maxLength={2048} onChange={event => setField('description', event.target.value)} />
         </Field>
@@ -209,7 +213,7 @@ function Side({ name, draft, reason, onGoOn }: { name: AiName; draft: Draft; rea
           <input value={fields.tags} onChange={event => setField('tags', event.target.value)} />
         </Field>
         <button type="submit" className="button wide main" disabled={reason !== ''}>
-          {canWrite ? t('Review and publish…') : t('Review and propose…')}
+          {publishes ? t('Review and publish…') : t('Review and propose…')}
         </button>
         {reason ? (
           <p className="help">{reason}</p>
@@ -230,15 +234,20 @@ function Side({ name, draft, reason, onGoOn }: { name: AiName; draft: Draft; rea
             <legend>
               <code>{variable}</code>
             </legend>
-            <input
-              type={isSecretKey(variable) ? 'password' : 'text'}
-              autoComplete={isSecretKey(variable) ? 'new-password' : 'off'}
-              aria-label={t('Default value of {{name}}', { name: variable })}
-              placeholder={t('Default value')}
-              value={defaultValue ?? ''}
-              onChange={event => draft.edit(variable, { defaultValue: event.target.value || null })}
-            />
-            <input aria-label={t('Meaning of {{name}}', { name: variable })} placeholder={t('Meaning')} value={description ?? ''} onChange={event => draft.edit(variable, { description: event.target.value || null })} />
+            <label>
+              {t('Default value')}
+              <input
+                type={isSecretKey(variable) ? 'password' : 'text'}
+                autoComplete={isSecretKey(variable) ? 'new-password' : 'off'}
+                aria-label={t('Default value of {{name}}', { name: variable })}
+                value={defaultValue ?? ''}
+                onChange={event => draft.edit(variable, { defaultValue: event.target.value || null })}
+              />
+            </label>
+            <label>
+              {t('Meaning')}
+              <input aria-label={t('Meaning of {{name}}', { name: variable })} value={description ?? ''} onChange={event => draft.edit(variable, { description: event.target.value || null })} />
+            </label>
           </fieldset>
         ))}
       </section>

@@ -26,12 +26,10 @@ interface Props {
   onClose: () => void;
 }
 
-export function Publish({ name, before, after, about, reason, onConflict, onPublished, onClose }: Props) {
+export function Publish({ name, before, after, about: { description, tags }, reason, onConflict, onPublished, onClose }: Props) {
   const { t } = useTranslation();
   const { entry } = before;
   const [typed, setTyped] = useState<string | null>(null);
-  // The fields of the draft are reset once it is published.
-  const [{ description, tags }] = useState(about);
   const changes = changesBetween(textsOfContent(t, before.version ? { kind: 'prompt', ...before } : null), textsOfContent(t, { kind: 'prompt', ...after }));
   const latest = entry?.latest ?? '';
   /** Description and tags belong to no version. Without a number, the server adds none for a content that it has. */

@@ -35,6 +35,7 @@ export function Versions({ entry }: { entry: Entry }) {
   const [older, newer] = other && versions.indexOf(other) < versions.indexOf(chosen) ? [chosen, other] : [other, chosen];
   const first = (Math.max(1, Number(filter('page')) || 1) - 1) * SIZE;
   const choose = (changes: Record<string, string>): void => setFilters({ page: filter('page'), ...changes });
+  const pick = ({ version }: Version): void => choose({ to: version, from: version === entry.latest ? '' : entry.latest });
   const close = (): void => setAsked(null);
   return (
     <div className="split list">
@@ -43,9 +44,9 @@ export function Versions({ entry }: { entry: Entry }) {
           <caption className="hidden">{t('Versions, newest first')}</caption>
           <tbody>
             {versions.slice(first, first + SIZE).map(one => (
-              <tr key={one.version} className={!older ? undefined : one === older ? 'older' : one === newer ? 'newer' : undefined} onClick={() => choose({ to: one.version, from: '' })}>
+              <tr key={one.version} className={!older ? undefined : one === older ? 'older' : one === newer ? 'newer' : undefined} onClick={() => pick(one)}>
                 <td style={{ width: 1 }}>
-                  <input type="radio" name="version" checked={one === chosen} onChange={() => choose({ to: one.version, from: '' })} aria-label={t('Version {{version}}', { version: one.version })} />
+                  <input type="radio" name="version" checked={one === chosen} onChange={() => pick(one)} aria-label={t('Version {{version}}', { version: one.version })} />
                 </td>
                 <th scope="row">
                   <Link to={`${aiPath(entry.kind, entry.namespaceId, entry.name)}?${new URLSearchParams({ version: one.version })}`} onClick={event => event.stopPropagation()}>

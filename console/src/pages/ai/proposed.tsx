@@ -1,0 +1,27 @@
+// The open proposals of an entry, above its page: whoever changes it now makes them outdated.
+
+import { useTranslation } from 'react-i18next';
+import { Link } from 'react-router';
+import type { AiName } from '../../lib/ai';
+import { ahead } from '../../lib/format';
+import { useProposals } from '../../lib/waiting';
+import { ProposalState, useTitleOf } from '../../ui/proposal';
+import { entryOf } from '../proposals/change';
+
+export function OpenProposals({ name: { kind, namespaceId, name } }: { name: AiName }) {
+  const { t, i18n } = useTranslation();
+  const titleOf = useTitleOf();
+  const { data = [] } = useProposals();
+  const open = data.filter(({ phase, configs }) => phase === 'open' && configs.map(entryOf).some(one => one?.kind === kind && one.namespaceId === namespaceId && one.name === name));
+  return open.map(one => (
+    <div key={one.id} className="note" role="status">
+      <p>
+        {t('{{user}} has proposed a change:', { user: one.author || t('somebody') })}{' '}
+        <Link to={`/proposals/${one.id}`} className="underline">
+          {titleOf(one)}
+        </Link>{' '}
+        <ProposalState proposal={one} /> {one.schedule && one.isApproved && !one.isOutdated && t('Will be published on {{time}}.', { time: ahead(one.schedule.atMs, i18n.language) })}
+      </p>
+    </div>
+  ));
+}
