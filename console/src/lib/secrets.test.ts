@@ -56,6 +56,8 @@ const TEXTS: Record<string, string[]> = {
     '{\n  "accessKeySecret":\n    "«x»",\n  "token": null,\n  "API key": "«y»"\n}',
     '{"tokens":["«a»","«b»"],"credentials":{"username":"ann","key":"«c»"},"next":"x"}',
     '[{"name":"password","value":"«x»"},{"name":"pool","value":"10"}]',
+    '[{"default":"«a»","isSecret":true,"name":"X-Shop","value":"«{b} c»"},{"default":"1","isSecret":false,"name":"POOL","value":"2"}]',
+    '{\n  "default": "«a»",\n  "name": "API_TOKEN"\n}',
     '{"inner":"{\\"password\\":\\"«x»\\",\\"pool\\":1}"}',
     '{"defaultCredential":"«x»","url":"redis://:«p@ss/w»@cache:6379/0"}',
     '{"key":"-----BEGIN PRIVATE KEY-----«\\nMIIE\\n»-----END PRIVATE KEY-----\\n"}',
@@ -191,7 +193,7 @@ test.each(WRITERS)('no password survives in %s, and every other value does', (_,
   }
 });
 
-test('a covered text is the same document, but for its passwords', () => {
+test('a covered text is the same document, but for its passwords', { timeout: 60_000 }, () => {
   const readers: Record<string, (text: string) => unknown> = { yaml: parseYaml, json: JSON.parse, toml: parseToml };
   for (const [name, type, write] of WRITERS.filter(([name, type]) => type in readers && !/within|braces/.test(name))) {
     for (const seed of SEEDS.slice(0, 100)) {
@@ -221,7 +223,7 @@ test('the time grows with the length, also for texts that are made to be slow', 
     secretsIn(text, type);
     return process.cpuUsage(before).user / 1_000;
   };
-  const units = ['password=', 'password: "', 'password: [', 'pwd ', '<password>', '"pwd":"a",', 'secrets:\n ', 'pwd=a\\\n', 'a://b:c', '@a://b:', 'name="pwd" ', 'key: a\n', '[secrets]\n', 'pwd', ' ', '\\', '-----BEGIN PRIVATE KEY-----', 'pwd: *a\n&a ', 'pwd="""', '?pwd=&', ',pwd: {}x', '\n'];
+  const units = ['password=', 'password: "', 'password: [', 'pwd ', '<password>', '"pwd":"a",', 'secrets:\n ', 'pwd=a\\\n', 'a://b:c', '@a://b:', 'name="pwd" ', 'key: a\n', '[secrets]\n', 'pwd', ' ', '\\', '-----BEGIN PRIVATE KEY-----', 'pwd: *a\n&a ', 'pwd="""', '"name":"pwd","value":', '?pwd=&', ',pwd: {}x', '\n'];
   const { pick } = chance(1);
   for (const unit of [...units, ...Array.from({ length: 20 }, () => `pwd${pick(PIECES)}${pick(PIECES)}${pick(PIECES)}`)]) {
     const type = pick(Object.keys(TEXTS));

@@ -26,6 +26,10 @@ const IN_TAG = /(?<=<([\w:.-]+)(\s[^<>]{0,300}))/y;
 const TO_VALUE = /(?:(?!\b(?:name|key)\\*["']?\s*[:=]|<[\w-]*name>|\n\s*(?:- |\[))[^{}]){0,200}?\b(?=value\\*["']?\s*[:=>])/iy;
 const FROM_VALUE = /(?<=\b(value\\*["']?\s*[:=](?:(?!\n\s*(?:- |\[))[^{}]){0,200}?))/iy;
 
+/** The rest of an object of JSON on both sides, up to a brace that is no part of a text such as `{token}`. */
+const OBJECT_BEFORE = /(?<=((?:(?!\{\s*")[^]){0,600}))/y;
+const OBJECT_AFTER = /(?:(?!\}\s*(?:[,}\]]|$)|\{\s*")[^]){0,600}/y;
+
 /** A quote that ends the text which a value stands in. */
 const CLOSING = String.raw`\\?["'](?=[\s,;)}\]>/]|$)`;
 const endAt = (signs: string): RegExp => new RegExp(`${signs}|[\r\n]|${CLOSING}`, 'g');
@@ -55,6 +59,8 @@ export class Scan {
   private coveredTo = 0;
   /** Up to here, all that is nested in a key has been read. */
   private nestedTo = 0;
+  /** Up to here, `ofObject` has covered values. */
+  private fieldsTo = 0;
   /** The last answer of `next` for each text. */
   private readonly found = new Map<string, Span>();
   /** Anchors of YAML that a password refers to. */
@@ -85,6 +91,7 @@ export class Scan {
     const key = /^keys?$/i.test(word) ? `${this.match(WORD_BEFORE, start)?.[1] ?? this.parentOf(start, end)}.${word}` : word;
     if (!isSecretKey(key)) return;
     if (this.match(/(?<=<(?:[\w-]{1,30}:)?)/y, start)) return this.element(end, word, key);
+    if (/^is_?secret$/i.test(word) && this.match(/"\s*:\s*true/y, end)) return this.ofObject(start, key);
     if (this.entry(start, end, key)) return;
     if (this.match(IS_NAME, start)) return this.named(start, end, key);
     if (/^\[.*\]$/.test(word) && this.match(/(?<=^[ \t]*)/my, start)) return this.section(end, key);
@@ -281,6 +288,7 @@ export class Scan {
   private named(start: number, end: number, key: string): void {
     const tag = this.match(IN_TAG, start);
     if (tag) return this.element(start - tag[2]!.length, tag[1]!, key);
+    if (this.match(/(?<="\s*:\s*")/y, start)) return this.ofObject(start, key);
     const ahead = this.match(TO_VALUE, end)?.[0].length;
     const behind = ahead === undefined ? this.match(FROM_VALUE, start)?.[1]?.length : undefined;
     const at = ahead !== undefined ? end + ahead : behind !== undefined ? start - behind : null;
@@ -288,6 +296,19 @@ export class Scan {
     const after = at + 'value'.length;
     if (this.text[after] === '>') this.element(after, 'value', key);
     else this.entry(at, after, key);
+  }
+
+  /** The fields `value` and `default` of the object of JSON around this place. */
+  private ofObject(at: number, key: string): void {
+    const before = this.match(OBJECT_BEFORE, at)![1]!;
+    const from = at - before.length;
+    for (const { 1: field, index } of (before + this.match(OBJECT_AFTER, at)![0]).matchAll(/"(value|default)"\s*:/g)) {
+      // A long value is read once, however many names stand near it.
+      if (from + index < this.fieldsTo) continue;
+      this.entry(from + index + 1, from + index + 1 + field!.length, key);
+      this.fieldsTo = this.coveredTo;
+    }
+    this.coveredTo = 0;
   }
 
   /** An element of XML, from the end of its name: its attribute `value`, its text, and the texts of its children. */
