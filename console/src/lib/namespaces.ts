@@ -20,6 +20,8 @@ export interface NamespaceSettings {
   mayDiffer: string[];
   syntax: { mode: SyntaxMode; patterns: { dataId: string; mode: SyntaxMode }[] };
   rules: Rule[];
+  /** What is stored, but cannot be read. */
+  errors?: string[];
 }
 
 export const namespacePath = (id: string): string => pathOf('namespaces', 'id', id);

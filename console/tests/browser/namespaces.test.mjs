@@ -1,9 +1,21 @@
-// Namespaces: their own data, and publishing from one to another.
+// Namespaces: the list, the page of one, and its rules for approvals.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { confirm, isAccessible, setUp, shoot, until, visit } from './server.mjs';
+import { confirm, fits, go, isAccessible, setUp, shoot, until, visit } from './server.mjs';
+import { looksRight } from './sight.mjs';
 
 const at = setUp();
+
+const PHONE = { viewport: { width: 400, height: 800 }, colorScheme: 'dark' };
+const make = (customNamespaceId, namespaceName) => at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId, namespaceName });
+const settingsOf = async id => (await at.server.ask('GET', '/v3/console/rnacos/namespaces')).find(one => one.namespaceId === id);
+
+async function looksGood(page, name) {
+  await shoot(page, name);
+  await isAccessible(page);
+  await looksRight(page, name);
+  await fits(page, name);
+}
 
 test('a namespace is made, changed and deleted', async () => {
   const { page, wrong } = await visit(at, 'namespaces');
@@ -41,37 +53,103 @@ test('a namespace is made, changed and deleted', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('two namespaces are compared, and what differs is published', async () => {
-  await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'prod', namespaceName: 'prod' });
-  await at.server.publish('rate', 'limit: 20', { groupName: 'release' });
-  await at.server.publish('rate', 'limit: 10', { groupName: 'release', namespaceId: 'prod' });
-  const { page, wrong } = await visit(at, 'namespaces/compare?from=public&to=prod');
-  await page.getByRole('button', { name: 'rate', exact: true }).click();
-  await page.getByText('limit: 10').waitFor();
-  await isAccessible(page);
-  await shoot(page, 'compare');
-  await page.getByLabel('Select release/rate').check();
-  await page.getByRole('button', { name: 'Publish to prod…' }).click();
-  await confirm(page, 'Publish to prod');
-  assert.equal(await at.server.read('rate', 'release', 'prod'), 'limit: 20');
-  await page.getByText('Nothing differs').waitFor();
+test('a new namespace begins with the configs of another', async () => {
+  await at.server.publish('rate', 'limit: 20');
+  const { page, wrong } = await visit(at, 'namespaces');
+  await page.getByRole('button', { name: 'New namespace' }).click();
+  await page.getByRole('dialog').getByLabel('Name', { exact: true }).fill('Copy');
+  await page.getByLabel('Copy configs from').selectOption('public');
+  await confirm(page, 'Create');
+  const { namespace } = (await at.server.ask('GET', '/v3/admin/core/namespace/list')).find(one => one.namespaceShowName === 'Copy');
+  assert.equal(await at.server.read('rate', 'DEFAULT_GROUP', namespace), 'limit: 20');
   assert.deepEqual(wrong, []);
 });
 
-test('the difference of a config comes into view below a long table', async () => {
-  await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'empty', namespaceName: 'empty' });
-  for (let number = 10; number < 40; number += 1) await at.server.publish(`long-${number}`, `limit: ${number}`, { groupName: 'release' });
-  const { page, wrong } = await visit(at, 'namespaces/compare?from=public&to=empty');
-  const isInView = text =>
-    until(`${text} is in view`, () =>
-      page.getByText(text, { exact: true }).evaluate(one => {
-        const { top, bottom } = one.getBoundingClientRect();
-        return top >= 0 && bottom <= window.innerHeight;
-      }),
-    );
-  for (const number of [10, 11]) {
-    await page.getByRole('button', { name: `long-${number}`, exact: true }).click();
-    await isInView(`limit: ${number}`);
-  }
+test('all settings of a namespace are made on a phone, and a reader sees them without buttons', async () => {
+  await make('prod', 'Production');
+  await at.server.publish('shop.yaml', 'a: 1', { namespaceId: 'prod' });
+  await at.server.addUser('writer', 'prod:*:*');
+  await at.server.addUser('reader', 'prod:*:*', 'r');
+  const { page, wrong } = await visit(at, 'namespaces', PHONE);
+  await page.getByRole('link', { name: 'Production' }).click();
+  await page.getByRole('main').getByRole('link', { name: 'Configs 1' }).waitFor();
+  await page.getByLabel('Red').check();
+  await page.getByLabel('Key', { exact: true }).fill('db.url');
+  await page.getByRole('button', { name: 'Add the key' }).click();
+  await page.getByRole('button', { name: 'Change the check…' }).click();
+  await page.getByRole('dialog').getByRole('combobox').selectOption('refuse');
+  await confirm(page, 'Save');
+
+  await page.getByRole('button', { name: 'Set a rule…' }).click();
+  const dialog = page.getByRole('dialog');
+  await dialog.getByText('Could approve (2): nacos, writer').waitFor();
+  await dialog.getByText(/^Lowering the rule takes 2 administrators/).waitFor();
+  await dialog.getByLabel('Others who must approve').selectOption('2');
+  await dialog.getByText(/^Too few: with the author it takes 3 users/).waitFor();
+  await looksGood(page, 'rule-phone');
+  await dialog.getByLabel('Others who must approve').selectOption('1');
+  await dialog.getByRole('button', { name: 'Cover them too' }).click();
+  await dialog.getByRole('button', { name: 'Cover them too' }).waitFor({ state: 'detached' });
+  await confirm(page, 'Save');
+  const { colour, mayDiffer, syntax, rules } = await settingsOf('prod');
+  assert.deepEqual([colour, mayDiffer, syntax.mode, rules.length], ['red', ['db.url'], 'refuse', 9]);
+  await page.getByText('MCP servers, agents, prompts and skills: 1 approval').waitFor();
+  await looksGood(page, 'namespace-phone');
+  await go(page, 'namespaces');
+  await page.getByRole('button', { name: 'Approvals in Production: 1 approval' }).waitFor();
+  await looksGood(page, 'namespaces-phone');
+
+  const reader = await visit(at, 'namespaces', { user: 'reader' });
+  await reader.page.getByRole('row', { name: /Production.*1 approval.*Refuses errors/ }).getByRole('link', { name: 'Production' }).click();
+  for (const text of ['All configs: 1 approval', 'Refuse it', 'db.url']) await reader.page.getByText(text).waitFor();
+  assert.deepEqual(await reader.page.getByRole('main').getByRole('button').allInnerTexts(), []);
+  await go(reader.page, 'namespaces/id/public');
+  await reader.page.getByText('No such namespace').waitFor();
+  assert.deepEqual([...wrong, ...reader.wrong], []);
+});
+
+test('the only administrator is told the way out of a rule, and takes it', async () => {
+  await make('locked', 'Locked');
+  await at.server.guard('locked', [{ groupName: '', dataId: '', approvals: 1 }]);
+  const { page, wrong } = await visit(at, 'namespaces/id/locked', { viewport: { width: 1440, height: 900 } });
+  const dialog = page.getByRole('dialog');
+  await page.getByRole('button', { name: 'Change the rule…' }).click();
+  await dialog.getByText(/^Could approve/).waitFor();
+  await looksGood(page, 'rule');
+  await dialog.getByRole('button', { name: 'Remove' }).click();
+  await dialog.getByRole('button', { name: 'Lower the rule…' }).click();
+  await dialog.getByText(/give yourself the role ROLE_EMERGENCY/).waitFor();
+  await dialog.getByRole('link', { name: 'Open users and roles' }).waitFor();
+  await looksGood(page, 'rule-lower');
+  await confirm(page, 'Propose');
+  await page.waitForURL(/#\/proposals\/\d+$/);
+  assert.equal((await settingsOf('locked')).rules.length, 1);
+
+  await at.server.allowEmergencies('nacos');
+  await go(page, 'namespaces/id/locked');
+  await page.getByText(/Nobody can approve a proposal.*Lower the rule in an emergency/).waitFor();
+  await looksGood(page, 'namespace');
+  await page.getByRole('button', { name: 'Delete…' }).click();
+  await dialog.getByRole('button', { name: 'Remove the rule…' }).click();
+  await dialog.getByLabel('Why nobody else can approve it').fill('alone');
+  await confirm(page, 'Publish now');
+  await until('the rule is gone', async () => (await settingsOf('locked')).rules.length === 0);
+  assert.deepEqual(wrong, []);
+});
+
+test('a namespace with a rule is deleted in an emergency', async () => {
+  await make('doomed', 'Doomed');
+  await at.server.guard('doomed');
+  const { page, wrong } = await visit(at, 'namespaces/id/doomed', { locale: 'zh-CN' });
+  await page.getByText('全部配置').waitFor();
+  await looksGood(page, 'namespace-zh');
+  await page.getByRole('button', { name: '删除…' }).click();
+  await page.getByRole('dialog').getByRole('button', { name: /紧急/ }).click();
+  await page.getByRole('dialog').getByRole('textbox').fill('不再使用');
+  await confirm(page, '删除 Doomed');
+  await page.getByText('已删除 Doomed。').waitFor();
+  await page.waitForURL(/#\/namespaces$/);
+  await looksGood(page, 'namespaces-zh');
+  assert.equal((await at.server.ask('GET', '/v3/admin/core/namespace/list')).some(one => one.namespace === 'doomed'), false);
   assert.deepEqual(wrong, []);
 });

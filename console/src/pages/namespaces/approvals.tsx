@@ -1,62 +1,188 @@
-// Which configs of a namespace only change after others have approved.
+// Setting which configs of a namespace change only after others have approved. Lowering a rule is such a change itself.
 
 import { useQuery } from '@tanstack/react-query';
+import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { useNavigate } from 'react-router';
-import { type Namespace, get, put } from '../../api';
-import { text } from '../../lib/form';
-import type { Rule } from '../../lib/proposals';
-import { useRefresh } from '../../session';
-import { Loaded } from '../../ui/loaded';
-import { Field, FormDialog } from '../../ui/parts';
-import { doOrPropose } from '../proposals/instead';
+import { Link } from 'react-router';
+import { type Namespace, Refusal, get, postJson, put } from '../../api';
+import { PROPOSALS, type Rule } from '../../lib/proposals';
+import type { Released, Route } from '../../lib/release';
+import { APPROVALS, type Line, type Outlook, linesOf, lowers, rulesOf, strictest } from '../../lib/rules';
+import { useRefresh, useSession } from '../../session';
+import { Loaded, Missing } from '../../ui/loaded';
+import { Dialog, Field, FormDialog, STAY } from '../../ui/parts';
+import { Release } from '../../ui/release';
+import { Approvers, Consequences, RuleList, mayHurryIn, someOf, useCovered, useOutlook } from './rules';
 
-const PATH = 'v3/console/rnacos/approvals';
+interface Props {
+  namespace: Namespace;
+  begin?: 'no rules' | 'with AI';
+  onClose: () => void;
+}
 
-export function ApprovalsDialog({ namespace, onClose }: { namespace: Namespace; onClose: () => void }) {
+const presentOf = async (namespaceId: string) => {
+  const [outlook, mayHurry] = await Promise.all([get<Outlook>(APPROVALS, { namespaceId }), mayHurryIn(namespaceId)]);
+  return { ...outlook, mayHurry };
+};
+
+type Present = Awaited<ReturnType<typeof presentOf>>;
+
+const withAi = (lines: Line[]): Line[] => [...lines, { groupName: '', dataId: '', approvals: Math.max(1, strictest(lines)), isAi: true }];
+
+export function ApprovalsDialog({ namespace, begin, onClose }: Props) {
+  const { t } = useTranslation();
+  const namespaceId = namespace.namespace;
+  const title = t('Approvals in {{name}}', { name: namespace.namespaceShowName });
+  const query = useQuery({ queryKey: ['present rules', namespaceId], queryFn: () => presentOf(namespaceId), staleTime: 'static', gcTime: 0 });
+  const [lowered, setLowered] = useState<{ present: Present; wanted: Rule[] } | null>(null);
+  if (!query.data) {
+    return (
+      <Dialog title={title} open onClose={onClose}>
+        <Loaded query={query}>{() => null}</Loaded>
+      </Dialog>
+    );
+  }
+  const asked = lowered ?? (begin === 'no rules' ? { present: query.data, wanted: [] } : null);
+  if (asked) return <Lower namespace={namespace} {...asked} onClose={onClose} />;
+  const lines = linesOf(query.data.rules);
+  const first = begin === 'with AI' ? withAi(lines) : lines.length > 0 ? lines : [{ groupName: '', dataId: '', approvals: 1 }];
+  return <Rules namespaceId={namespaceId} title={title} present={query.data.rules} first={first} onLower={setLowered} onClose={onClose} />;
+}
+
+interface RulesProps {
+  namespaceId: string;
+  title: string;
+  present: Rule[];
+  first: Line[];
+  onLower: (lowered: { present: Present; wanted: Rule[] }) => void;
+  onClose: () => void;
+}
+
+/** The server takes no more. */
+const APPROVALS_MAX = 10;
+
+function Rules({ namespaceId, title, present, first, onLower, onClose }: RulesProps) {
   const { t } = useTranslation();
   const refresh = useRefresh();
-  const go = useNavigate();
-  const namespaceId = namespace.namespace;
-  const query = useQuery({ queryKey: ['approvals', namespaceId], queryFn: () => get<{ rules: Rule[]; programs: Record<string, number> }>(PATH, { namespaceId }) });
+  const covered = useCovered();
+  const [lines, setLines] = useState(first);
+  const wanted = rulesOf(lines);
+  const outlook = useOutlook(namespaceId, wanted);
+  const change = (at: number, part: Partial<Line>): void => setLines(lines.with(at, { ...lines[at]!, ...part }));
   return (
     <FormDialog
-      title={t('Approvals in {{name}}', { name: namespace.namespaceShowName })}
-      action={t('Save')}
+      title={title}
+      action={lowers(present, wanted) ? t('Lower the rule…') : t('Save')}
+      wide
       onClose={onClose}
-      onDo={async form => {
-        const others = (query.data?.rules ?? []).slice(1);
-        const approvals = Number(text(form, 'approvals'));
-        const first = { groupName: text(form, 'group'), dataId: text(form, 'dataId'), approvals };
-        const rules = approvals > 0 ? [first, ...others] : others;
-        const proposed = await doOrPropose(
-          () => put(PATH, { namespaceId, rules: JSON.stringify(rules) }),
-          () => ({ reason: t('Approvals in {{name}}', { name: namespace.namespaceShowName }), rules: { namespaceId, rules } }),
-        );
-        await refresh();
-        if (proposed) await go(`/proposals/${proposed}`);
+      onDo={async () => {
+        // Another administrator may have set a rule meanwhile, which these would remove.
+        const now = await presentOf(namespaceId);
+        if (lowers(now.rules, wanted)) {
+          onLower({ present: now, wanted });
+          return STAY;
+        }
+        await put(APPROVALS, { namespaceId, rules: JSON.stringify(wanted) });
+        return refresh();
       }}
     >
-      <Loaded query={query}>
-        {({ rules, programs }) => (
-          <>
-            <Field name={t('How many others must approve a change')} help={t('0: nobody. To lower it later, others must approve, too.')}>
-              <input name="approvals" type="number" min={0} max={10} defaultValue={rules[0]?.approvals ?? 0} />
-            </Field>
-            <Field name={t('Only configs of this group')} help={t('Leave empty for all. * matches any text.')}>
-              <input name="group" className="mono" defaultValue={rules[0]?.groupName} />
-            </Field>
-            <Field name={t('Only configs with this data ID')}>
-              <input name="dataId" className="mono" defaultValue={rules[0]?.dataId} />
-            </Field>
-            {Object.keys(programs).length > 0 && (
-              <p className="warn">
-                {t('These programs have published within 30 days, and would be refused:')} {Object.keys(programs).slice(0, 20).join(', ')}
-              </p>
-            )}
-          </>
-        )}
-      </Loaded>
+      <p className="second">{t('A rule holds for everybody, also for administrators and programs. To lower it later, other administrators must approve.')}</p>
+      {lines.length === 0 && <RuleList rules={[]} />}
+      {lines.map((line, at) => (
+        <fieldset key={at} className="rule">
+          <legend className="hidden">{covered(line)}</legend>
+          <Field name={t('Others who must approve')}>
+            <select value={line.approvals} onChange={event => change(at, { approvals: Number(event.target.value) })}>
+              {Array.from({ length: APPROVALS_MAX }, (_, count) => (
+                <option key={count}>{count + 1}</option>
+              ))}
+            </select>
+          </Field>
+          {line.isAi ? (
+            <p className="of-ai">{covered(line)}</p>
+          ) : (
+            <>
+              <Field name={t('Group')}>
+                <input className="mono" placeholder={t('all groups')} value={line.groupName} onChange={event => change(at, { groupName: event.target.value })} />
+              </Field>
+              <Field name={t('Data ID')}>
+                <input className="mono" placeholder={t('all, or *.yaml')} value={line.dataId} onChange={event => change(at, { dataId: event.target.value })} />
+              </Field>
+            </>
+          )}
+          <button type="button" className="button" onClick={() => setLines(lines.toSpliced(at, 1))}>
+            {t('Remove')}
+          </button>
+          <p className="whole" aria-live="polite">
+            {outlook.data && !outlook.isPlaceholderData && <Approvers line={line} outlook={outlook.data} />}
+          </p>
+        </fieldset>
+      ))}
+      <p>
+        <button type="button" className="button" onClick={() => setLines([...lines, { groupName: '', dataId: '', approvals: 1 }])}>
+          {t('Add a rule')}
+        </button>
+      </p>
+      <Missing query={outlook}>{t('It is not known who could approve.')}</Missing>
+      {outlook.data && <Consequences outlook={outlook.data} onCoverAi={() => !lines.some(one => one.isAi) && setLines(withAi(lines))} />}
     </FormDialog>
+  );
+}
+
+function Lower({ namespace, present, wanted, onClose }: { namespace: Namespace; present: Present; wanted: Rule[]; onClose: () => void }) {
+  const { t } = useTranslation();
+  const { user } = useSession();
+  const [namespaceId, name] = [namespace.namespace, namespace.namespaceShowName];
+  const needed = strictest(present.rules);
+  const others = present.administrators.filter(one => one !== user);
+  const isStuck = others.length < needed;
+  const send = async ({ dryRun, propose, reason, atMs, emergencyReason }: Route): Promise<Released> => {
+    // These routes have no dry run. The dialog asks for one after a refusal, to learn what is allowed.
+    if (dryRun && !propose && !(emergencyReason && (await mayHurryIn(namespaceId)))) throw new Refusal(403, 'others must approve this change first');
+    if (dryRun) return {};
+    if (propose) return { proposal: (await postJson<{ id: number }>(PROPOSALS, {}, { reason, atMs, rules: { namespaceId, rules: wanted } })).id };
+    await put(APPROVALS, { namespaceId, rules: JSON.stringify(wanted), emergencyReason });
+    return {};
+  };
+  return (
+    <Release
+      title={t('Lower the rule of {{name}}?', { name })}
+      action={t('Save')}
+      send={send}
+      allowed={{ write: true, approvals: needed, emergency: present.mayHurry }}
+      begin={isStuck && present.mayHurry ? { choice: 'emergency' } : undefined}
+      done={t('The rule of {{name}} was lowered.', { name })}
+      back={false}
+      onClose={onClose}
+    >
+      <div className="beside lowered">
+        <div>
+          <h3>{t('Rules now')}</h3>
+          <RuleList rules={present.rules} />
+        </div>
+        <div>
+          <h3>{t('Rules afterwards')}</h3>
+          <RuleList rules={wanted} />
+        </div>
+      </div>
+      {others.length > 0 && <p className="second">{t('Only administrators can approve this: {{names}}', { names: someOf(others) })}</p>}
+      {isStuck && <WayOut needed={needed} mayHurry={present.mayHurry} />}
+    </Release>
+  );
+}
+
+/** For a lower rule that too few administrators could approve. */
+export function WayOut({ needed, mayHurry }: { needed: number; mayHurry: boolean }) {
+  const { t } = useTranslation();
+  return (
+    <div className="note warn" role="status">
+      <p>
+        <strong>{t('A proposal cannot get its approvals: it takes {{count}} other administrators.', { count: needed, defaultValue_one: 'Nobody can approve a proposal: it takes another administrator.' })}</strong>{' '}
+        {mayHurry ? t('Lower the rule in an emergency, or add an administrator and propose it after that.') : t('Add an administrator and propose it after that, or give yourself the role ROLE_EMERGENCY.')}
+      </p>
+      <Link to="/access" className="button">
+        {t('Open users and roles')}
+      </Link>
+    </div>
   );
 }

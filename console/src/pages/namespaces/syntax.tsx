@@ -4,16 +4,12 @@ import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { type Namespace, get, put } from '../../api';
 import { text } from '../../lib/form';
+import type { NamespaceSettings, SyntaxMode as Mode } from '../../lib/namespaces';
 import { useRefresh } from '../../session';
 import { Loaded } from '../../ui/loaded';
-import { Field, FormDialog } from '../../ui/parts';
+import { Field, FormDialog, STAY } from '../../ui/parts';
 
-type Mode = 'off' | 'warn' | 'refuse';
-
-interface Rules {
-  mode: Mode;
-  patterns: { dataId: string; mode: Mode }[];
-}
+type Rules = NamespaceSettings['syntax'];
 
 const PATH = 'v3/console/rnacos/syntax';
 
@@ -30,24 +26,36 @@ const read = (lines: string): Rules['patterns'] =>
       return { dataId: line.slice(0, Math.max(at, 0)), mode: line.slice(at + 1) as Mode };
     });
 
+/** For a column of the list. */
+export function useSyntaxInShort(): (rules: Rules) => string {
+  const { t } = useTranslation();
+  return ({ mode, patterns }) => {
+    const name = { off: t('No check'), warn: t('Warns'), refuse: t('Refuses errors') }[mode];
+    return patterns.length > 0 ? t('{{mode}}, with exceptions', { mode: name }) : name;
+  };
+}
+
+/** What happens in each mode. */
+export function useModes(): Record<Mode, string> {
+  const { t } = useTranslation();
+  return { off: t('Publish it; nothing is checked'), warn: t('Publish it with a warning'), refuse: t('Refuse it') };
+}
+
 export function SyntaxDialog({ namespace, onClose }: { namespace: Namespace; onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const namespaceId = namespace.namespace;
-  const query = useQuery({ queryKey: ['syntax', namespaceId], queryFn: () => get<Rules>(PATH, { namespaceId }) });
-  const modes: [Mode, string][] = [
-    ['off', t('Publish it; nothing is checked')],
-    ['warn', t('Publish it with a warning')],
-    ['refuse', t('Refuse it')],
-  ];
+  const query = useQuery({ queryKey: ['syntax', namespaceId], queryFn: () => get<Rules>(PATH, { namespaceId }), gcTime: 0 });
+  const modes = Object.entries(useModes());
   return (
     <FormDialog
       title={t('Syntax check of {{name}}', { name: namespace.namespaceShowName })}
       action={t('Save')}
       onClose={onClose}
       onDo={async form => {
+        if (!query.data) return STAY;
         await put(PATH, { namespaceId, mode: text(form, 'mode'), patterns: JSON.stringify(read(text(form, 'patterns'))) });
-        await refresh();
+        return refresh();
       }}
     >
       <Loaded query={query}>

@@ -1,0 +1,129 @@
+// Deleting a namespace, after a look at what is in it.
+
+import { useQuery } from '@tanstack/react-query';
+import { useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import { useNavigate } from 'react-router';
+import { type ConfigHit, type Namespace, type Page, type ServiceHit, get, remove } from '../../api';
+import { AI_KINDS } from '../../lib/ai';
+import { text } from '../../lib/form';
+import { APPROVALS, type Outlook, strictest } from '../../lib/rules';
+import { useRefresh } from '../../session';
+import { Loaded } from '../../ui/loaded';
+import { Dialog, Field, FormDialog, STAY } from '../../ui/parts';
+import { useTell } from '../../ui/told';
+import { holdingsOf } from './holdings';
+import { mayHurryIn } from './rules';
+
+/** So many names of each kind are shown. */
+const NAMED = 8;
+
+export function Delete({ namespace, onRemoveRules, onClose }: { namespace: Namespace; onRemoveRules: () => void; onClose: () => void }) {
+  const { t } = useTranslation();
+  const refresh = useRefresh();
+  const tell = useTell();
+  const go = useNavigate();
+  const [isEmergency, setIsEmergency] = useState(false);
+  const [namespaceId, name] = [namespace.namespace, namespace.namespaceShowName];
+  const query = useQuery({
+    queryKey: ['held', namespaceId],
+    gcTime: 0,
+    queryFn: async () => {
+      const [services, configs, held, { rules }, mayHurry] = await Promise.all([
+        get<Page<ServiceHit> & { instances: number }>('v3/console/rnacos/services', { namespaceId, withInstances: true, pageNo: 1, pageSize: NAMED }),
+        get<Page<ConfigHit>>('v3/console/rnacos/configs', { namespaceId, withoutAi: true, pageNo: 1, pageSize: NAMED }),
+        holdingsOf(namespaceId),
+        get<Outlook>(APPROVALS, { namespaceId }),
+        mayHurryIn(namespaceId),
+      ]);
+      return { services, configs, entries: AI_KINDS.reduce((sum, kind) => sum + held[kind], 0), isGuarded: strictest(rules) > 0, mayHurry };
+    },
+  });
+  const title = t('Delete {{name}}?', { name });
+  if (query.data?.isGuarded && !isEmergency) {
+    return (
+      <Dialog title={title} open onClose={onClose}>
+        <p>{t('It has a rule for approvals. Remove the rule first, which others must approve.')}</p>
+        <div className="row end">
+          <button type="button" className="button" onClick={onClose}>
+            {t('Cancel')}
+          </button>
+          {query.data.mayHurry && (
+            <button type="button" className="button danger" onClick={() => setIsEmergency(true)}>
+              {t('Delete in an emergency…')}
+            </button>
+          )}
+          <button type="button" className="button main" onClick={onRemoveRules}>
+            {t('Remove the rule…')}
+          </button>
+        </div>
+      </Dialog>
+    );
+  }
+  return (
+    <FormDialog
+      title={title}
+      action={t('Delete {{name}}', { name })}
+      danger
+      onClose={onClose}
+      onDo={async form => {
+        if (!query.data) return STAY;
+        await remove('v3/console/core/namespace', { namespaceId, emergencyReason: text(form, 'emergency') || undefined }).catch(async (error: unknown) => {
+          // It may have got a rule meanwhile.
+          await query.refetch();
+          throw error;
+        });
+        await go('/namespaces');
+        await refresh();
+        return tell({ text: t('{{name}} was deleted.', { name }) });
+      }}
+    >
+      <Loaded query={query} empty={({ services, configs, entries }) => services.totalCount + configs.totalCount + entries === 0 && <p className="second">{t('It is empty.')}</p>}>
+        {({ services, configs, entries }) => (
+          <>
+            {services.totalCount > 0 && (
+              <div>
+                <p className="bad">
+                  {t('It is in use: {{services}} with {{instances}} are registered in it.', {
+                    services: t('{{count}} services', { count: services.totalCount }),
+                    instances: t('{{count}} instances', { count: services.instances }),
+                  })}
+                </p>
+                <Names total={services.totalCount} names={services.pageItems.map(one => `${one.groupName} / ${one.name}`)} />
+                <p className="second">{t('Applications go on using them, but the console hides them until there is a namespace with the ID {{id}} again.', { id: namespaceId })}</p>
+              </div>
+            )}
+            {configs.totalCount + entries > 0 && (
+              <div>
+                {configs.totalCount > 0 && <p>{t('It holds {{configs}}:', { configs: t('{{count}} configs', { count: configs.totalCount }) })}</p>}
+                <Names total={configs.totalCount} names={configs.pageItems.map(one => `${one.groupName} / ${one.dataId}`)} />
+                {entries > 0 && <p>{t('MCP servers, agents, prompts and skills in it: {{count}}', { count: entries })}</p>}
+                <p className="second">{t('They are kept, and appear again when you create a namespace with the same ID.')}</p>
+              </div>
+            )}
+            <label className="pick">
+              <input type="checkbox" name="sure" required />
+              {services.totalCount > 0 ? t('Delete it although it is in use') : t('Delete it although it is not empty')}
+            </label>
+          </>
+        )}
+      </Loaded>
+      {isEmergency && (
+        <Field name={t('Why nobody else can approve it')}>
+          <input name="emergency" maxLength={300} required pattern=".*\S.*" autoFocus />
+        </Field>
+      )}
+    </FormDialog>
+  );
+}
+
+function Names({ names, total }: { names: string[]; total: number }) {
+  return (
+    <ul className="mono bullets">
+      {names.map(name => (
+        <li key={name}>{name}</li>
+      ))}
+      {total > names.length && <li>… +{total - names.length}</li>}
+    </ul>
+  );
+}

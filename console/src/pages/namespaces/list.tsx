@@ -1,0 +1,113 @@
+// The list of namespaces, with what guards each of them.
+
+import { type ReactNode, useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import { Link } from 'react-router';
+import type { Namespace } from '../../api';
+import { namespacePath, settingsIn, useSettingsQuery } from '../../lib/namespaces';
+import { useNamespaces, useReadable, useRights, useSession } from '../../session';
+import { Columns } from '../../ui/columns';
+import { Empty, Loaded, Missing } from '../../ui/loaded';
+import { NamespaceName } from '../../ui/namespace';
+import { Head } from '../../ui/parts';
+import { type Asked, Dialogs } from './dialogs';
+import { NewNamespace } from './names';
+import { useRulesInShort } from './rules';
+import { useSyntaxInShort } from './syntax';
+
+export function List() {
+  const { t } = useTranslation();
+  const { isAdministrator } = useSession();
+  const rights = useRights();
+  const query = useNamespaces(true);
+  const settings = useSettingsQuery(true);
+  const readable = useReadable();
+  const [rulesInShort, syntaxInShort] = [useRulesInShort(), useSyntaxInShort()];
+  const [isNew, setIsNew] = useState(false);
+  const [asked, ask] = useState<{ namespace: Namespace; what: Asked } | null>(null);
+  const [typed, setTyped] = useState('');
+  const found = readable.filter(one => `${one.namespace} ${one.namespaceShowName}`.toLowerCase().includes(typed.trim().toLowerCase()));
+  const row = (namespace: Namespace): ReactNode => {
+    const { namespace: id, namespaceShowName: name } = namespace;
+    const { rules, syntax } = settingsIn(settings.data, id);
+    const [ruled, checked] = settings.data ? [rulesInShort(rules), syntaxInShort(syntax)] : ['', ''];
+    const setting = (what: Asked, text: string, label: string) =>
+      isAdministrator && text ? (
+        <button type="button" className="edit" aria-label={`${label}: ${text}`} onClick={() => ask({ namespace, what })}>
+          {text}
+        </button>
+      ) : (
+        text
+      );
+    return (
+      <tr key={id}>
+        <th scope="row">
+          <Link to={namespacePath(id)}>
+            <NamespaceName id={id} />
+          </Link>
+          <span className="under mono only-phone">{id}</span>
+          {syntax.mode !== 'off' && (
+            <span className="under only-phone">
+              {t('Syntax check')}: {checked}
+            </span>
+          )}
+        </th>
+        <td className="mono no-phone second">{id}</td>
+        <td className="wide-only second clip">{namespace.namespaceDesc}</td>
+        <td className={rules.length > 0 ? undefined : 'quiet'}>{setting('approvals', ruled, t('Approvals in {{name}}', { name }))}</td>
+        <td className={syntax.mode === 'off' ? 'no-phone quiet' : 'no-phone'}>{setting('syntax', checked, t('Syntax check of {{name}}', { name }))}</td>
+        <td className="n">
+          {rights.any('r', 'config', id) && (
+            <Link to={`/configs?namespaceId=${encodeURIComponent(id)}`} aria-label={t('{{count}} configs', { count: namespace.configCount })}>
+              {namespace.configCount}
+            </Link>
+          )}
+        </td>
+        <td className="n nowrap no-phone">
+          {isAdministrator && id !== 'public' && (
+            <>
+              <button type="button" className="button" onClick={() => ask({ namespace, what: 'names' })}>
+                {t('Edit…')}
+              </button>{' '}
+              <button type="button" className="button" onClick={() => ask({ namespace, what: 'delete' })}>
+                {t('Delete…')}
+              </button>
+            </>
+          )}
+        </td>
+      </tr>
+    );
+  };
+  return (
+    <>
+      <Head title={t('Namespaces')} about={t('Separate configs and services by stage or team.')}>
+        {readable.filter(one => rights.any('r', 'config', one.namespace)).length > 1 && (
+          <Link to="/configs/stages" className="button">
+            {t('Compare')}
+          </Link>
+        )}
+        {isAdministrator && (
+          <button type="button" className="button main" onClick={() => setIsNew(true)}>
+            {t('New namespace')}
+          </button>
+        )}
+      </Head>
+      <div className="bar row" role="search">
+        <div className="search">
+          <input type="search" value={typed} aria-label={t('Filter namespaces')} placeholder={t('Name or ID')} onChange={event => setTyped(event.target.value)} />
+        </div>
+      </div>
+      {!query.error && <Missing query={settings}>{t('Rules and syntax checks could not be loaded.')}</Missing>}
+      <Loaded query={query} empty={() => found.length === 0 && <Empty title={t('No such namespace')} />}>
+        {() => (
+          <table>
+            <Columns names={[t('Name'), ['ID', 'no-phone'], [t('Description'), 'wide-only'], t('Approval rule'), [t('Syntax check'), 'no-phone'], [t('Configs'), 'n'], [isAdministrator ? t('Action') : '', 'n no-phone']]} />
+            <tbody>{found.map(row)}</tbody>
+          </table>
+        )}
+      </Loaded>
+      {isNew && <NewNamespace onClose={() => setIsNew(false)} />}
+      {asked && <Dialogs {...asked} onAsk={what => ask(what && { ...asked, what })} />}
+    </>
+  );
+}

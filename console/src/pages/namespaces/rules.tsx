@@ -1,0 +1,144 @@
+// Rules for approvals in words, and what they mean for the people of a namespace.
+
+import { keepPreviousData, useQuery } from '@tanstack/react-query';
+import type { ReactNode } from 'react';
+import { useTranslation } from 'react-i18next';
+import { Link } from 'react-router';
+import { get } from '../../api';
+import { inOwnWords } from '../../i18n/server';
+import { sentence } from '../../lib/format';
+import { revealed } from '../../lib/hidden';
+import type { Rule } from '../../lib/proposals';
+import { rightsTo } from '../../lib/published';
+import { AI_RULE_GROUPS, APPROVALS, type Line, type Outlook, approversOf, isForAll, linesOf, strictest } from '../../lib/rules';
+import '../../styles/namespaces.css';
+
+/** Whether this user has the role for emergencies. The server tells it for any config. */
+export const mayHurryIn = async (namespaceId: string): Promise<boolean> => (await rightsTo({ namespaceId, groupName: 'DEFAULT_GROUP', dataId: 'any' })).emergency;
+
+/** What these rules would mean. The answer has them as `about`, since an earlier one stays until the next has come. */
+export const useOutlook = (namespaceId: string, rules: readonly Rule[], enabled = true) =>
+  useQuery({ queryKey: ['approvals', namespaceId, rules], queryFn: async () => ({ ...(await get<Outlook>(APPROVALS, { namespaceId, rules: JSON.stringify(rules) })), about: rules }), placeholderData: keepPreviousData, enabled });
+
+function useApprovals(): (count: number) => string {
+  const { t } = useTranslation();
+  return count => t('{{count}} approvals', { count, defaultValue_one: '1 approval' });
+}
+
+/** For a column of the list. */
+export function useRulesInShort(): (rules: readonly Rule[]) => string {
+  const { t } = useTranslation();
+  const approvals = useApprovals();
+  return rules => {
+    const forAll = strictest(rules.filter(isForAll));
+    if (strictest(rules) === 0) return t('No rule');
+    if (forAll === 0) return t('{{approvals}} for some', { approvals: approvals(strictest(rules)) });
+    return forAll < strictest(rules) ? t('{{approvals}}, more for some', { approvals: approvals(forAll) }) : approvals(forAll);
+  };
+}
+
+/** What a rule covers. */
+export function useCovered(): (line: Line) => string {
+  const { t } = useTranslation();
+  return line => {
+    const [group, name] = [revealed(line.groupName), revealed(line.dataId)];
+    if (line.isAi) return t('MCP servers, agents, prompts and skills');
+    if (isForAll(line)) return t('All configs');
+    return !name ? t('The group {{group}}', { group }) : !group ? t('Configs named {{name}}', { name }) : t('{{name}} in the group {{group}}', { name, group });
+  };
+}
+
+/** `below`: more about each rule. */
+export function RuleList({ rules, below }: { rules: readonly Rule[]; below?: (line: Line) => ReactNode }) {
+  const { t } = useTranslation();
+  const [covered, approvals] = [useCovered(), useApprovals()];
+  const lines = linesOf(rules);
+  if (lines.length === 0) return <p className="second">{t('No rule: whoever may write can publish at once.')}</p>;
+  return (
+    <ul className="rules">
+      {lines.map((line, at) => (
+        <li key={at}>
+          {covered(line)}: <b>{approvals(line.approvals)}</b>
+          {below?.(line)}
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+/** So many users are named. The server lists at most `LISTED_MAX`. */
+const NAMED = 12;
+const LISTED_MAX = 100;
+
+export const someOf = (names: readonly string[]): string => names.slice(0, NAMED).join(', ') + (names.length > NAMED ? ', …' : '');
+
+type Known = Outlook & { about: readonly Rule[] };
+
+/** Who could approve what a rule covers. The author is one of them, and does not count. */
+export function Approvers({ line, outlook }: { line: Line; outlook: Known }) {
+  const { t } = useTranslation();
+  const names = approversOf(line, outlook.about, outlook);
+  return (
+    <>
+      <span className="under">{t('Could approve ({{number}}): {{names}}', { number: names.length < LISTED_MAX ? names.length : `${LISTED_MAX}+`, names: someOf(names) })}</span>
+      {names.length <= line.approvals && (
+        <span className="under warn">{t('Too few: with the author it takes {{needed}} users who may write this. Otherwise a change cannot get its approvals.', { needed: line.approvals + 1 })}</span>
+      )}
+    </>
+  );
+}
+
+/** What the rules leave open, and what may lock people or programs out. Without `saysLocked`, the page names the way out itself. */
+export function Consequences({ outlook, saysLocked = true, onCoverAi }: { outlook: Known; saysLocked?: boolean; onCoverAi: () => void }) {
+  const { t } = useTranslation();
+  const { about: rules, administrators, leftOpen, warnings, programs } = outlook;
+  const needed = strictest(rules);
+  if (needed === 0) return null;
+  const isLocked = saysLocked && administrators.length <= needed;
+  const isShort = linesOf(rules).some(line => approversOf(line, rules, outlook).length <= line.approvals);
+  const openOfAi = leftOpen.filter(group => AI_RULE_GROUPS.includes(group));
+  return (
+    <>
+      {isLocked && (
+        <p className="warn">
+          {t('Lowering the rule takes {{needed}} administrators, and there are only these: {{names}}. Add one, or give somebody the role ROLE_EMERGENCY.', { needed: needed + 1, names: someOf(administrators) })}
+        </p>
+      )}
+      {saysLocked && (isLocked || isShort) && (
+        <div>
+          <Link to="/access" className="button">
+            {t('Open users and roles')}
+          </Link>
+        </div>
+      )}
+      {/* The other warnings of the server are said above, beside their rules. */}
+      {warnings.filter(one => one.includes('feature level')).map(one => (
+        <p key={one} className="warn">
+          {sentence(inOwnWords(one))}
+        </p>
+      ))}
+      {Object.keys(programs).length > 0 && (
+        <p className="warn">
+          {t('These programs have published within 30 days, and would be refused:')} {Object.keys(programs).slice(0, 20).join(', ')}
+        </p>
+      )}
+      {(leftOpen.length > 0 || !rules.some(isForAll)) && (
+        <div className="left-open">
+          <b>{t('Needs no approval')}</b>
+          <ul className="bullets second">
+            {!rules.some(isForAll) && <li>{t('Configs that no rule names')}</li>}
+            {openOfAi.length > 0 && (
+              <li>
+                {openOfAi.length === AI_RULE_GROUPS.length ? t('MCP servers, agents, prompts and skills') : t('AI entries in the groups {{groups}}', { groups: openOfAi.join(', ') })}{' '}
+                <button type="button" className="button" onClick={onCoverAi}>
+                  {t('Cover them too')}
+                </button>
+              </li>
+            )}
+            {leftOpen.includes('mapping') && <li>{t('The group mapping, to which Dubbo applications write by themselves')}</li>}
+          </ul>
+        </div>
+      )}
+    </>
+  );
+}
