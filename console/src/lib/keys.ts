@@ -1,61 +1,97 @@
 // Texts of configs as keys with values, so that two stages are compared by what applications read.
 
 import { parse as parseToml } from 'smol-toml';
-import { type Document, isMap, isScalar, isSeq, parseDocument } from 'yaml';
+import { type Document, parseAllDocuments } from 'yaml';
 
 /** Larger texts are compared as a whole. */
 const CHARACTERS_MAX = 200_000;
 
-/** A value by its key, such as `spring.datasource.url` or `rules[0].path`. */
+/** A value by its key, such as `spring.datasource.url` or `rules[0].path`. In a second document of YAML: `db.url (2)`. */
 export type Keys = Map<string, string>;
 
-const shown = (value: unknown): string => (typeof value === 'string' ? value : value instanceof Date ? value.toISOString() : JSON.stringify(value) ?? String(value));
+/** A key without the number of its document. */
+export const plainKey = (key: string): string => key.replace(/ \(\d+\)$/, '');
 
-function flatten(value: unknown, path: string, into: Keys): void {
+const BY_ENDING: Partial<Record<string, string>> = { yaml: 'yaml', yml: 'yaml', json: 'json', toml: 'toml', properties: 'properties', xml: 'xml' };
+
+/** Most SDKs publish without a type. The end of the name tells it then. */
+export const formatOf = (type: string | null, dataId: string): string => (type && type !== 'text' && type !== 'unset' ? type : (BY_ENDING[dataId.split('.').at(-1)!.toLowerCase()] ?? 'text'));
+
+export interface Entry {
+  value: string;
+  /** Number of its document, from 0. */
+  document: number;
+  /** The way to it within the document. */
+  path: (string | number)[];
+}
+
+const shown = (value: unknown): string =>
+  typeof value === 'string' ? value : value instanceof Date ? value.toISOString() : typeof value === 'bigint' || typeof value === 'number' ? String(value) : JSON.stringify(value);
+
+function flatten(value: unknown, name: string, entry: Omit<Entry, 'value'>, into: Map<string, Entry>): void {
   const isList = Array.isArray(value);
-  if (value === null || typeof value !== 'object' || value instanceof Date || (isList ? value.length === 0 : Object.keys(value).length === 0)) {
-    into.set(path, shown(value));
+  if (value === null || typeof value !== 'object' || value instanceof Date || Object.keys(value).length === 0) {
+    into.set(entry.document > 0 ? `${name} (${entry.document + 1})` : name, { ...entry, value: shown(value) });
     return;
   }
-  for (const [name, part] of Object.entries(value)) flatten(part, isList ? `${path}[${name}]` : path ? `${path}.${name}` : name, into);
+  for (const [part, inner] of Object.entries(value)) {
+    flatten(inner, isList ? `${name}[${part}]` : name ? `${name}.${part}` : part, { ...entry, path: [...entry.path, isList ? Number(part) : part] }, into);
+  }
 }
 
-const yamlOf = (text: string): Document => parseDocument(text, { logLevel: 'silent', uniqueKeys: false, prettyErrors: false });
+/** JSON is read like this too, which keeps long numbers and tells where each value stands. */
+export const documentsOf = (text: string): Document[] => [...parseAllDocuments(text, { logLevel: 'silent', uniqueKeys: false, prettyErrors: false, intAsBigInt: true })];
 
-/** A line of properties: what stands before the value, the key, and the value. */
-const PROPERTY = /^(\s*((?:\\.|[^\s\\:=])+)\s*[=:\s]\s*)(.*)$/;
-
-function linesOf(text: string): { line: string; key?: string; head?: string; value?: string }[] {
-  return text.split('\n').map(line => {
-    const [, head, key, value] = /^\s*[#!]/.test(line) ? [] : (PROPERTY.exec(line.replace(/\r$/, '')) ?? []);
-    return key === undefined ? { line } : { line, key, head, value };
-  });
+/** A line of properties with those that continue it. Comments and empty lines have no key. */
+export interface Property {
+  text: string;
+  key?: string;
+  /** What stands before the value. */
+  head?: string;
 }
 
-/** A value may go on in the next line: such texts are compared as a whole. */
-const goesOn = (text: string): boolean => /(^|[^\\])(\\\\)*\\\r?$/m.test(text);
+const HEAD = /^[ \t]*((?:\\.|[^\s\\:=])+)[ \t]*[=:]?[ \t]*/;
+
+export function propertiesOf(text: string): Property[] {
+  const all: Property[] = [];
+  let goesOn = false;
+  for (const line of text.split('\n')) {
+    const [head, key] = goesOn || /^\s*[#!]/.test(line) ? [] : (HEAD.exec(line) ?? []);
+    if (goesOn) all.at(-1)!.text += `\n${line}`;
+    else all.push({ text: line, key, head });
+    goesOn = all.at(-1)!.key !== undefined && /(?<!\\)(\\\\)*\\\r?$/.test(line);
+  }
+  return all;
+}
 
 /** `null`: the text has no keys, or cannot be read. */
-export function keysOf(type: string, text: string): Keys | null {
+export function entriesOf(type: string, text: string): Map<string, Entry> | null {
   if (text.length > CHARACTERS_MAX) return null;
-  const keys: Keys = new Map();
+  const entries = new Map<string, Entry>();
   try {
     if (type === 'properties') {
-      if (goesOn(text)) return null;
-      for (const { key, value } of linesOf(text)) if (key !== undefined) keys.set(key, value ?? '');
-      return keys;
-    }
-    if (type === 'json') flatten(JSON.parse(text), '', keys);
-    else if (type === 'toml') flatten(parseToml(text), '', keys);
-    else if (type === 'yaml') {
-      const document = yamlOf(text);
-      if (document.errors.length > 0) return null;
-      flatten(document.toJS({ maxAliasCount: 100 }), '', keys);
+      for (const { text: line, key, head = '' } of propertiesOf(text)) {
+        if (key !== undefined) entries.set(key, { value: line.slice(head.length).replace(/\\\r?\n[ \t]*|\r$/g, ''), document: 0, path: [key] });
+      }
+    } else if (type === 'toml') flatten(parseToml(text), '', { document: 0, path: [] }, entries);
+    else if (type === 'yaml' || type === 'json') {
+      const documents = documentsOf(text);
+      if (documents.length === 0 || documents.some(one => one.errors.length > 0)) return null;
+      documents.forEach((one, document) => {
+        const value: unknown = one.toJS({ maxAliasCount: 100 });
+        if (value !== null) flatten(value, '', { document, path: [] }, entries);
+      });
     } else return null;
-    return keys.has('') ? null : keys;
+    return entries.has('') ? null : entries;
   } catch {
     return null;
   }
+}
+
+/** `null`: the text has no keys, or cannot be read. */
+export function keysOf(type: string, text: string): Keys | null {
+  const entries = entriesOf(type, text);
+  return entries && new Map([...entries].map(([key, { value }]) => [key, value]));
 }
 
 /** Keys whose values are not the same in all texts, in the order of the texts. Texts that do not exist are left out. */
@@ -63,57 +99,4 @@ export function differingKeys(all: (Keys | null)[]): string[] {
   const there = all.filter(one => one !== null);
   const names = new Set(there.flatMap(one => [...one.keys()]));
   return [...names].filter(name => there.some(one => one.get(name) !== there[0]!.get(name)));
-}
-
-/** `a.b[0]` as the parts of a path. Names with dots are found by trying longer ones first. */
-function nodeAt(document: Document, path: string): { range: [number, number] } | null {
-  const look = (node: unknown, rest: string): { range: [number, number] } | null => {
-    if (rest === '') return isScalar(node) && node.range ? { range: [node.range[0], node.range[1]] } : null;
-    if (isSeq(node)) {
-      const [whole, at] = /^\[(\d+)\]\.?/.exec(rest) ?? [];
-      return whole ? look(node.items[Number(at)], rest.slice(whole.length)) : null;
-    }
-    if (!isMap(node)) return null;
-    for (const { key, value } of node.items) {
-      const name = isScalar(key) ? String(key.value) : null;
-      if (name === null || !rest.startsWith(name)) continue;
-      const after = rest.slice(name.length);
-      if (after !== '' && after[0] !== '.' && after[0] !== '[') continue;
-      const found = look(value, after.replace(/^\./, ''));
-      if (found) return found;
-    }
-    return null;
-  };
-  return look(document.contents, path);
-}
-
-/**
- * The text of `target` with the values that `source` has for some keys. Everything else stays as it is, also comments.
- * `null`: that cannot be written without changing more, for example because a key is new.
- */
-export function bring(type: string, source: string, target: string, names: string[]): string | null {
-  if (type === 'properties') {
-    const values = keysOf(type, source);
-    const wanted = new Set(names);
-    if (!values) return null;
-    const lines = linesOf(target).flatMap(({ line, key, head }) => {
-      if (key === undefined || !wanted.has(key)) return [line];
-      wanted.delete(key);
-      const end = line.endsWith('\r') ? '\r' : '';
-      return values.has(key) ? [`${head}${values.get(key)}${end}`] : [];
-    });
-    const added = [...wanted].filter(key => values.has(key)).map(key => `${key}=${values.get(key)}`);
-    if (added.length === 0) return lines.join('\n');
-    const last = lines.at(-1) === '' ? lines.slice(0, -1) : lines;
-    return [...last, ...added, ''].join('\n');
-  }
-  if (type !== 'yaml' && type !== 'json') return null;
-  const [from, to] = [yamlOf(source), yamlOf(target)];
-  const changes = names.map(name => ({ from: nodeAt(from, name), to: nodeAt(to, name) }));
-  if (changes.some(one => !one.from || !one.to)) return null;
-  const parts = changes.map(one => ({ at: one.to!.range, text: source.slice(...one.from!.range) })).sort((one, other) => other.at[0] - one.at[0]);
-  const text = parts.reduce((before, { at, text }) => before.slice(0, at[0]) + text + before.slice(at[1]), target);
-  // Texts of several lines depend on their place: whatever comes out must be what was meant.
-  const [now, meant] = [keysOf(type, text), keysOf(type, source)];
-  return now && meant && names.every(name => now.get(name) === meant.get(name)) ? text : null;
 }

@@ -1,6 +1,6 @@
-// Which namespaces are stages, in which order, and which keys may differ between them.
+// Which namespaces are stages, in which order, and their configs side by side.
 
-import type { Namespace } from '../api';
+import { type Namespace, type Page, type Params, get } from '../api';
 
 /** Usual names of stages, from the first one to the one of customers. */
 const ORDER = [/^(dev|develop|development|开发)/i, /^(test|testing|qa|sit|uat|测试)/i, /^(stag|pre|gray|canary|预发|灰度)/i, /^(prod|production|live|生产|线上)/i];
@@ -16,16 +16,52 @@ export function guessStages(all: Namespace[]): string[] {
   return (named.length > 1 ? named : all).slice(0, SHOWN).map(one => one.namespace);
 }
 
+/** The server compares no more namespaces at once. */
+export const STAGES_MAX = 12;
+
+export interface Cell {
+  md5: string;
+  type: string;
+  modifiedMs: number;
+  /** Missing in rows that are the same everywhere, and for very large texts. */
+  content?: string | null;
+}
+
+/** A config in each of the namespaces; `null` where it is missing. */
+export interface Row {
+  groupName: string;
+  dataId: string;
+  cells: (Cell | null)[];
+}
+
+export interface Found {
+  /** The namespaces of the cells. */
+  namespaces: string[];
+  same: number;
+  differing: number;
+  missing: number;
+  /** Configs that differ, are missing somewhere, or both. */
+  unequal: number;
+  configs: Page<Row>;
+}
+
+export const findStages = (params: Params): Promise<Found> => get('v3/console/rnacos/configs/stages', { ...params, overlapping: true });
+
+export const nameOf = (row: Pick<Row, 'groupName' | 'dataId'>): string => `${row.groupName}/${row.dataId}`;
+
+/** Whether the text in one column would change the config in another. */
+export const canBring = ({ cells }: Row, from: number, to: number): boolean => !!cells[from] && cells[from].md5 !== cells[to]?.md5;
+
 const key = (cluster: string): string => `differing keys:${cluster}`;
 
-/** Keys that are meant to differ, such as addresses of databases. This browser remembers them. */
-export function allowedKeys(cluster: string): Set<string> {
+/** Keys that may differ, as earlier consoles kept them in the browser. */
+export function keysOfBrowser(cluster: string): string[] {
   try {
     const kept: unknown = JSON.parse(localStorage.getItem(key(cluster)) ?? '[]');
-    return new Set(Array.isArray(kept) ? kept.filter((one): one is string => typeof one === 'string') : []);
+    return Array.isArray(kept) ? kept.filter((one): one is string => typeof one === 'string') : [];
   } catch {
-    return new Set();
+    return [];
   }
 }
 
-export const allowKeys = (cluster: string, all: Set<string>): void => localStorage.setItem(key(cluster), JSON.stringify([...all]));
+export const forgetKeysOfBrowser = (cluster: string): void => localStorage.removeItem(key(cluster));

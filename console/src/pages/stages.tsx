@@ -1,186 +1,172 @@
+// A row per config, a column per namespace: what differs between the stages, and bringing configs from one to another.
+
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
-import { Fragment, useMemo, useState } from 'react';
+import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type Page, get } from '../api';
-import { differingKeys, keysOf } from '../lib/keys';
-import { configPath } from '../lib/paths';
-import { allowKeys, allowedKeys, guessStages } from '../lib/stages';
-import { useReadable, useSession } from '../session';
-import { Columns } from '../ui/columns';
+import type { ConfigName } from '../api';
+import { type Row, STAGES_MAX, canBring, findStages, guessStages, nameOf } from '../lib/stages';
+import { useNamespaces, useReadable } from '../session';
+import { useAttempt } from '../ui/attempt';
 import { Empty, Loaded } from '../ui/loaded';
-import { useNamespaceName } from '../ui/namespace';
-import { Colons, Head, Pager, SearchField, Time, useFilters } from '../ui/parts';
-import { type Cell, type Row, ByKey, nameOf } from './stages/keys';
+import { NamespaceName, useNamespaceName } from '../ui/namespace';
+import { Head, Pager, SearchField, useFilters } from '../ui/parts';
+import { Bring } from './stages/bring';
+import { KeysOfBrowser } from './stages/differ';
+import { Table } from './stages/table';
 
 const SIZE = 50;
 
-interface Found {
-  same: number;
-  differing: number;
-  missing: number;
-  configs: Page<Row>;
-}
-
-/** A row per config, a column per namespace: what differs between the stages, and what still has to go to the next one. */
 export function Stages() {
   const { t } = useTranslation();
-  const { cluster } = useSession();
   const [filter, setFilters] = useFilters();
+  const namespaces = useNamespaces();
   const readable = useReadable('config');
-  const [allowed, setAllowed] = useState(() => allowedKeys(cluster));
-  const stages = filter('stages') ? filter('stages').split(',') : guessStages(readable);
-  const [state, shown] = [filter('state') || 'differs', filter('show')];
-  const query = useQuery({
-    queryKey: ['stages', stages, filter('name'), state, filter('page')],
-    enabled: stages.length > 1,
-    queryFn: () =>
-      get<Found>('v3/console/rnacos/configs/stages', {
-        ...{ namespaces: stages.join(','), name: filter('name'), state: state === 'all' ? '' : state, withText: true },
-        ...{ pageNo: filter('page') || 1, pageSize: SIZE },
-      }),
-    placeholderData: keepPreviousData,
-  });
-  const allow = (key: string, may: boolean): void => {
-    const now = new Set(allowed);
-    if (may) now.add(key);
-    else now.delete(key);
-    allowKeys(cluster, now);
-    setAllowed(now);
-  };
-  const toggle = (id: string): void => {
-    const chosen = stages.includes(id) ? stages.filter(one => one !== id) : [...stages, id];
-    setFilters({ stages: chosen.join(','), show: '' });
-  };
-  const counts = query.data;
-  const states = [
-    { name: 'differs', text: t('Different'), count: counts?.differing },
-    { name: 'missing', text: t('Missing'), count: counts?.missing },
-    { name: 'same', text: t('Same'), count: counts?.same },
-  ];
+  const named = filter('stages') ? [...new Set(filter('stages').split(','))] : guessStages(readable);
+  // An address from a colleague may name a namespace that this user cannot read.
+  const stages = named.filter(id => readable.some(one => one.namespace === id)).slice(0, STAGES_MAX);
+  // An empty list would bring the guess back.
+  const toggle = (id: string): void => setFilters({ stages: (stages.includes(id) ? stages.filter(one => one !== id) : [...stages, id]).join(',') || ',', show: '' });
   return (
     <>
-      <Head title={t('All stages')} path={<Link to="/configs">{t('Configs')}</Link>} about={t('Each config in each namespace, and what differs between them.')} />
-      <div className="bar row" role="search">
-        <div className="search">
-          <SearchField name="name" label={t('Name or group')} />
-        </div>
-        <fieldset className="segments">
-          <legend className="hidden">{t('Which configs')}</legend>
-          {states.map(({ name, text, count }) => (
-            <label key={name}>
-              <input type="radio" name="state" checked={state === name} onChange={() => setFilters({ state: name === 'differs' ? '' : name, show: '' })} />
-              {text} {count !== undefined && <span className="quiet count no-phone">{count}</span>}
-            </label>
-          ))}
-        </fieldset>
-      </div>
+      <Head title={t('All stages')} path={<Link to="/configs">{t('Configs')}</Link>} about={t('Compare namespaces, and bring configs from one to another.')} />
       <fieldset className="bar row stages">
         <legend className="hidden">{t('Namespaces, in the order of the columns')}</legend>
-        {readable.map(one => (
-          <label key={one.namespace} className="pick">
-            <input type="checkbox" checked={stages.includes(one.namespace)} onChange={() => toggle(one.namespace)} />
-            {one.namespaceShowName}
+        {readable.map(({ namespace }) => (
+          <label key={namespace} className="pick">
+            <input type="checkbox" checked={stages.includes(namespace)} disabled={stages.length >= STAGES_MAX && !stages.includes(namespace)} onChange={() => toggle(namespace)} />
+            <NamespaceName id={namespace} />
           </label>
         ))}
       </fieldset>
-      {stages.length < 2 ? (
-        <Empty title={t('Choose at least two namespaces')} />
-      ) : (
-        <Loaded query={query} empty={found => found.configs.totalCount === 0 && <Empty title={t('No such config')} about={t('Look under another heading, or choose other namespaces.')} />}>
-          {found => (
-            <>
-              <p className="pad help">{t('In each row, the same letter means the same text. Letters and their colours do not say which text is right.')}</p>
-              <Table rows={found.configs.pageItems} stages={stages} allowed={allowed} shown={shown} onShow={name => setFilters({ show: name, page: filter('page') })} onAllow={allow} />
-              <Pager total={found.configs.totalCount} size={SIZE} what={t('{{count}} configs', { count: found.configs.totalCount })} />
-            </>
-          )}
-        </Loaded>
-      )}
+      <Loaded query={namespaces}>{() => (stages.length < 2 ? <Empty title={t('Choose at least two namespaces')} about={t('Configs are compared by group and name.')} /> : <Compared stages={stages} />)}</Loaded>
     </>
   );
 }
 
-interface TableProps {
-  rows: Row[];
-  stages: string[];
-  allowed: Set<string>;
-  shown: string;
-  onShow: (name: string) => void;
-  onAllow: (key: string, may: boolean) => void;
-}
-
-function Table({ rows, stages, allowed, shown, onShow, onAllow }: TableProps) {
+function Compared({ stages }: { stages: string[] }) {
   const { t } = useTranslation();
+  const [filter, setFilters] = useFilters();
   const place = useNamespaceName();
-  /** Texts are read once for all that is shown of them. */
-  const keys = useMemo(() => new Map(rows.map(row => [nameOf(row), row.cells.map(cell => (cell?.content === undefined || cell.content === null ? null : keysOf(cell.type, cell.content)))])), [rows]);
-  return (
-    <div className="scroll">
-      <table className="by-stage">
-        <caption className="hidden">{t('Configs by namespace')}</caption>
-        <Columns names={[t('Name'), ...stages.map(place), [t('Keys that differ'), 'no-phone']]} />
-        <tbody>
-          {rows.map(row => {
-            const name = nameOf(row);
-            const all = keys.get(name) ?? [];
-            const isByKey = row.cells.every((cell, at) => cell === null || all[at]);
-            const differing = isByKey ? differingKeys(all) : [];
-            const open = differing.filter(key => !allowed.has(key));
-            return (
-              <Fragment key={name}>
-                <tr>
-                  <th scope="row">
-                    <button type="button" aria-expanded={shown === name} onClick={() => onShow(shown === name ? '' : name)}>
-                      {row.dataId}
-                    </button>
-                    <span className="under">{row.groupName}</span>
-                  </th>
-                  {row.cells.map((cell, at) => (
-                    <td key={stages[at]}>
-                      <OfStage cell={cell} cells={row.cells} at={at} path={configPath({ ...row, namespaceId: stages[at]! })} />
-                    </td>
-                  ))}
-                  <td className="no-phone second">
-                    {open.length > 0 && (
-                      <code>
-                        <Colons text={open.slice(0, 3).join(', ')} dots />
-                      </code>
-                    )} {open.length > 3 && t('and {{count}} more', { count: open.length - 3 })}
-                    {differing.length > open.length && <span className="under">{t('{{count}} differ as expected', { count: differing.length - open.length })}</span>}
-                    {!isByKey && row.state !== 'same' && t('compared as a whole')}
-                  </td>
-                </tr>
-                {shown === name && (
-                  <tr className="inside">
-                    <td colSpan={stages.length + 2}>
-                      <div>
-                        <ByKey row={row} stages={stages} all={isByKey ? all : null} differing={differing} allowed={allowed} onAllow={onAllow} />
-                      </div>
-                    </td>
-                  </tr>
-                )}
-              </Fragment>
-            );
-          })}
-        </tbody>
-      </table>
-    </div>
+  const attempt = useAttempt();
+  const state = filter('state') || 'unequal';
+  const to = stages.includes(filter('to')) ? filter('to') : stages.at(-1)!;
+  const from = stages.includes(filter('from')) && filter('from') !== to ? filter('from') : (stages[stages.indexOf(to) - 1] ?? stages[1]!);
+  const search = { namespaces: stages.join(','), name: filter('name'), state: state === 'all' ? '' : state, withoutAi: !filter('ai') };
+  const query = useQuery({
+    queryKey: ['stages', search, filter('page')],
+    queryFn: () => findStages({ ...search, withText: true, pageNo: filter('page') || 1, pageSize: SIZE }),
+    placeholderData: keepPreviousData,
+  });
+  /** Ticks count for one way only. They stay when the list shows other configs. */
+  const way = `${from} ${to}`;
+  const [ticks, setTicks] = useState({ way, rows: new Map<string, Row>() });
+  const chosen = ticks.way === way ? ticks.rows : new Map<string, Row>();
+  const choose = (rows: Row[], isChosen: boolean): void => {
+    const now = new Map(chosen);
+    for (const row of rows) {
+      if (isChosen) now.set(nameOf(row), row);
+      else now.delete(nameOf(row));
+    }
+    setTicks({ way, rows: now });
+  };
+  /** All that the list has, also on its other pages. */
+  const chooseAll = async (): Promise<void> => {
+    const { totalCount, pageItems } = query.data!.configs;
+    const all = totalCount > pageItems.length ? (await findStages({ ...search, pageNo: 1, pageSize: totalCount })).configs.pageItems : pageItems;
+    choose(all.filter(row => canBring(row, stages.indexOf(from), stages.indexOf(to))), true);
+  };
+  const [brought, setBrought] = useState<{ names: ConfigName[]; to: string } | null>(null);
+  const bring = (rows: Row[], namespaceId: string, to: string): void => setBrought({ names: rows.map(({ groupName, dataId }) => ({ namespaceId, groupName, dataId })), to });
+  const counts = query.data;
+  const states = [
+    { name: 'unequal', text: t('Not the same'), count: counts?.unequal },
+    { name: 'differs', text: t('Different'), count: counts?.differing },
+    { name: 'missing', text: t('Missing'), count: counts?.missing },
+    { name: 'same', text: t('Same'), count: counts?.same },
+  ];
+  // Choosing the other end turns the way round.
+  const pick = (label: string, value: string, change: (id: string) => Record<string, string>) => (
+    <label className="pick">
+      <span className="second nowrap">{label}</span>
+      <select value={value} onChange={event => setFilters({ ...change(event.target.value), page: filter('page') })}>
+        {stages.map(id => (
+          <option key={id} value={id}>
+            {place(id)}
+          </option>
+        ))}
+      </select>
+    </label>
   );
-}
-
-const LETTERS = 'ABCDEFGHIJKL';
-
-/** The same letter is the same text. */
-function OfStage({ cell, cells, at, path }: { cell: Cell | null; cells: (Cell | null)[]; at: number; path: string }) {
-  const { t } = useTranslation();
-  if (!cell) return <span className="warn">{t('missing')}</span>;
-  const texts = [...new Set(cells.flatMap(one => (one ? [one.md5] : [])))];
-  const letter = LETTERS[texts.indexOf(cell.md5)] ?? '?';
-  const others = cells.filter((one, other) => other !== at && one?.md5 === cell.md5).length;
   return (
-    <Link to={path} className="stage" title={others > 0 ? t('{{count}} others have the same text', { count: others }) : t('No other namespace has this text')}>
-      {texts.length > 1 && <b className={`letter l${texts.indexOf(cell.md5)}`}>{letter}</b>} <Time ms={cell.modifiedMs} />
-    </Link>
+    <>
+      <KeysOfBrowser stages={stages} />
+      <div className="bar row" role="search">
+        <div className="search">
+          <SearchField name="name" label={t('Name or group')} />
+        </div>
+        <fieldset className="segments of-stages">
+          <legend className="hidden">{t('Which configs')}</legend>
+          {states.map(({ name, text, count }) => (
+            <label key={name}>
+              <input type="radio" name="state" checked={state === name} onChange={() => setFilters({ state: name === 'unequal' ? '' : name, show: '' })} />
+              {text} {count !== undefined && <span className="quiet count no-phone">{count}</span>}
+            </label>
+          ))}
+        </fieldset>
+        <label className="pick no-phone second">
+          <input type="checkbox" checked={!!filter('ai')} onChange={event => setFilters({ ai: event.target.checked ? 'true' : '' })} />
+          {t('Also those that store AI entries')}
+        </label>
+      </div>
+      <div className="bar row stages">
+        {pick(t('Publish from'), from, id => ({ from: id, to: id === to ? from : to }))}
+        {pick(t('Publish to'), to, id => ({ to: id, from: id === from ? to : filter('from') }))}
+        <span className="second no-phone">{t('Publishing copies texts of {{from}} to {{to}}. {{from}} stays as it is.', { from: place(from), to: place(to) })}</span>
+      </div>
+      <Loaded
+        query={query}
+        empty={({ configs, same }) =>
+          configs.totalCount === 0 &&
+          (state === 'unequal' && same > 0 ? (
+            <Empty title={t('Nothing differs')} about={t('{{count}} configs are the same everywhere.', { count: same, defaultValue_one: '1 config is the same everywhere.' })} />
+          ) : (
+            <Empty title={t('No such config')} about={t('Look under another heading, or choose other namespaces.')} />
+          ))
+        }
+      >
+        {found => (
+          <>
+            <p className="bar help">{t('In each row, the same letter means the same text. Letters and their colours do not say which text is right.')}</p>
+            <Table
+              rows={found.configs.pageItems}
+              stages={found.namespaces}
+              from={from}
+              to={to}
+              chosen={chosen}
+              onChoose={choose}
+              onChooseAll={isChosen => (isChosen ? void attempt(chooseAll) : choose([...chosen.values()], false))}
+              onBring={(row, from, to) => bring([row], from, to)}
+            />
+          </>
+        )}
+      </Loaded>
+      <div className="feet">
+        {counts && counts.configs.totalCount > (chosen.size > 0 ? SIZE : 0) && <Pager total={counts.configs.totalCount} size={SIZE} what={t('{{count}} configs', { count: counts.configs.totalCount })} />}
+        {chosen.size > 0 && (
+          <div className="foot on" role="region" aria-label={t('Selected configs')}>
+            <strong>{t('{{count}} selected', { count: chosen.size })}</strong>
+            <button type="button" className="button plain" onClick={() => choose([...chosen.values()], false)}>
+              {t('Select none')}
+            </button>
+            <span className="grow" />
+            <button type="button" className="button main" onClick={() => bring([...chosen.values()], from, to)}>
+              {t('Publish to {{place}}…', { place: place(to) })}
+            </button>
+          </div>
+        )}
+      </div>
+      {brought && <Bring {...brought} onDone={() => brought.to === to && choose(brought.names.map(name => ({ ...name, cells: [] })), false)} onClose={() => setBrought(null)} />}
+    </>
   );
 }

@@ -1,54 +1,98 @@
-// All stages in one table, what differs by key, and bringing a text to the next stage.
+// All stages in one table, what differs by key, and bringing configs from one stage to another.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { confirm, fits, isAccessible, setUp, shoot, until, visit } from './server.mjs';
+import { fits, isAccessible, release, releaseAtOnce, releasing, setUp, shoot, until, visit } from './server.mjs';
 import { looksRight } from './sight.mjs';
 
 const at = setUp();
 
-const GROUP = 'DEFAULT_GROUP';
-const TEST = 'db:\n  url: db-test\npool:\n  max: 32\n';
-const PROD = '# by hand\ndb:\n  url: db-prod\npool:\n  max: 10\n';
+const TEST = 'spring:\n  datasource:\n    url: db-test\n    password: of-test\npool:\n  max: 32\n';
+const PROD = '# by hand\nspring:\n  datasource:\n    url: db-prod\n    password: of-prod\npool:\n  max: 10\n';
+const [URL_KEY, PASSWORD_KEY] = ['spring.datasource.url', 'spring.datasource.password'];
+const SETTINGS = '/v3/console/rnacos/namespaces';
 
-async function fill() {
-  for (const [customNamespaceId, namespaceName] of [['dev', 'Dev'], ['test', 'Test'], ['prod', 'Production']]) await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId, namespaceName });
-  const put = (namespaceId, dataId, content) => at.server.publish(dataId, content, { namespaceId, type: 'yaml' });
-  for (const [place, text] of [['dev', TEST], ['test', TEST], ['prod', PROD]]) await put(place, 'shop.yaml', text);
-  for (const place of ['dev', 'test', 'prod']) await put(place, 'same.yaml', 'a: 1');
-  await put('dev', 'new.yaml', 'a: 1');
-}
+const put = (namespaceId, groupName, dataId, content, more) => at.server.publish(dataId, content, { namespaceId, groupName, type: 'yaml', ...more });
+const mayDiffer = async id => (await at.server.ask('GET', SETTINGS)).find(one => one.namespaceId === id).mayDiffer.toSorted();
+const has = (groupName, dataId, text, id = 'prod') => until(`${dataId} is ${text}`, async () => (await at.server.read(dataId, groupName, id)) === text);
+const make = (customNamespaceId, namespaceName) => at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId, namespaceName });
 
-test('a text goes to production by its keys, and those that may differ stay', async () => {
-  await fill();
-  const { page, wrong } = await visit(at, 'configs');
-  await page.getByRole('link', { name: 'All stages' }).click();
-  const row = page.getByRole('row').filter({ hasText: 'shop.yaml' });
-  await row.getByText('db.url, pool.max').waitFor();
+let made;
+const stages = () => (made ??= Promise.all([make('dev', 'Dev'), make('test', 'Test'), make('prod', 'Production')]));
+
+releasing('a text goes to production by its keys, and those that may differ stay', async () => {
+  await stages();
+  for (const [place, text] of [['dev', TEST], ['test', TEST], ['prod', PROD]]) await put(place, 'one', 'shop.yaml', text);
+  for (const place of ['dev', 'test', 'prod']) await put(place, 'one', 'same.yaml', 'a: 1');
+  const { page, wrong } = await visit(at, 'configs/stages');
+  const row = page.getByRole('row').filter({ hasText: 'shop.yaml' }).first();
+  await row.getByText('pool.max').waitFor();
   assert.deepEqual(await row.locator('.letter').allInnerTexts(), ['A', 'A', 'B']);
   assert.equal(await page.getByText('same.yaml').count(), 0);
   await row.getByRole('button', { name: 'shop.yaml' }).click();
-  await page.getByRole('checkbox', { name: 'db.url may differ' }).check();
-  await row.getByText('1 differs as expected').waitFor();
+  await page.getByText('1 covered value has changed.').waitFor();
+  assert.doesNotMatch(await page.content(), /of-test|of-prod/);
+  for (const key of [URL_KEY, PASSWORD_KEY]) await page.getByRole('checkbox', { name: `${key} may differ` }).check();
+  await row.getByText('2 differ as expected').waitFor();
+  await until('all stages have the keys', async () => (await Promise.all(['test', 'prod'].map(mayDiffer))).flat().length === 4);
+  await page.getByLabel('Production after publishing').getByText('db-prod').waitFor();
   await isAccessible(page);
   await looksRight(page, 'stages');
   await fits(page, 'stages');
   await shoot(page, 'stages');
+  await page.getByRole('button', { name: 'Show passwords' }).first().click();
+  await page.getByRole('cell', { name: 'of-prod', exact: true }).waitFor();
   await page.getByRole('button', { name: 'Bring Test to Production…' }).click();
   await page.getByRole('dialog').getByText('These keys keep their values:').waitFor();
-  await shoot(page, 'stages-bring');
-  await confirm(page, 'Publish to Production');
-  const isProd = text => until(text, async () => (await at.server.read('shop.yaml', GROUP, 'prod')) === text);
-  await isProd(PROD.replace('10', '32'));
-  await page.getByRole('button', { name: 'Undo' }).click();
-  await isProd(PROD);
+  await release(page, 'Publish to Production', { isOwn: true });
+  await has('one', 'shop.yaml', PROD.replace('10', '32'));
+  await releaseAtOnce(page, 'Undo', { isOwn: true });
+  await has('one', 'shop.yaml', PROD);
   assert.deepEqual(wrong, []);
 });
 
-test('what a stage lacks is listed, and the choice stands in the address', async () => {
-  const { page, wrong } = await visit(at, 'configs/stages', { viewport: { width: 400, height: 800 }, colorScheme: 'dark' });
-  await page.locator('label', { hasText: 'Missing' }).click();
-  await page.getByRole('row').filter({ hasText: 'new.yaml' }).getByText('missing').first().waitFor();
+releasing('ticked configs are one release, with the keys that a colleague has chosen', async () => {
+  await stages();
+  await put('test', 'many', 'grown.yaml', `${TEST}new: 1\n`, { desc: 'of the test' });
+  await put('prod', 'many', 'grown.yaml', PROD, { desc: 'of production' });
+  await put('test', 'many', 'fresh.yaml', 'a: 1', { desc: 'new' });
+  await put('test', 'many', 'broken.yaml', 'spring: [');
+  await put('prod', 'many', 'broken.yaml', PROD);
+  const { page, wrong } = await visit(at, 'configs/stages?stages=test,prod&name=many');
+  await page.getByRole('checkbox', { name: 'Select all' }).check();
+  await at.server.ask('PUT', SETTINGS, { namespaceId: 'prod', allow: JSON.stringify([URL_KEY, PASSWORD_KEY]) });
+  await page.getByRole('button', { name: 'Publish to Production…' }).click();
+  const dialog = page.getByRole('dialog');
+  await dialog.getByText(/are left out, since their keys.*many\/broken.yaml/).waitFor();
+  await dialog.getByLabel('Afterwards').getByText('db-prod').waitFor();
+  await isAccessible(page);
+  await shoot(page, 'stages-bring');
+  await release(page, 'Publish to Production');
+  await has('many', 'grown.yaml', `${TEST.replaceAll('-test', '-prod')}new: 1\n`);
+  await has('many', 'fresh.yaml', 'a: 1');
+  await has('many', 'broken.yaml', PROD);
+  const descriptions = await Promise.all(['grown.yaml', 'fresh.yaml'].map(async dataId => (await at.server.ask('GET', '/v3/console/cs/config', { namespaceId: 'prod', groupName: 'many', dataId })).desc));
+  assert.deepEqual(descriptions, ['of production', 'new']);
+  const { items } = await at.server.ask('GET', '/v3/console/rnacos/audit');
+  const [last, before] = items.filter(one => one.action === 'config.publish');
+  assert.ok(last.release > 0 && last.release === before.release, JSON.stringify([last, before]));
+  assert.deepEqual(wrong, []);
+});
+
+test('a config that differs and is missing counts under both, and the choice stands in the address', async () => {
+  await stages();
+  await put('test', 'both', 'both.yaml', TEST);
+  await put('prod', 'both', 'both.yaml', PROD);
+  const { page, wrong } = await visit(at, 'configs/stages?name=both', { viewport: { width: 400, height: 800 }, colorScheme: 'dark' });
+  const row = page.getByRole('row').filter({ hasText: 'both.yaml' });
+  for (const state of ['Different', 'Missing']) {
+    await Promise.all([page.waitForResponse(/configs\/stages.*state=(differs|missing)/), page.locator('label', { hasText: state }).click()]);
+    await row.getByText('missing').waitFor();
+  }
+  await row.getByRole('button', { name: 'both.yaml' }).click();
+  await page.locator('.cm-deletedChunk').first().waitFor();
+  assert.doesNotMatch(await page.content(), /of-test|of-prod/);
   await fits(page, 'stages on a phone');
+  await looksRight(page, 'stages on a phone');
   await isAccessible(page);
   await shoot(page, 'stages-phone');
   // The address has the choice, and the box follows it a moment later.
@@ -56,5 +100,41 @@ test('what a stage lacks is listed, and the choice stands in the address', async
   await page.getByText('No such config').waitFor();
   await page.reload();
   await page.getByText('No such config').waitFor();
+  assert.deepEqual(wrong, []);
+});
+
+test('the keys that a browser has from before are offered once', async () => {
+  await stages();
+  const { page, wrong } = await visit(at, 'configs/stages?stages=dev,test');
+  const { cluster } = await at.server.ask('GET', '/v3/console/rnacos/session');
+  await page.evaluate(key => window.localStorage.setItem(key, '["mail.host"]'), `differing keys:${cluster}`);
+  await page.reload();
+  const offer = page.getByRole('button', { name: 'Save them for Dev, Test' });
+  await offer.click();
+  await offer.waitFor({ state: 'detached' });
+  assert.ok((await mayDiffer('test')).includes('mail.host'));
+  await page.reload();
+  await page.getByLabel('Publish from').waitFor();
+  assert.equal(await offer.count(), 0);
+  assert.deepEqual(wrong, []);
+});
+
+test('the address of a comparison leads here, and all its pages are published at once', async () => {
+  await Promise.all([make('full', 'full'), make('empty', 'empty')]);
+  for (let number = 10; number < 65; number += 1) await put('full', 'long', `long-${number}`, `limit: ${number}`);
+  const { page, wrong } = await visit(at, 'namespaces/compare?from=full&to=empty');
+  await page.waitForURL(/#\/configs\/stages\?stages=full%2Cempty$/);
+  for (const number of [10, 40]) {
+    await page.getByRole('button', { name: `long-${number}`, exact: true }).click();
+    await until(`the text of ${number} is in view`, () =>
+      page.getByText(`limit: ${number}`, { exact: true }).evaluate(one => one.getBoundingClientRect().top >= 0 && one.getBoundingClientRect().bottom <= window.innerHeight - 40),
+    );
+  }
+  await page.getByRole('checkbox', { name: 'Select all' }).click();
+  await page.getByText('55 selected').waitFor();
+  await page.getByRole('button', { name: 'Publish to empty…' }).click();
+  await release(page, 'Publish to empty');
+  await page.getByText('55 configs are the same everywhere.').waitFor();
+  assert.equal(await page.getByText('55 selected').count(), 0);
   assert.deepEqual(wrong, []);
 });

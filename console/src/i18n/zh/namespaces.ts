@@ -84,7 +84,6 @@ export const namespaces: Record<string, string> = {
   'all groups': '全部分组',
   'Data ID': 'Data ID',
   'all, or *.yaml': '全部，或 *.yaml',
-  Remove: '移除',
   'Add a rule': '添加规则',
   'It is not known who could approve.': '无法获知谁可以审批。',
   'Could approve ({{number}}): {{names}}': '可审批的用户（{{number}}）：{{names}}',
@@ -106,5 +105,4 @@ export const namespaces: Record<string, string> = {
   'A proposal cannot get its approvals: it takes {{count}} other administrators.': '变更申请将无人审批：它需要另外 {{count}} 位管理员审批。',
   'Lower the rule in an emergency, or add an administrator and propose it after that.': '你可以紧急放宽规则，或者先添加管理员再提交审批。',
   'Add an administrator and propose it after that, or give yourself the role ROLE_EMERGENCY.': '请先添加管理员再提交审批，或者给自己授予 ROLE_EMERGENCY 角色。',
-  Activity: '动态',
 };

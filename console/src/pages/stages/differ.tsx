@@ -1,0 +1,86 @@
+// Choosing the keys that may differ. The server keeps them for each namespace.
+
+import { useQueryClient } from '@tanstack/react-query';
+import { useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import { letDiffer, useNamespaceSettings } from '../../lib/namespaces';
+import { forgetKeysOfBrowser, keysOfBrowser } from '../../lib/stages';
+import { useRights, useSession } from '../../session';
+import { useAttempt } from '../../ui/attempt';
+import { useNamespaceName } from '../../ui/namespace';
+
+/** The stages whose keys this user may choose, and how to do that in all of them. */
+function useChoice(stages: string[]): [writable: string[], set: (keys: string[], may: boolean) => Promise<void>] {
+  const rights = useRights();
+  const client = useQueryClient();
+  const writable = stages.filter(id => rights.all('w', 'config', id));
+  const set = async (keys: string[], may: boolean): Promise<void> => {
+    try {
+      for (const id of writable) await letDiffer(id, keys, may);
+    } finally {
+      await client.invalidateQueries({ queryKey: ['namespace settings'] });
+    }
+  };
+  return [writable, set];
+}
+
+/** One tick is for all stages: an address that is kept in production must not be overwritten in staging. */
+export function MayDiffer({ name, stages }: { name: string; stages: string[] }) {
+  const { t } = useTranslation();
+  const settings = useNamespaceSettings();
+  const place = useNamespaceName();
+  const attempt = useAttempt();
+  const [writable, set] = useChoice(stages);
+  /** What the box shows until the server has it. */
+  const [wanted, setWanted] = useState<boolean | null>(null);
+  const keeping = stages.filter(id => settings(id).mayDiffer.includes(name));
+  // Texts seldom come to the first stage.
+  const counted = writable.length > 1 ? writable.filter(id => id !== stages[0]) : writable;
+  const isKept = keeping.length > 0 && counted.every(id => keeping.includes(id));
+  const change = (may: boolean): void => {
+    if (wanted !== null) return;
+    setWanted(may);
+    void attempt(() => set([name], may)).then(() => setWanted(null));
+  };
+  return (
+    <>
+      {writable.length > 0 ? (
+        <input type="checkbox" checked={wanted ?? isKept} onChange={event => change(event.target.checked)} aria-label={t('{{key}} may differ', { key: name })} />
+      ) : (
+        (keeping.length === 0 || keeping.length === stages.length) && <span className="second">{isKept ? t('yes') : t('no')}</span>
+      )}
+      {keeping.length > 0 && keeping.length < stages.length && wanted === null && <span className="under">{t('only for {{names}}', { names: keeping.map(place).join(', ') })}</span>}
+    </>
+  );
+}
+
+/** Offers to take over the keys that this browser has from an earlier console, until somebody decides. */
+export function KeysOfBrowser({ stages }: { stages: string[] }) {
+  const { t } = useTranslation();
+  const { cluster } = useSession();
+  const place = useNamespaceName();
+  const attempt = useAttempt();
+  const [writable, set] = useChoice(stages);
+  const [keys, setKeys] = useState(() => keysOfBrowser(cluster));
+  if (keys.length === 0) return null;
+  const forget = (): void => {
+    forgetKeysOfBrowser(cluster);
+    setKeys([]);
+  };
+  return (
+    <div className="note warn" role="status">
+      <p>
+        {t('This browser has keys that may differ. They no longer count until they are saved on the server:')} <code>{keys.join(', ')}</code>
+        {writable.length === 0 && <span className="under">{t('Whoever may write all configs of a namespace can save them on its page.')}</span>}
+      </p>
+      {writable.length > 0 && (
+        <button type="button" className="button wraps" onClick={() => void attempt(() => set(keys, true).then(forget))}>
+          {t('Save them for {{names}}', { names: writable.map(place).join(', ') })}
+        </button>
+      )}
+      <button type="button" className="button" onClick={forget}>
+        {t('Forget them')}
+      </button>
+    </div>
+  );
+}

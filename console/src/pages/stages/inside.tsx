@@ -1,0 +1,97 @@
+// What an opened row shows: the keys that differ, the ways to the next stages, and what publishing would change.
+
+import { useQuery } from '@tanstack/react-query';
+import { type ReactNode, Suspense, useEffect, useMemo, useRef } from 'react';
+import { useTranslation } from 'react-i18next';
+import { broughtText } from '../../lib/brought';
+import { withReturnsMarked } from '../../lib/hidden';
+import { type Keys, formatOf } from '../../lib/keys';
+import { useNamespaceSettings } from '../../lib/namespaces';
+import { part } from '../../lib/part';
+import { type Row, canBring } from '../../lib/stages';
+import { Loaded } from '../../ui/loaded';
+import { useNamespaceName } from '../../ui/namespace';
+import { bothOf } from './bring';
+import { ByKey } from './keys';
+
+const Difference = part(() => import('../../ui/editor'), 'Difference');
+const Editor = part(() => import('../../ui/editor'), 'Editor');
+
+interface Props {
+  row: Row;
+  stages: string[];
+  /** The way that is chosen for the page. */
+  from: string;
+  to: string;
+  /** `null`: the texts are compared as a whole. */
+  keys: (Keys | null)[] | null;
+  differing: string[];
+  onBring: (from: string, to: string) => void;
+}
+
+export function Inside({ row, stages, from, to, keys, differing, onBring }: Props) {
+  const { t } = useTranslation();
+  const place = useNamespaceName();
+  const isChosenWay = canBring(row, stages.indexOf(from), stages.indexOf(to));
+  // Texts go from a stage to the next one, unless the page has another way.
+  const next = stages.slice(1).flatMap((id, at) => (canBring(row, at, at + 1) && !(stages[at] === from && id === to) ? [{ from: stages[at]!, to: id }] : []));
+  const ways = isChosenWay ? [{ from, to }, ...next] : next;
+  const only = stages[row.cells.findIndex(Boolean)]!;
+  return (
+    <div className="opened">
+      <div className="pad stack">
+        {keys && differing.length > 0 && <ByKey row={row} stages={stages} keys={keys} differing={differing} />}
+        {ways.length > 0 && (
+          <div className="row">
+            {ways.map(way => (
+              <button key={`${way.from} ${way.to}`} type="button" className="button" onClick={() => onBring(way.from, way.to)}>
+                {t('Bring {{from}} to {{to}}…', { from: place(way.from), to: place(way.to) })}
+              </button>
+            ))}
+          </div>
+        )}
+      </div>
+      <Texts row={row} {...(ways[0] ?? { from: only, to: only })} />
+    </div>
+  );
+}
+
+/** What bringing a config would change. With the same namespace twice, its text there. */
+function Texts({ row, from, to }: { row: Row; from: string; to: string }) {
+  const { t } = useTranslation();
+  const place = useNamespaceName();
+  const { mayDiffer } = useNamespaceSettings()(to);
+  const { groupName, dataId, cells } = row;
+  const query = useQuery({ queryKey: ['texts', groupName, dataId, from, to, cells.map(one => one?.md5)], queryFn: () => bothOf({ namespaceId: from, groupName, dataId }, to) });
+  const { source, target } = query.data ?? {};
+  const after = useMemo(() => source && (broughtText(source, target ?? null, mayDiffer).text ?? source.content), [source, target, mayDiffer]);
+  const type = formatOf(source?.type ?? null, dataId);
+  const facts = { place: place(to), from: place(from) };
+  return (
+    <Loaded query={query}>
+      {() => (
+        <Suspense fallback={<div className="editor" />}>
+          <InView>
+            {from === to ? (
+              <Editor key={source?.md5} text={after ?? ''} type={type} label={t('Content of {{name}}', { name: dataId })} />
+            ) : after === target?.content ? (
+              <p className="bar second">{t('{{place}} has all of {{from}}, but for the keys that may differ.', facts)}</p>
+            ) : (
+              <Difference before={withReturnsMarked(target?.content ?? '')} after={withReturnsMarked(after ?? '')} type={type} labels={[t('{{place}} now', facts), t('{{place}} after publishing from {{from}}', facts)]} />
+            )}
+          </InView>
+        </Suspense>
+      )}
+    </Loaded>
+  );
+}
+
+/** Scrolls as far as needed to show the opened row. */
+function InView({ children }: { children: ReactNode }) {
+  const place = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    // New browsers return a promise, which an effect may not.
+    void place.current?.closest('.opened')?.scrollIntoView({ block: 'nearest' });
+  }, []);
+  return <div ref={place}>{children}</div>;
+}

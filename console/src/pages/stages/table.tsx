@@ -1,0 +1,127 @@
+// The table of configs by namespace. The same letter is the same text.
+
+import { useMemo } from 'react';
+import { useTranslation } from 'react-i18next';
+import { Link } from 'react-router';
+import { differingKeys, formatOf, keysOf, plainKey } from '../../lib/keys';
+import { useNamespaceSettings } from '../../lib/namespaces';
+import { configPath } from '../../lib/paths';
+import { type Row, canBring, nameOf } from '../../lib/stages';
+import { NamespaceName } from '../../ui/namespace';
+import { Time, useFilters } from '../../ui/parts';
+import { Inside } from './inside';
+import { Key, Letter } from './keys';
+
+interface Props {
+  rows: Row[];
+  stages: string[];
+  from: string;
+  to: string;
+  chosen: ReadonlyMap<string, Row>;
+  onChoose: (rows: Row[], isChosen: boolean) => void;
+  onChooseAll: (isChosen: boolean) => void;
+  onBring: (row: Row, from: string, to: string) => void;
+}
+
+export function Table(props: Props) {
+  const { rows, stages, from, to, chosen, onChooseAll } = props;
+  const { t } = useTranslation();
+  const bringable = rows.filter(row => canBring(row, stages.indexOf(from), stages.indexOf(to)));
+  return (
+    <div className="scroll stage-table">
+      <table className="by-stage">
+        <caption className="hidden">{t('Configs by namespace')}</caption>
+        <thead>
+          <tr>
+            <td style={{ width: 1 }}>
+              {bringable.length > 0 && <input type="checkbox" checked={bringable.every(row => chosen.has(nameOf(row)))} onChange={event => onChooseAll(event.target.checked)} aria-label={t('Select all')} />}
+            </td>
+            <th scope="col">{t('Name')}</th>
+            {stages.map(id => (
+              <th key={id} scope="col">
+                <NamespaceName id={id} />
+              </th>
+            ))}
+            <th scope="col" className="no-phone">
+              {t('Keys that differ')}
+            </th>
+          </tr>
+        </thead>
+        <tbody>
+          {rows.map(row => (
+            <OneConfig key={nameOf(row)} {...props} row={row} isBringable={bringable.includes(row)} />
+          ))}
+        </tbody>
+      </table>
+    </div>
+  );
+}
+
+/** So many keys are named in a row. */
+const NAMED = 3;
+
+function OneConfig({ row, isBringable, stages, from, to, chosen, onChoose, onBring }: Props & { row: Row; isBringable: boolean }) {
+  const { t } = useTranslation();
+  const [filter, setFilters] = useFilters();
+  const settings = useNamespaceSettings();
+  const name = nameOf(row);
+  const isShown = filter('show') === name;
+  const texts = [...new Set(row.cells.flatMap(one => (one ? [one.md5] : [])))];
+  const differs = texts.length > 1;
+  /** `null`: the texts are compared as a whole. */
+  const keys = useMemo(() => {
+    if (!differs) return null;
+    const all = row.cells.map(cell => (typeof cell?.content === 'string' ? keysOf(formatOf(cell.type, row.dataId), cell.content) : null));
+    return row.cells.every((cell, at) => cell === null || all[at]) ? all : null;
+  }, [row, differs]);
+  const differing = keys ? differingKeys(keys) : [];
+  // A key differs as expected if the namespaces in which it may not differ agree.
+  const open = differing.filter(key => new Set(keys!.flatMap((one, at) => (one && !settings(stages[at]!).mayDiffer.includes(plainKey(key)) ? [one.get(key)] : []))).size > 1);
+  return (
+    <>
+      <tr>
+        <td style={{ width: 1 }}>
+          {isBringable && <input type="checkbox" checked={chosen.has(name)} onChange={event => onChoose([row], event.target.checked)} aria-label={t('Select {{name}}', { name })} />}
+        </td>
+        <th scope="row">
+          <button type="button" aria-expanded={isShown} onClick={() => setFilters({ show: isShown ? '' : name, page: filter('page') })}>
+            {row.dataId}
+          </button>
+          <span className="under">{row.groupName}</span>
+        </th>
+        {row.cells.map((cell, at) => {
+          const others = row.cells.filter(one => one?.md5 === cell?.md5).length - 1;
+          return (
+            <td key={stages[at]} className="nowrap">
+              {cell ? (
+                <Link to={configPath({ ...row, namespaceId: stages[at]! })} className="stage" title={others > 0 ? t('{{count}} others have the same text', { count: others }) : t('No other namespace has this text')}>
+                  {differs && <Letter number={texts.indexOf(cell.md5)} />} <Time ms={cell.modifiedMs} />
+                </Link>
+              ) : (
+                <span className="warn">{t('missing')}</span>
+              )}
+            </td>
+          );
+        })}
+        <td className="no-phone second">
+          {open.slice(0, NAMED).map((key, at) => (
+            <span key={key}>
+              {at > 0 && ', '}
+              <Key name={key} />
+            </span>
+          ))}{' '}
+          {open.length > NAMED && t('and {{count}} more', { count: open.length - NAMED })}
+          {differing.length > open.length && <span className="under">{t('{{count}} differ as expected', { count: differing.length - open.length })}</span>}
+          {differs && differing.length === 0 && (keys ? t('only comments or layout') : t('compared as a whole'))}
+        </td>
+      </tr>
+      {isShown && (
+        <tr className="inside">
+          <td colSpan={stages.length + 3}>
+            <Inside row={row} stages={stages} from={from} to={to} keys={keys} differing={differing} onBring={(from, to) => onBring(row, from, to)} />
+          </td>
+        </tr>
+      )}
+    </>
+  );
+}
