@@ -240,6 +240,7 @@ releasing('an MCP server shows parameters and endpoints without credentials, and
   await putServer('other', '1.0.0', []);
   await tab(page, 'Activity').click();
   await page.getByRole('row', { name: /weather/ }).first().waitFor();
+  await shoot(page, 'ai-activity');
   assert.doesNotMatch(await all.innerText(), /other|mcp-tools/);
   assert.deepEqual(wrong, []);
 });
@@ -294,6 +295,55 @@ releasing('a skill shows its scripts, and an upload shows which files change bef
   await button(page, 'Roll back to version 1.0.0…').click();
   await release(page, 'Roll back to version 1.0.0');
   assert.match(await script(), /ls -l/);
+  assert.deepEqual(wrong, []);
+});
+
+test('a new skill keeps the version in its files, is switched off and on, and comes back after a deletion', async () => {
+  const stored = () => at.server.ask('GET', `${AI}/skills`, { skillName: 'fresh' });
+  const { page, wrong } = await visit(at, 'ai/skills');
+  await button(page, 'Upload a skill').click();
+  await page.getByLabel('Zip file').setInputFiles(zipOf({ 'SKILL.md': '---\r\nname: "fresh"\r\nversion: 2.1\r\ndescription: New\r\n---\r\nText' }));
+  await button(page, 'Continue').click();
+  await release(page, 'Publish 2.1.0');
+  await page.getByRole('heading', { name: 'fresh', level: 1 }).waitFor();
+  await page.getByText('Version 2.1.0 is online.').waitFor();
+  await button(page, 'Switch off…').click();
+  await release(page, 'Switch off');
+  assert.equal((await stored()).enable, false);
+  await page.getByText('fresh is switched off.').waitFor();
+  await button(page, 'Undo').click();
+  await release(page, 'Switch on');
+  await button(page, 'Delete…').click();
+  await release(page, 'Delete fresh');
+  await page.getByText('fresh is deleted.').waitFor();
+  await button(page, 'Undo').click();
+  await release(page, 'Publish 2.1.0');
+  const { enable, labels } = await stored();
+  assert.deepEqual([enable, labels], [true, { latest: '2.1.0' }]);
+  assert.deepEqual(wrong, []);
+});
+
+test('the draft of an MCP server is published, labelled, and taken offline at a later time', async () => {
+  await putServer('maps', '1.0.0', [FORECAST], { createDraft: true });
+  const { page, wrong } = await visit(at, 'ai/mcp/public/maps');
+  await page.getByRole('heading', { name: 'forecast' }).waitFor();
+  await page.getByRole('link', { name: 'Show the versions' }).click();
+  await button(page, 'Publish 1.0.0…').click();
+  await release(page, 'Publish 1.0.0');
+  await button(page, 'Labels…').click();
+  await page.getByLabel('New label', { exact: true }).fill('stable');
+  await release(page, 'Set the labels');
+  await page.getByRole('row', { name: /1\.0\.0.*latest.*stable/ }).waitFor();
+  await button(page, 'Take 1.0.0 offline…').click();
+  await sees(page.getByRole('dialog'), 'No version will be online.');
+  await button(page, 'Propose, or publish later…').click();
+  await page.getByLabel('Publish at').first().fill(new Date(Date.now() + 2 * 86_400_000).toISOString().slice(0, 10));
+  await page.getByLabel('Publish at: time').fill('0930');
+  await release(page, 'Publish at that time');
+  await page.waitForURL(/#\/proposals\/\d+$/);
+  await go(page, 'ai/mcp/public/maps');
+  await page.getByText('Waits for its time').waitFor();
+  assert.equal((await at.server.ask('GET', '/v3/client/ai/mcp', { mcpName: 'maps' })).version, '1.0.0');
   assert.deepEqual(wrong, []);
 });
 
