@@ -61,7 +61,12 @@ export function Webhooks() {
                     {hook.isOn && !hook.error && t('on')}
                     {hook.isOn && hook.error && (
                       <>
-                        {inOwnWords(hook.error)} {hook.failingSinceMs && <Time ms={hook.failingSinceMs} />}
+                        {inOwnWords(hook.error)}
+                        {!!hook.failingSinceMs && (
+                          <span className="under">
+                            {t('since')} <Time ms={hook.failingSinceMs} />
+                          </span>
+                        )}
                       </>
                     )}
                     {hook.isOn && hook.isStopped && (

@@ -56,7 +56,7 @@ test('rights are given, looked at, and obeyed', async () => {
 
   // What was given is taken away again.
   await go(page, 'access/roles');
-  await page.getByText('*:g:*').waitFor();
+  await page.getByRole('row', { name: /^readers.*\*:g:\*/ }).waitFor();
   await shoot(page, 'roles');
   await page.getByRole('button', { name: 'Remove…' }).click();
   await page.getByRole('dialog').getByText('Applications are not affected until logins are required.').waitFor();

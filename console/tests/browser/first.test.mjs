@@ -1,7 +1,7 @@
 // Whoever uses the console for the first time is told what is so, and offered what works.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PASSWORD, confirm, fits, go, isAccessible, login, openPage, publish, setUp, shoot, until, visit } from './server.mjs';
+import { PASSWORD, confirm, fits, go, isAccessible, login, openPage, published, release, releaseAtOnce, releasing, setUp, shoot, until, visit } from './server.mjs';
 
 const at = setUp();
 
@@ -100,29 +100,28 @@ test('a namespace in use names what is in it before it is deleted', async () => 
   assert.deepEqual(wrong, []);
 });
 
-test('a variant is for addresses that exist, and what everybody gets can be taken back', async () => {
+releasing('a variant is for addresses that exist, and what everybody gets can be taken back', async () => {
   await at.server.publish('wide.txt', 'old');
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/wide.txt');
   const dialog = page.getByRole('dialog');
   await page.getByRole('button', { name: 'Add a variant' }).click();
   await dialog.getByLabel('Which').fill('10.0.0.1, 10.0.0.256');
-  await dialog.getByRole('button', { name: 'Add', exact: true }).click();
+  await dialog.getByLabel('Which').press('Enter');
   await dialog.getByText('“10.0.0.256” is not an IP address.').waitFor();
   await shoot(page, 'first-address');
   await dialog.getByLabel('Which').fill('10.0.0.1');
-  await confirm(page, 'Add');
+  await release(page, 'Add', { isOwn: true });
   await page.getByLabel('Content of wide.txt').click();
   await page.keyboard.press('Control+End');
   await page.keyboard.type(' and new');
-  await publish(page);
-  await page.getByText('Published to public, only for 10.0.0.1.').waitFor();
+  await published(page, 'Published to public, only for 10.0.0.1.', { isOwn: true });
   assert.equal(await read('wide.txt'), 'old');
   await page.getByRole('button', { name: 'Give it to everybody…' }).click();
-  await confirm(page, 'Give it to everybody');
+  await release(page, 'Give it to everybody', { isOwn: true });
   await page.getByText('Everybody gets the text of 10.0.0.1 now.').waitFor();
   assert.equal(await read('wide.txt'), 'old and new');
   await shoot(page, 'first-everybody');
-  await page.getByRole('button', { name: 'Undo' }).click();
+  await releaseAtOnce(page, 'Undo', { isOwn: true });
   await page.getByText('It was taken back.').waitFor();
   assert.equal(await read('wide.txt'), 'old');
   // The variant is there again, and its text is shown. The editor has the old text for everyone else.
@@ -132,7 +131,7 @@ test('a variant is for addresses that exist, and what everybody gets can be take
   assert.deepEqual(wrong, []);
 });
 
-test('what a comparison has published can be taken back', async () => {
+releasing('what a comparison has published can be taken back', async () => {
   await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'stage', namespaceName: 'Stage' });
   for (const name of ['rate', 'fresh']) await at.server.publish(name, `${name}: 20`, { groupName: 'release' });
   await at.server.publish('rate', 'rate: 10', { groupName: 'release', namespaceId: 'stage', desc: 'of the stage' });
@@ -145,10 +144,10 @@ test('what a comparison has published can be taken back', async () => {
   await shoot(page, 'first-compare');
   for (const name of ['rate', 'fresh']) await page.getByLabel(`Select release/${name}`).check();
   await page.getByRole('button', { name: 'Publish to Stage…' }).click();
-  await confirm(page, 'Publish to Stage');
+  await release(page, 'Publish to Stage', { isOwn: true });
   await page.getByText('2 configs were published to Stage.').waitFor();
   assert.deepEqual(await texts(), ['rate: 20', 'fresh: 20']);
-  await page.getByRole('button', { name: 'Undo' }).click();
+  await releaseAtOnce(page, 'Undo', { isOwn: true });
   await page.getByText('It was taken back.').waitFor();
   assert.deepEqual(await texts(), ['rate: 10', undefined]);
   const found = await at.server.ask('GET', '/v3/admin/cs/config', { namespaceId: 'stage', groupName: 'release', dataId: 'rate' });
@@ -161,7 +160,6 @@ test('a file that cannot be imported is told in plain words, and a finished impo
   await page.getByRole('button', { name: 'Import…' }).click();
   const dialog = page.getByRole('dialog');
   await dialog.getByLabel('Zip file').setInputFiles({ name: 'a.zip', mimeType: 'application/zip', buffer: Buffer.from('no zip file') });
-  await dialog.getByRole('button', { name: 'Preview' }).click();
   await dialog.getByText('This file is no zip file, or it is damaged.').waitFor();
   await shoot(page, 'first-import');
   assert.deepEqual(wrong, []);

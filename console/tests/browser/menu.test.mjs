@@ -134,8 +134,9 @@ test('a proposal that waits is counted in the menu, named on the overview, and f
   await at.server.ask('POST', '/v3/auth/role', { username: 'ann', role: 'writers' });
   await at.server.ask('POST', '/v3/auth/permission', { role: 'writers', resource: 'public:*:config/*', action: 'rw' });
   await at.server.ask('PUT', '/v3/console/rnacos/approvals', { namespaceId: 'public', rules: JSON.stringify([{ groupName: 'ruled', dataId: '*', approvals: 1 }]) });
-  const changes = JSON.stringify([{ namespaceId: 'public', groupName: 'ruled', dataId: 'limits.yaml', content: 'a: 1' }]);
-  await at.server.ask('POST', '/v3/console/rnacos/proposals', { changes, reason: 'More room for the sale' });
+  const body = JSON.stringify({ reason: 'More room for the sale', changes: [{ namespaceId: 'public', groupName: 'ruled', dataId: 'limits.yaml', content: 'a: 1' }] });
+  const proposed = await fetch(`${at.server.address}/v3/console/rnacos/proposals`, { method: 'POST', headers: { 'accessToken': at.server.token, 'Content-Type': 'application/json' }, body });
+  assert.equal(proposed.status, 200, await proposed.text());
   const { page, wrong } = await logInAs('ann');
   await page.getByRole('main').getByText('1 proposal waits for you.').waitFor();
   assert.deepEqual((await entries(page)).map(text => text.replace(/\s+/, ' ')), ['Overview', 'Configs', 'Proposals 1', 'Activity', 'Namespaces']);

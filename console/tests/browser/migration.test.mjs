@@ -88,6 +88,8 @@ test('another registry is followed, and the page names who still uses it', async
   // Its node reports every 10 s.
   await page.getByText('0 of 1 instances have moved').waitFor({ timeout: 60_000 });
   await page.getByText('10.0.0.1:80').waitFor();
+  await page.getByText(/^Never copied: \d/).click();
+  await page.getByRole('listitem').filter({ hasText: 'API tokens' }).waitFor();
   assert.equal(await at.server.read('followed.yaml'), 'size: 3');
   await isAccessible(page);
   await looksRight(page, 'following');

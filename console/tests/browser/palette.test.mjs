@@ -48,12 +48,12 @@ releasing('a config is rolled back from anywhere, and that is undone', async () 
   await page.keyboard.type('roll back pool');
   await option(page, 'Roll back pool.yaml in public').click();
   const dialog = page.getByRole('dialog', { name: 'Roll back pool.yaml in public?' });
-  await dialog.getByText('After the roll-back').waitFor();
+  await dialog.getByText('Afterwards').waitFor();
   await isAccessible(page);
   await shoot(page, 'roll-back');
   await release(page, 'Roll back pool.yaml', { isOwn: true });
   await until('the old text is back', async () => (await at.server.read('pool.yaml')) === 'size: 10');
-  await releaseAtOnce(page, page.getByRole('button', { name: 'Undo' }));
+  await releaseAtOnce(page, 'Undo');
   await until('the new text is back', async () => (await at.server.read('pool.yaml')) === 'size: 20');
   assert.deepEqual(wrong, []);
 });
@@ -92,11 +92,13 @@ test('words are matched one by one, and tabs are found by other names', async ()
     await until(text, async () => (await configs.allInnerTexts()).join().replace(/\s+/g, ' ') === lines.join());
   }
   await page.keyboard.press('Escape');
-  for (const [text, path] of [['audit', 'activity'], ['token', 'access/tokens'], ['备份', 'backups'], ['change password', 'settings?change=password']]) {
+  const pages = [['audit', 'activity', 'Activity'], ['token', 'access/tokens', 'Access'], ['备份', 'backups', 'Backups'], ['change password', 'settings?change=password', 'Settings']];
+  for (const [text, path, title] of pages) {
     await open(page);
     await page.getByRole('dialog').getByRole('combobox').fill(text);
     await page.keyboard.press('Enter');
-    await page.waitForURL(url => url.hash === `#/${path}`);
+    await page.locator('h1', { hasText: title }).waitFor();
+    assert.equal(new URL(page.url()).hash, `#/${path}`);
   }
   await page.getByRole('dialog', { name: 'Change your password' }).waitFor();
   assert.deepEqual(wrong, []);
