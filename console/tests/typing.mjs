@@ -17,11 +17,12 @@ const sizes = process.argv.slice(2).map(Number);
 const LIMITS = { 240: { key: 16, open: 2_000 }, 2_048: { key: 50, open: 2_000 } };
 const over = [];
 
-/** A routing table of at least so many KiB. */
+/** A routing table of at least so many KiB. Some routes have a password, which the editor covers. */
 function routes(kib) {
   let text = 'routes:\n';
   for (let number = 0; text.length < kib * 1024; number += 1) {
     text += `  service-${number}:\n    path: /api/v1/service-${number}\n    timeout: ${number % 5_000}\n    hosts: [10.0.${number % 250}.1, 10.0.${number % 250}.2]\n`;
+    if (number % 10 === 0) text += `    password: word-${number}\n`;
   }
   return text;
 }

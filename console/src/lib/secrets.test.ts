@@ -93,8 +93,8 @@ describe.each(Object.entries(TEXTS))('%s', (type, texts) => {
 });
 
 test('keys are known in every style', () => {
-  const secret = 'password DB_PASSWORD dbPassword db-passwd redis.pwd clientSecret secretKey SECRET_KEY accessKeyId APIKey apikey x-api-key private_key key-store-password password2 password_old refreshToken credentials db.pass 密码 数据库密码 appSecret secrets.mail oss.sk';
-  const harmless = 'token.ttl tokenTimeout password.min-length secret-name token-uri passwordless bypass pass-through secretary key primaryKey public-key keys cache.key-prefix max_tokens maxTokens auth.type author task disk token-service.instances 密码有效期';
+  const secret = 'password DB_PASSWORD dbPassword db-passwd redis.pwd clientSecret secretKey SECRET_KEY accessKeyId APIKey apikey x-api-key private_key key-store-password password2 password_old refreshToken credentials db.pass 密码 数据库密码 appSecret secrets.mail oss.sk oss.ak Cookie';
+  const harmless = 'token.ttl tokenTimeout password.min-length secret-name token-uri passwordless bypass pass-through secretary key primaryKey public-key keys cache.key-prefix max_tokens maxTokens auth.type author task disk break cookie.name token-service.instances 密码有效期';
   expect(secret.split(' ').filter(key => !isSecretKey(key))).toEqual([]);
   expect(harmless.split(' ').filter(isSecretKey)).toEqual([]);
 });
@@ -111,6 +111,9 @@ test.each<[string, { isCut?: boolean; above?: string }, string?]>([
   ['"«x»",', { above: '"tokens": [' }, 'json'],
   ['main: «x»', { above: 'secrets:\nsms:' }],
   ['«two»', { above: 'db.password=one\\' }, 'properties'],
+  ['«second»', { above: 'secret = """' }, 'toml'],
+  ['«second»', { above: "password: 'first" }],
+  ['«abcd»', { above: '-----BEGIN PRIVATE KEY-----' }, 'text'],
   ['«x»', { above: '<password>' }, 'xml'],
   ['value: «x»', { above: '- name: DB_PASSWORD' }],
   ['value: 10', { above: '- name: POOL' }],

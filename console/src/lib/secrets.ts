@@ -82,8 +82,10 @@ export function coveredLine({ text, isCut = false, above }: Line, type?: string)
   const head = outer.map((line, depth) => `${'    '.repeat(depth)}${line}\n`).join('') + '    '.repeat(outer.length);
   // An address may be cut off before its @.
   const tail = /:\/\/[^\s:/]*:[^\s@/]*[^\s\d@/"',;][^\s@/"',;]*$/.test(text) ? '@' : '';
+  // So may quotes that a line above has opened.
+  const quotes = above ? `\n""" '''` : '';
   const kind = /^</.test(outer[0] ?? text) ? 'xml' : type;
-  const inContext = secretsIn(head + text + tail, kind).map(({ from, to }) => ({ from: Math.max(0, from - head.length), to: Math.min(text.length, to - head.length) }));
+  const inContext = secretsIn(head + text + tail + quotes, kind).map(({ from, to }) => ({ from: Math.max(0, from - head.length), to: Math.min(text.length, to - head.length) }));
   const unknown = isCut ? [{ from: 0, to: WHOLE_KEY.exec(text)?.index ?? text.length }] : [];
   const isCovered = new Array<boolean>(text.length).fill(false);
   for (const { from, to } of [...unknown, ...inContext, ...secretsIn(text, kind)]) isCovered.fill(true, from, Math.max(0, to));

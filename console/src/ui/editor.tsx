@@ -20,7 +20,7 @@ import { useTranslation } from 'react-i18next';
 import { inOwnWords } from '../i18n/server';
 import type { Mistake } from '../lib/checker';
 import { HIDDEN, markOf } from '../lib/hidden';
-import { hasSecrets, secretsIn } from '../lib/secrets';
+import { secretsIn } from '../lib/secrets';
 import { CoverBar, useShown } from './covered';
 import { cover, covers, coversOf, docOf, forOneColumn } from './editor/cover';
 
@@ -169,7 +169,7 @@ export function Editor({ text, edition = 0, type, label, mistake, autoFocus, onC
   const canChange = onChange !== undefined;
   // Not for each typed text: the line above the editor would come and go, and move what one is typing.
   // eslint-disable-next-line react-hooks/exhaustive-deps
-  const hasPasswords = useMemo(() => hasSecrets(text, type), [edition, type]);
+  const scanned = useMemo(() => ({ text, spans: secretsIn(text, type) }), [edition, type]);
   const [isShown, show] = useShown(label);
   const change = useChange(onChange, isShown, show);
   useEffect(() => {
@@ -198,12 +198,14 @@ export function Editor({ text, edition = 0, type, label, mistake, autoFocus, onC
   }, [edition]);
   useEffect(() => {
     const now = view.current!;
-    cover(now, isShown ? [] : secretsIn(now.state.doc.toString(), type));
-  }, [isShown, type, edition, label, phrases, canChange]);
+    if (isShown) return cover(now, []);
+    const held = now.state.doc.toString();
+    cover(now, held === scanned.text ? scanned.spans : secretsIn(held, type));
+  }, [isShown, scanned, type, label, phrases, canChange]);
   useEffect(() => mark(view.current!, mistake), [mistake]);
   return (
     <>
-      {hasPasswords && <CoverBar isShown={isShown} onChange={show} />}
+      {scanned.spans.length > 0 && <CoverBar isShown={isShown} onChange={show} />}
       <div className="editor" ref={place} />
     </>
   );

@@ -1,7 +1,7 @@
 // Passwords are covered wherever a text is only shown, and the cover is never saved.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { configPage, fits, go, isAccessible, login, openPage, publish, releasing, review, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
+import { configPage, fits, isAccessible, login, openPage, publish, releasing, review, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
 
 const at = setUp();
 
@@ -30,9 +30,14 @@ releasing('an editor covers passwords until they are shown or the text is edited
   await typeAtEnd(page, 'edited.yaml', '0');
   await page.getByText('hush-one').waitFor();
   await review(page);
+  // The folded lines end within the key.
+  const folded = page.getByText(/\d+ unchanged lines/).first();
+  await folded.waitFor();
+  assert.doesNotMatch(await page.content(), /hush/);
+  await shoot(page, 'secrets-review');
+  await folded.click();
   await isCovered(page);
   assert.equal(await page.getByText('value changed').count(), 0);
-  await shoot(page, 'secrets-review');
   await publish(page);
   await until('the real text is published', async () => (await at.server.read('edited.yaml')) === `${TEXT}0`);
   assert.deepEqual(wrong, []);
@@ -100,11 +105,11 @@ test('a search shows no password', async () => {
   const { page, wrong } = await visit(at, 'configs?content=-found');
   await page.getByText('state: well').waitFor();
   assert.doesNotMatch(await page.content(), /hush/);
-  await go(page, '');
-  await page.keyboard.press('Control+k');
-  await page.keyboard.type('-found');
+  await page.getByRole('button', { name: /^Search everything/ }).click();
+  await page.getByRole('dialog').getByRole('combobox').fill('hush-found');
   await page.getByRole('option', { name: /plain.yaml/ }).waitFor();
-  assert.doesNotMatch(await page.content(), /hush/);
+  const hits = await page.getByRole('dialog').getByRole('option', { name: /\.(yaml|properties)/ }).allInnerTexts();
+  assert.deepEqual(hits.map(one => /••••••••/.test(one) && !/hush/.test(one)), [true, true, true], hits.join());
   assert.deepEqual(wrong, []);
 });
 
@@ -126,10 +131,9 @@ test('logging out removes the drafts of all tabs, after a warning; an expired se
   await login(page);
   await page.getByText(/pool: 101/).waitFor();
 
-  await page.getByRole('button', { name: /nacos/ }).click();
-  await page.getByRole('menuitem', { name: 'Log out' }).click();
+  await page.getByRole('button', { name: 'Log out' }).click();
   await page.getByRole('dialog').getByRole('link', { name: /draft.yaml/ }).waitFor();
-  await page.getByRole('dialog').getByRole('button', { name: /Log out/ }).click();
+  await page.getByRole('dialog').getByRole('button', { name: 'Discard and log out' }).click();
   await page.getByRole('button', { name: 'Log in' }).waitFor();
   await until('the other tab has no draft', async () => !(await stored(other)).includes('hush'));
   await other.reload();

@@ -3,7 +3,7 @@
 const oneOf = (words: string): RegExp => new RegExp(`^(?:${words.trim().split(/\s+/).join('|')})s?$`);
 
 /** Each key that holds a password has one of these. Finding them is much quicker than reading every key of a text. */
-export const HINT = /pass|pw|secret|token|credential|key|auth|salt|identity|sk(?![a-z])|密[码碼钥鑰]|秘钥|私钥|口令|令牌|凭[证据]/gi;
+export const HINT = /pass|pw|secret|token|credential|key|auth|salt|identity|cookie|[as]k(?![a-z])|密[码碼钥鑰]|秘钥|私钥|口令|令牌|凭[证据]/gi;
 
 /** What a key is for that must not be known. A `public` or `primary` key is none. */
 const OF_KEY = 'private|priv|access|api|app|secret|sign|signing|signature|encrypt|encryption|decrypt|crypto|cipher|aes|des|rsa|sm4|hmac|jwt|master|licen[sc]e|auth|client|shared|account|subscription|ssh|tls|mch|pay|v3';
@@ -12,7 +12,7 @@ const OF_KEY = 'private|priv|access|api|app|secret|sign|signing|signature|encryp
 const STRONG = new RegExp(`(?:password|passwd|passphrase|passcode|pwd|secret|token|credential|(?:^|secret|access|api|private)(?:${OF_KEY})?key(?<!^key)(?:id)?)s?$|^(?:密[码碼钥鑰]|秘钥|私钥|口令|令牌|凭[证据])$`);
 
 /** These count only at the end of a key: `auth.type` and `pass-through` are harmless. */
-const WEAK = oneOf('pass pw sk salt auth authorization (?:key|store|require|db|user|admin|root|bind|smtp)pass masterauth identityvalue');
+const WEAK = oneOf('pass pw ak sk salt cookie auth authorization (?:key|store|require|db|user|admin|root|bind|smtp)pass masterauth identityvalue');
 
 /** Two words that are one name. */
 const PAIR = new RegExp(`^(?:(?:${OF_KEY}) keys?|pass (?:word|phrase|code)|identity value)$`);
