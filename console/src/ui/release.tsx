@@ -74,6 +74,8 @@ export interface ReleaseProps<Answer> {
   done?: string | ((answer: Answer) => string);
   /** What Undo opens, if not the undo of the release; `false`: there is no way back. */
   back?: false | ((onClose: () => void) => ReactNode);
+  /** The fields are only a first step: `action` leads to another dialog, which makes the release. */
+  onNext?: () => void;
   onDone?: (outcome: Outcome<Answer>) => unknown;
   /** Somebody else was quicker. Without it, all queries are asked anew, which brings other `changes`. */
   onConflict?: (typed: Typed) => unknown;
@@ -86,7 +88,7 @@ function focusIfFirst(field: HTMLInputElement | null): void {
 }
 
 export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
-  const { title, action, danger, children, preview, isReady = true, isRevision = false, begin, onClose } = props;
+  const { title, action, danger, children, preview, isReady = true, isRevision = false, begin, onNext, onClose } = props;
   const { t } = useTranslation();
   const [choice, setChoice] = useState<Choice>(begin?.choice ?? 'usual');
   const [given, setGiven] = useState<Partial<Typed>>({});
@@ -96,9 +98,9 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
   const { changes, step, isTrial, setIsTrial, send, rights, dry, obstacle, mistakes, isLooking, lookAgain, freeze } = usePlan(props);
   const { make, busy, error, hasFailed } = useMaking(props, { changes, isTrial, send, lookAgain, freeze });
 
-  const needsOthers = isRevision || !rights.write || rights.approvals > 0;
+  const needsOthers = !onNext && (isRevision || !rights.write || rights.approvals > 0);
   const mayHurry = !isRevision && rights.write && rights.approvals > 0 && rights.emergency;
-  const way = choice === 'emergency' && mayHurry ? 'emergency' : choice === 'propose' || needsOthers ? 'propose' : 'now';
+  const way = onNext ? 'now' : choice === 'emergency' && mayHurry ? 'emergency' : choice === 'propose' || needsOthers ? 'propose' : 'now';
   const hasTime = way === 'propose' && rights.write;
   const isMistaken = mistakes.some(Boolean);
   const routeOf = (): Route => {
@@ -138,7 +140,8 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
         onSubmit={event => {
           event.preventDefault();
           event.stopPropagation();
-          if (!isBarred && !blocked) void make(routeOf, typed);
+          if (onNext) onNext();
+          else if (!isBarred && !blocked) void make(routeOf, typed);
         }}
       >
         {children}
@@ -152,9 +155,11 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
             {t('Try it on {{address}} first: {{reached}} of {{all}} clients', { ...step })}
           </label>
         )}
-        <Field name={t('Why')} help={way === 'propose' ? t('Others see it before they approve.') : t('Shown in the history.')}>
-          <input maxLength={512} ref={focusIfFirst} value={typed.why} onChange={event => setGiven({ ...given, why: event.target.value })} />
-        </Field>
+        {!onNext && (
+          <Field name={t('Why')} help={way === 'propose' ? t('Others see it before they approve.') : t('Shown in the history.')}>
+            <input maxLength={512} ref={focusIfFirst} value={typed.why} onChange={event => setGiven({ ...given, why: event.target.value })} />
+          </Field>
+        )}
         {hasTime && <TimeField when={typed.when} onChange={when => setGiven({ ...given, when })} />}
         {way === 'emergency' && (
           <Field name={t('Why nobody else can approve it')} help={t('Shown in the history and the audit log, and sent to webhooks.')}>
@@ -191,7 +196,7 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
             <button type="button" className="button" onClick={onClose}>
               {t('Cancel')}
             </button>
-            {way === 'now' && !blocked && other('propose', t('Propose, or publish later…'))}
+            {way === 'now' && !blocked && !onNext && other('propose', t('Propose, or publish later…'))}
             {way === 'propose' && !needsOthers && other('usual', t('Publish now instead'))}
             {way === 'propose' && mayHurry && other('emergency', t('In an emergency…'), 'danger')}
             {way === 'emergency' && other('usual', t('Propose instead'))}
@@ -206,7 +211,7 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
 }
 
 /** What would be sent, and what the checks and the rules say to it. */
-function usePlan<Answer>({ changes: wanted = [], send: own, allowed, canWrite, asked, isReady = true, begin, atOnce }: ReleaseProps<Answer>) {
+function usePlan<Answer>({ changes: wanted = [], send: own, allowed, canWrite, asked, isReady = true, begin, atOnce, onNext }: ReleaseProps<Answer>) {
   const id = useId();
   const userRights = useRights();
   /** Grows with each refusal: what the page knew of the rules is old then. */
@@ -227,7 +232,7 @@ function usePlan<Answer>({ changes: wanted = [], send: own, allowed, canWrite, a
   const once = { staleTime: 'static', gcTime: 0, retry: false, networkMode: 'always' } as const;
   const syntax = useQuery({ ...once, queryKey: ['mistakes', key], queryFn: () => mistakesOf(changes) });
   // Only the server knows whether it refuses a text with a syntax error.
-  const needsLook = isReady && (round > 0 || !(allowed || atOnce) || (!atOnce && Boolean(syntax.data?.some(Boolean))));
+  const needsLook = isReady && !onNext && (round > 0 || !(allowed || atOnce) || (!atOnce && Boolean(syntax.data?.some(Boolean))));
   const outlook = useQuery({ ...once, queryKey: ['outlook', key], queryFn: () => lookAhead(send, mayWrite), enabled: needsLook, placeholderData: keepPreviousData });
   const isCurrent = needsLook && !outlook.isPlaceholderData;
   const rights: ConfigRights = outlook.data?.rights ?? allowed ?? { write: mayWrite, approvals: 0, emergency: false };

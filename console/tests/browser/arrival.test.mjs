@@ -70,7 +70,7 @@ releasing('a new text goes to one client, then to everybody', async () => {
   // Only the change whose text is published has an effect, also when a filter hides that change.
   await go(page, 'activity');
   await page.getByRole('row').filter({ hasText: 'undone' }).getByText(/are up to date/).waitFor();
-  await page.getByRole('searchbox').fill('SHOP-7');
+  await page.getByLabel('Name, address or reason').fill('SHOP-7');
   await page.getByRole('row').filter({ hasText: 'undone' }).first().waitFor({ state: 'detached' });
   await page.getByRole('row').filter({ hasText: 'Tried on' }).filter({ hasText: 'Config published' }).getByRole('button', { name: 'Difference' }).click();
   await page.getByRole('dialog').getByText('size: 100').waitFor();
@@ -92,6 +92,7 @@ releasing('a fix during a trial does not count the client of the trial, and is k
   await page.locator('.aside').getByText('These clients keep the text of their variant: 127.0.0.21').waitFor();
   await typeAtEnd(page, name.dataId, 'er');
   await published(page, /1 of 2 clients have it\. These clients keep the text of their variant: 127\.0\.0\.21\./, { isOwn: true });
+  await isAccessible(page);
   await shoot(page, 'apart');
   await context.close();
 

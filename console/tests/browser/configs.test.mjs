@@ -188,17 +188,20 @@ releasing('many configs are exported, imported with each policy, copied and dele
   }
 
   await server.publish('many-a', 'many-a: new', { namespaceId: 'copies' });
-  const copy = async (policy, planned) => {
+  const copy = async policy => {
     await choose(page, 'many-a', 'many-b');
     await page.getByRole('button', { name: 'Copy to namespace…' }).click();
     await dialog.getByLabel('To namespace').selectOption('copies');
     await dialog.getByLabel('What exists already').selectOption(policy);
-    await dialog.getByText(planned).waitFor();
-    await release(page, 'Copy');
   };
-  await copy('SKIP', 'Left as they are: 1');
+  await copy('SKIP');
+  await dialog.getByText('Left as they are: 1').waitFor();
+  await release(page, 'Copy');
   assert.deepEqual(await texts('copies'), ['many-a: new', 'many-b: old']);
-  await copy('OVERWRITE', 'Would be written: 2');
+  await copy('OVERWRITE');
+  await dialog.getByRole('button', { name: 'Continue' }).click();
+  await dialog.getByLabel('Published now').getByText('new').waitFor();
+  await release(page, 'Publish to copies');
   assert.deepEqual(await texts('copies'), ['many-a: old', 'many-b: old']);
 
   await choose(page, 'many-a', 'many-b');

@@ -61,9 +61,7 @@ test('where a rule asks for it, a colleague approves a change before it is publi
 
   const { page, wrong } = await visit(at, 'proposals');
   await page.getByRole('link', { name: 'more room' }).click();
-  // The button is disabled until the texts are loaded, and then changes its colours gradually.
-  const approve = page.getByRole('button', { name: 'Approve', disabled: false });
-  await approve.evaluate(button => Promise.allSettled(button.getAnimations().map(one => one.finished)));
+  await page.getByRole('button', { name: 'Approve', disabled: false }).waitFor();
   await isAccessible(page);
   await shoot(page, 'approval');
   await page.getByRole('button', { name: 'Approve' }).click();

@@ -370,6 +370,8 @@ export async function isAccessible(page) {
   // The policy of the page forbids inline scripts; the test adds its own by the protocol of the browser.
   // Once for each document is enough.
   if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(axe);
+  // A button that has just been enabled changes its colours gradually.
+  await page.evaluate(() => Promise.allSettled(document.getAnimations().filter(one => one instanceof window.CSSTransition).map(one => one.finished)));
   const found = await page.evaluate(() => window.axe.run(document, { resultTypes: ['violations'] }));
   const serious = found.violations.filter(one => ['serious', 'critical'].includes(one.impact));
   assert.deepEqual(serious.map(one => `${one.id}: ${one.nodes[0].html}`), [], page.url());

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import http from 'node:http';
 import { PASSWORD, until } from '../browser/server.mjs';
+import { aiTasks, fillAi } from './ai.mjs';
 
 const SERVICES = ['cart', 'mail', 'pay', 'stock', 'users'];
 const TEAM = ['ann', 'bob', 'eve'];
@@ -20,6 +21,7 @@ export async function fill(ofTest) {
   for (let other = 1; other <= 60; other += 1) await server.publish(`other-${other}`, `size: ${other}`);
   for (const service of SERVICES) for (const ip of ['10.0.0.1', '10.0.0.2']) await server.register(service, ip);
   for (const username of TEAM) await server.ask('POST', '/v3/auth/user', { username, password: PASSWORD });
+  await fillAi(server);
 }
 
 const isPublished = (name, text, ...place) => until(`${name} is ${text}`, async () => (await server.read(name, ...place)) === text);
@@ -375,6 +377,7 @@ export const tasks = [
   { name: 'Back up', limit: 2, work: backUp },
   { name: 'Publish while somebody else does', limit: 7, work: publishTogether },
   { name: 'Roll a config back on a phone', limit: 5, work: rollBack, options: PHONE },
+  ...aiTasks,
   { name: 'Roll back under a rule at night', limit: 4, work: rollBackAtNight },
   { name: 'Propose and approve', limit: 8, work: proposeAndApprove },
   { name: 'Find what waits for me', limit: 1, work: findWaiting },

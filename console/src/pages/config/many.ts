@@ -34,5 +34,3 @@ export async function deleteConfigs(all: ConfigHit[], route: Route): Promise<Rel
   }
   return sendSteps(steps, route);
 }
-
-export { publishTo } from './copying';

@@ -4,6 +4,7 @@ import { useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type ConfigHit, Refusal, postJson, upload } from '../../api';
 import { inOwnWords } from '../../i18n/server';
+import { AI_GROUPS } from '../../lib/ai';
 import { useNamespaceSettings } from '../../lib/namespaces';
 import { type Released, isApprovalText } from '../../lib/release';
 import { useNamespaces, useRights } from '../../session';
@@ -11,6 +12,7 @@ import { NamespaceOptions, useNamespaceName } from '../../ui/namespace';
 import { Field, FormDialog, useFilters } from '../../ui/parts';
 import { Release, type ReleaseProps } from '../../ui/release';
 import { FromNacos } from '../import/link';
+import { Bring } from '../stages/bring';
 
 /** Namespaces into which this user may write something, or with `whole` everything, and the one to begin with. */
 function useWritable(whole = false) {
@@ -174,11 +176,16 @@ export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => 
   const { t } = useTranslation();
   const place = useNamespaceName();
   const [goal, setGoal] = useState<Goal>({ namespaceId: '', policy: 'SKIP' });
+  const [brings, setBrings] = useState(false);
   const ids = chosen.map(({ id }) => ({ configId: id }));
+  // Overwriting shows the differences first, and keeps the keys that may differ. Only the server can copy what stores an AI entry.
+  const overwrites = goal.policy === 'OVERWRITE' && !chosen.some(one => AI_GROUPS[one.groupName]);
+  if (brings) return <Bring names={chosen} to={goal.namespaceId} onClose={onClose} />;
   return (
     <Transfer
       title={t('Copy {{count}} configs', { count: chosen.length })}
-      action={t('Copy')}
+      action={overwrites ? t('Continue') : t('Copy')}
+      onNext={overwrites ? () => setBrings(true) : undefined}
       send={route => postJson<Transferred>('v3/console/cs/config/clone', { targetNamespaceId: goal.namespaceId, policy: goal.policy, ...route, withRelease: true }, ids)}
       asked={goal}
       isReady={goal.namespaceId !== ''}

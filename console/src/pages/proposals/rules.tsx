@@ -2,10 +2,10 @@
 
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { revealed } from '../../lib/hidden';
 import { namespacePath } from '../../lib/namespaces';
 import type { Proposal, Rule } from '../../lib/proposals';
 import { NamespaceName } from '../../ui/namespace';
+import { RuleList } from '../namespaces/rules';
 
 export function Rules({ proposal: { rules, oldRules } }: { proposal: Proposal }) {
   const { t } = useTranslation();
@@ -16,21 +16,17 @@ export function Rules({ proposal: { rules, oldRules } }: { proposal: Proposal })
           <NamespaceName id={rules!.namespaceId} />
         </Link>
       </h2>
-      <RuleList title={t('Rules before')} rules={oldRules} none={t('No change needs an approval.')} />
-      <RuleList title={t('Proposed rules')} rules={rules!.rules} none={t('No change needs an approval any more.')} />
+      <Side title={t('Rules before')} rules={oldRules} none={t('No change needs an approval.')} />
+      <Side title={t('Proposed rules')} rules={rules!.rules} none={t('No change needs an approval any more.')} />
     </div>
   );
 }
 
-function RuleList({ title, rules, none }: { title: string; rules: Rule[]; none: string }) {
-  const { t } = useTranslation();
+function Side({ title, rules, none }: { title: string; rules: Rule[]; none: string }) {
   return (
     <section className="stack" aria-label={title}>
       <h3>{title}</h3>
-      {rules.length === 0 && <p>{none}</p>}
-      {rules.map((rule, at) => (
-        <p key={at}>{t('{{count}} others must approve changes of {{name}}', { count: rule.approvals, name: revealed(`${rule.groupName || '*'}/${rule.dataId || '*'}`) })}</p>
-      ))}
+      {rules.length === 0 ? <p>{none}</p> : <RuleList rules={rules} />}
     </section>
   );
 }

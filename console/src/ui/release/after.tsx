@@ -63,7 +63,8 @@ export function Arrival({ targets }: { targets: readonly Target[] }) {
           {apart.addresses.length > 0 ? t('These clients keep the text of their variant: {{who}}.', { who: some(apart.addresses) }) : t('Some clients keep the text of their variant.')}{' '}
         </strong>
       )}
-      {late.length > 0 && t('Still with an older text: {{addresses}}.', { addresses: some(late) })} <Link to={`${configPath(first)}/readers`}>{t('Who has it')}</Link>
+      {late.length > 0 && t('Still with an older text: {{addresses}}.', { addresses: some(late) })}{' '}
+      <Link to={`${configPath(first)}/readers`} className="underline">{t('Who has it')}</Link>
     </>
   );
 }
