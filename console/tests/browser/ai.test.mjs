@@ -245,7 +245,7 @@ releasing('an MCP server shows parameters and endpoints without credentials, and
   assert.deepEqual(wrong, []);
 });
 
-releasing('an agent shows its card and skills, and is rolled back', async () => {
+releasing('an agent shows its card and skills, is rolled back, and is restored after a deletion', async () => {
   await putAgent('travel agent', ['1.0.0', '2.0.0']);
   const { page, wrong } = await visit(at, 'ai/agents');
   await page.getByRole('link', { name: 'travel agent' }).click();
@@ -257,6 +257,13 @@ releasing('an agent shows its card and skills, and is rolled back', async () => 
   await release(page, 'Roll back to version 1.0.0');
   const card = await at.server.ask('GET', `${AI}/a2a`, { agentName: 'travel agent' });
   assert.deepEqual([card.version, card.registrationType], ['1.0.0', 'URL']);
+  await button(page, 'Delete…').click();
+  await release(page, 'Delete travel agent');
+  await go(page, 'ai/agents/public/travel%20agent');
+  await button(page, 'Restore…').click();
+  await release(page, 'Restore');
+  await page.getByRole('heading', { name: 'Book a trip' }).waitFor();
+  assert.deepEqual(await at.server.ask('GET', `${AI}/a2a`, { agentName: 'travel agent' }), card);
   assert.deepEqual(wrong, []);
 });
 

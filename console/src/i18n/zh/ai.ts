@@ -39,6 +39,7 @@ export const ai: Record<string, string> = {
   'If it was deleted, Activity tells when and by whom.': '如果它已被删除，可在“动态”中查看删除时间和操作人。',
   Input: '输入',
   'Instructions and scripts for coding agents.': '供编程智能体使用的说明和脚本。',
+  'It gets back the versions that it had when it was deleted.': '将恢复它被删除时的所有版本。',
   'It has no address: clients start it themselves.': '它没有地址，由客户端自行启动。',
   'It is switched off. Programs do not use it.': '已停用，程序不会使用它。',
   'Its card names no skills.': '它的 Agent Card 没有列出技能。',
@@ -175,6 +176,7 @@ export const ai: Record<string, string> = {
   'Your draft, from version {{version}}': '你的草稿，基于版本 {{version}}',
   'Your permissions do not cover the name {{name}}.': '你的权限不包括名称 {{name}}。',
   '{{name}} is deleted.': '{{name}} 已删除。',
+  '{{name}} is restored.': '{{name}} 已恢复。',
   '{{name}} is switched off.': '{{name}} 已停用。',
   '{{name}} is switched on.': '{{name}} 已启用。',
 };

@@ -8,6 +8,7 @@ import { useRights } from '../../session';
 import { Empty, Loaded } from '../../ui/loaded';
 import { NamespaceName } from '../../ui/namespace';
 import { Head, Tabs } from '../../ui/parts';
+import { Absent } from './absent';
 import { Activity } from './activity';
 import { Shown } from './content';
 import { Delete } from './delete';
@@ -92,7 +93,7 @@ function Readable({ name, tab, path }: { name: AiName; tab: string; path: React.
         <Loaded query={query}>
           {found => {
             if (kind === 'prompt' && tab !== 'versions') return <PromptPage name={name} entry={found} />;
-            if (!found || found.versions.length === 0) return <Empty title={t('Nothing is published under this name')} about={t('If it was deleted, Activity tells when and by whom.')} />;
+            if (!found || found.versions.length === 0) return <Absent name={name} />;
             return tab === 'versions' ? <Versions entry={found} /> : <Shown entry={found} />;
           }}
         </Loaded>

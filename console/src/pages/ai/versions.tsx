@@ -65,6 +65,11 @@ export function Versions({ entry }: { entry: Entry }) {
         <Pager total={versions.length} size={SIZE} what={t('{{count}} versions', { count: versions.length })} />
       </div>
       <div className="fill">
+        {filter('to') && filter('to') !== chosen.version && (
+          <div className="note" role="status">
+            <p>{t('There is no version {{version}}.', { version: filter('to') })}</p>
+          </div>
+        )}
         <div className="bar row between">
           {other ? (
             <label className="row">

@@ -1,0 +1,43 @@
+// The page of an entry that is not there. The history brings back an MCP server or an agent that was deleted.
+
+import { useQuery } from '@tanstack/react-query';
+import { useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import { type AuditRow, get } from '../../api';
+import type { AiName } from '../../lib/ai';
+import { ACTIVITY } from '../../lib/happened';
+import { undo } from '../../lib/release';
+import { useRights } from '../../session';
+import { Empty, Missing } from '../../ui/loaded';
+import { Release } from '../../ui/release';
+import { isResource } from './kinds';
+
+export function Absent({ name }: { name: AiName }) {
+  const { t } = useTranslation();
+  const canWrite = useRights().ai('w', name.namespaceId, name.name);
+  const [restores, setRestores] = useState(false);
+  const query = useQuery({
+    queryKey: ['ai', 'last change', name],
+    queryFn: () => get<{ items: (AuditRow & { release?: number | null })[] }>(ACTIVITY, { ...name, pageSize: 1 }),
+    enabled: canWrite && !isResource(name),
+  });
+  const last = query.data?.items[0];
+  const release = last?.action.endsWith('.delete') ? last.release : null;
+  return (
+    <>
+      <Missing query={query}>{t('This could not be loaded')}</Missing>
+      <Empty title={t('Nothing is published under this name')} about={t('If it was deleted, Activity tells when and by whom.')}>
+        {release && (
+          <button type="button" className="button main" onClick={() => setRestores(true)}>
+            {t('Restore…')}
+          </button>
+        )}
+      </Empty>
+      {restores && (
+        <Release title={t('Restore {{name}}?', { name: name.name })} action={t('Restore')} canWrite done={t('{{name}} is restored.', { name: name.name })} send={route => undo({ release }, route)} onClose={() => setRestores(false)}>
+          <p className="second">{t('It gets back the versions that it had when it was deleted.')}</p>
+        </Release>
+      )}
+    </>
+  );
+}
