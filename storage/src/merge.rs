@@ -21,7 +21,7 @@ use crate::space::NoRoom;
 use crate::steady::sync_new_tables;
 use crate::store::Store;
 pub(crate) use plan::GARBAGE_BYTES_MIN;
-use plan::{LEVELED_RUNS, Plan};
+use plan::{AMPLE_BYTES, LEVELED_RUNS, Plan, SCAN_BYTES_MAX};
 
 /// Interval at which the thread looks for work without being woken.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -108,13 +108,16 @@ impl Store {
         }
         let levels = self.tree.levels();
         let garbage = self.is_quiet().then(|| self.garbage_bytes.load(Relaxed));
+        let ample_bytes = levels.cost(levels.usual_plan()) + AMPLE_BYTES;
+        let is_tight = self.largest_rows_bytes.load(Relaxed) >= SCAN_BYTES_MAX
+            || self.room.check_merge(ample_bytes).is_err();
         let due = match self.must_merge_large_rows() {
             true => Some(Plan::All),
-            false => levels.plan(garbage, SystemTime::now()),
+            false => levels.plan(garbage, is_tight, SystemTime::now()),
         };
         // The volume only keeps space for the usual merge of a large state.
         let fitting = due.filter(|plan| self.room.check_merge(levels.cost(*plan)).is_ok());
-        match fitting.or_else(|| levels.plan(None, SystemTime::now())) {
+        match fitting.or_else(|| levels.plan(None, is_tight, SystemTime::now())) {
             Some(Plan::All) => self.merge(Plan::All, levels.all_bytes())?,
             Some(Plan::Leveled) => self.merge_levels()?,
             None => {}

@@ -5,18 +5,24 @@ use std::time::{Duration, SystemTime};
 use crate::internals::Levels;
 
 /// Number of runs at which they are merged, because reading the history has to search each run.
-const RUNS_DUE: usize = 24;
+const RUNS_DUE: usize = 32;
 
 /// Number of runs from which on fjall's strategy merges them. It also sets the size of the first level: 64 MiB for each.
 pub(super) const LEVELED_RUNS: u8 = 12;
 
-/// Runs are merged when they are as large as the rest of the tables, but within these bounds. The upper one limits the
-/// memory of a scan, which holds a block of each run. A block is as large as its largest row.
-const RUN_BYTES_MIN: u64 = 64 << 20;
-const RUN_BYTES_MAX: u64 = 192 << 20;
+/// Size of the runs at which they are merged. Each merge also rewrites older rows, so frequent ones cost more CPU.
+const RUN_BYTES_DUE: u64 = 256 << 20;
 
-/// Memory of a scan from which on a node without load merges its runs.
-const SCAN_BYTES_MAX: u64 = 32 << 20;
+/// If space or memory is tight, runs are merged once they are as large as the rest of the tables, within these bounds. A scan
+/// holds a block of each run, and a block is as large as its largest row.
+const TIGHT_BYTES_MIN: u64 = 64 << 20;
+const TIGHT_BYTES_MAX: u64 = 192 << 20;
+
+/// Space is tight unless the volume has this much more than the next merge needs.
+pub(super) const AMPLE_BYTES: u64 = 4 * RUN_BYTES_DUE;
+
+/// Memory of a scan from which on it is tight. A node without load then merges its runs.
+pub(super) const SCAN_BYTES_MAX: u64 = 32 << 20;
 
 /// Maximum size of tables that are rewritten as a whole under load. Runs wait for a merge, so it must not take long.
 const SMALL_BYTES_MAX: u64 = 1 << 30;
@@ -47,14 +53,17 @@ impl Levels {
 
     /// The merge that is due on a volume with enough space. `quiet_garbage` is the size of the removed and replaced rows,
     /// and `None` under load: more of them would follow at once.
-    pub(super) fn plan(&self, quiet_garbage: Option<u64>, now: SystemTime) -> Option<Plan> {
+    pub(super) fn plan(&self, quiet_garbage: Option<u64>, is_tight: bool, now: SystemTime) -> Option<Plan> {
         let (all, waited) = (self.all_bytes(), now.duration_since(self.unmerged_since?));
         let patience = UNMERGED_MAX.saturating_mul(u32::try_from(all >> 30).unwrap_or(u32::MAX).max(1));
         let is_old = waited.is_ok_and(|waited| waited >= patience);
         if quiet_garbage.is_some_and(|garbage| is_old || garbage >= GARBAGE_BYTES_MIN.max(all / 3)) {
             return Some(Plan::All);
         }
-        let bytes_due = (all - self.run_bytes).clamp(RUN_BYTES_MIN, RUN_BYTES_MAX);
+        let bytes_due = match is_tight {
+            true => (all - self.run_bytes).clamp(TIGHT_BYTES_MIN, TIGHT_BYTES_MAX),
+            false => RUN_BYTES_DUE,
+        };
         (self.runs >= RUNS_DUE || self.run_bytes >= bytes_due).then(|| self.usual_plan())
     }
 
@@ -82,8 +91,8 @@ impl Levels {
 
     /// Whether merging is so far behind that the next run must wait. Both plans have work to do then.
     pub(crate) fn is_overdue(&self) -> bool {
-        let is_too_large = self.run_bytes >= 2 * RUN_BYTES_MAX && self.runs >= usize::from(LEVELED_RUNS);
-        is_too_large || self.runs >= 2 * RUNS_DUE
+        let is_too_large = self.run_bytes >= 2 * TIGHT_BYTES_MAX && self.runs >= usize::from(LEVELED_RUNS);
+        is_too_large || self.runs >= RUNS_DUE + RUNS_DUE / 2
     }
 }
 
@@ -105,21 +114,28 @@ mod tests {
 
     #[test]
     fn runs_are_due_by_number_and_by_size() {
-        assert_eq!(levels(23, 180, 500).plan(None, THEN), None);
-        assert_eq!(levels(24, 1, 500).plan(None, THEN), Some(Plan::All));
-        assert_eq!(levels(4, 80, 40).plan(None, THEN), Some(Plan::All));
-        assert_eq!(levels(10, 200, 3_000).plan(None, THEN), Some(Plan::Leveled));
+        assert_eq!(levels(31, 250, 500).plan(None, false, THEN), None);
+        assert_eq!(levels(32, 1, 500).plan(None, false, THEN), Some(Plan::All));
+        assert_eq!(levels(4, 80, 40).plan(None, false, THEN), None);
+        assert_eq!(levels(4, 80, 40).plan(None, true, THEN), Some(Plan::All));
+        assert_eq!(
+            levels(10, 260, 3_000).plan(None, false, THEN),
+            Some(Plan::Leveled)
+        );
         assert!(levels(20, 400, 500).is_overdue() && !levels(1, 900, 0).is_overdue());
     }
 
     #[test]
     fn a_quiet_node_merges_for_much_garbage_and_after_a_while() {
-        assert_eq!(levels(1, 1, 3_000).plan(Some(900 * MIB), THEN), None);
-        assert_eq!(levels(1, 1, 3_000).plan(Some(1_100 * MIB), THEN), Some(Plan::All));
+        assert_eq!(levels(1, 1, 3_000).plan(Some(900 * MIB), false, THEN), None);
+        assert_eq!(
+            levels(1, 1, 3_000).plan(Some(1_100 * MIB), false, THEN),
+            Some(Plan::All)
+        );
         let later = THEN + UNMERGED_MAX;
-        assert_eq!(levels(1, 1, 500).plan(Some(0), later), Some(Plan::All));
-        assert_eq!(levels(1, 1, 500).plan(None, later), None);
-        assert_eq!(levels(1, 1, 3_000).plan(Some(0), later), None);
-        assert_eq!(levels(0, 0, 500).plan(Some(400 * MIB), later), None);
+        assert_eq!(levels(1, 1, 500).plan(Some(0), false, later), Some(Plan::All));
+        assert_eq!(levels(1, 1, 500).plan(None, false, later), None);
+        assert_eq!(levels(1, 1, 3_000).plan(Some(0), false, later), None);
+        assert_eq!(levels(0, 0, 500).plan(Some(400 * MIB), false, later), None);
     }
 }

@@ -2,8 +2,10 @@
 
 use std::fmt;
 use std::io::Write as _;
+use std::time::{Duration, SystemTime};
 
-use super::time::in_utc;
+/// The last second of the year 9999, since the epoch.
+const LAST_SECOND: i64 = 253_402_300_799;
 
 /// ASCII text of exactly `N` bytes, stored inline, so that a config needs no allocation for it.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -60,15 +62,13 @@ impl fmt::Display for Md5Hex {
 pub struct HttpDate(Ascii<29>);
 
 impl HttpDate {
-    /// Converts a time in ms since the epoch, rounded down to seconds. Years outside of 0..=9999 cannot be written and
+    /// Converts a time in ms since the epoch, rounded down to seconds. Years outside of 1970..=9999 cannot be written and
     /// are replaced by the nearest possible time.
     pub fn from_ms(ms: i64) -> HttpDate {
         let mut text = *b"Thu, 01 Jan 1970 00:00:00 GMT";
-        let written = write!(
-            &mut text[..],
-            "{}",
-            in_utc(ms).strftime("%a, %d %b %Y %H:%M:%S GMT")
-        );
+        let since_epoch = Duration::from_secs((ms / 1_000).clamp(0, LAST_SECOND).unsigned_abs());
+        let date = httpdate::HttpDate::from(SystemTime::UNIX_EPOCH + since_epoch);
+        let written = write!(&mut text[..], "{date}");
         debug_assert!(written.is_ok(), "each part has a fixed length");
         HttpDate(Ascii(text))
     }
@@ -99,11 +99,11 @@ mod tests {
         let cases = [
             (784_111_777_000, "Sun, 06 Nov 1994 08:49:37 GMT"),
             (0, "Thu, 01 Jan 1970 00:00:00 GMT"),
-            (-1, "Wed, 31 Dec 1969 23:59:59 GMT"),
+            (-1, "Thu, 01 Jan 1970 00:00:00 GMT"),
             (1_709_164_800_999, "Thu, 29 Feb 2024 00:00:00 GMT"),
             (951_827_696_000, "Tue, 29 Feb 2000 12:34:56 GMT"),
             (i64::MAX, "Fri, 31 Dec 9999 23:59:59 GMT"),
-            (i64::MIN, "Sat, 01 Jan 0000 00:00:00 GMT"),
+            (i64::MIN, "Thu, 01 Jan 1970 00:00:00 GMT"),
         ];
         for (ms, text) in cases {
             assert_eq!(HttpDate::from_ms(ms).as_str(), text, "{ms}");

@@ -7,7 +7,7 @@ const EPOCH: DateTime = datetime(1970, 1, 1, 0, 0, 0, 0);
 const YEAR_ZERO: DateTime = datetime(0, 1, 1, 0, 0, 0, 0);
 
 /// Date and time for ms since the epoch. A time outside of the years 0 to 9999 becomes the nearest one within them.
-pub(super) fn in_utc(ms: i64) -> DateTime {
+fn in_utc(ms: i64) -> DateTime {
     EPOCH
         .saturating_add(SignedDuration::from_millis(ms))
         .max(YEAR_ZERO)
