@@ -10,6 +10,7 @@ mod follow;
 mod imports;
 mod lost;
 mod maintenance;
+mod namespaces;
 mod neighbours;
 mod notes;
 mod preview;
@@ -30,6 +31,7 @@ pub(super) static ROWS: &[&[Route]] = &[
     imports::ROWS,
     lost::ROWS,
     maintenance::ROWS,
+    namespaces::ROWS,
     neighbours::ROWS,
     notes::ROWS,
     session::ROWS,

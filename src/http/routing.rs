@@ -23,6 +23,11 @@ impl Call<'_> {
         Ok(self.caller())
     }
 
+    /// Whether the answer names the id of the release, which answers of Nacos lack.
+    pub(super) fn wants_release(&self) -> Result<bool> {
+        Ok(self.params.flag("withRelease")?.unwrap_or(false))
+    }
+
     /// The client, with the route that it asks for: `dryRun`, `propose`, `atMs`, `emergencyReason`, `reason` and `partOf`.
     pub(super) fn routed_caller(&self) -> Result<Caller> {
         let (params, mut caller) = (&self.params, self.caller());

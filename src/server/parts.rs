@@ -228,8 +228,11 @@ pub(super) async fn start(
     let clients = Arc::clone(&services.clients);
     stopping.spawn_while_running(async move { clients.log_busiest().await });
     stopping.spawn_while_running(Arc::clone(&services.naming.subscribers).serve_udp(udp));
-    let subscribers = Arc::clone(&services.naming.subscribers);
-    stopping.spawn_while_running(async move { subscribers.count_those_of_lost().await });
+    let (subscribers, clients) = (
+        Arc::clone(&services.naming.subscribers),
+        Arc::clone(&services.clients),
+    );
+    stopping.spawn_while_running(async move { subscribers.explain_losses(&clients).await });
     let (logins, others) = (Arc::clone(&services.access), services.cluster.others.clone());
     stopping.spawn_while_running(async move { logins.with_others(&others).learn_ended_logins().await });
     if let Some(plan) = settings.storage.backups.clone() {

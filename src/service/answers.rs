@@ -82,6 +82,11 @@ impl Services {
             Question::EndLogins { logins } => written(&self.access.note_ended(&logins)),
             Question::EndedLogins {} => written(&self.access.ended_logins()),
             Question::DismissLost(service) => written(&self.naming.subscribers.lost.dismiss(&service.key())),
+            Question::Departed { at_ms, service, ip } => {
+                let service = service.as_ref().map(NamedService::key);
+                written(&self.clients.departures.around(at_ms, service.as_ref(), &ip))
+            }
+            Question::Deliveries(hook) => written(&self.operation.webhooks.attempts.of(&hook)),
             Question::Troubles {} => {
                 written(&troubles_here(&self.access, &self.operation.backups, &self.node))
             }

@@ -61,6 +61,7 @@ impl Caller {
             },
             emergency: emergency.unwrap_or_default().to_owned(),
             release: None,
+            reason: String::new(),
         }
     }
 }

@@ -2,6 +2,7 @@
 //! The adapter provides the connected ones through [`Connected`], so that other adapters can list them as well.
 
 pub mod busiest;
+mod departures;
 pub mod processes;
 
 use std::collections::BTreeMap;
@@ -13,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use self::busiest::Busiest;
+use self::departures::Departures;
 use self::processes::Process;
 use super::bugs;
 use super::node::ThisNode;
@@ -114,6 +116,8 @@ pub struct Clients {
     connected: OnceLock<Arc<dyn Connected>>,
     /// Counts the requests of each client.
     pub busiest: Busiest,
+    /// Connections that have ended lately.
+    pub departures: Departures,
 }
 
 impl Clients {
@@ -124,6 +128,7 @@ impl Clients {
             others: shared.others.clone(),
             connected: OnceLock::new(),
             busiest: Busiest::new(shared.node.started),
+            departures: Departures::default(),
         }
     }
 

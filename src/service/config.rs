@@ -2,6 +2,7 @@
 
 pub mod arrival;
 mod bugs;
+mod chosen;
 pub mod find;
 mod history;
 pub mod listen;

@@ -14,6 +14,7 @@ use futures_util::future::join_all;
 use migration::item::{Item, Name, Namespace};
 pub use migration::report::{Imported, Outcome};
 
+pub use self::accounts::Foreseen;
 pub use self::job::{JobStatus, Jobs};
 pub use self::source::Source;
 use super::access::Access;
@@ -37,6 +38,8 @@ pub struct ImportOptions {
     pub message: String,
     /// Who asks, and whether it is a dry run.
     pub caller: Caller,
+    /// The users and roles that a dry run would have made so far.
+    pub foreseen: Arc<Foreseen>,
 }
 
 /// What to do with an item, after a look at what is here.
@@ -176,8 +179,12 @@ impl Importer {
         match options.step(differences) {
             Step::Stay(done) => Ok(done),
             Step::Write(Outcome::Created) => {
-                let write = self.namespaces.create(&id, &name, &description, &options.caller);
-                match options.write(Outcome::Created, write).await {
+                match self
+                    .namespaces
+                    .create(&id, &name, &description, &options.caller)
+                    .await
+                    .map(|()| Outcome::Created.into())
+                {
                     // Without a namespace, its configs would show only to those who know the id.
                     Err(Error::NamespaceIllegal(why)) if name != id => {
                         self.namespaces

@@ -50,6 +50,10 @@ impl ReplicatedLog {
         let mut id = series.id.lock().await;
         let author = Author {
             release: Some(id.unwrap_or_default()),
+            reason: match command {
+                Command::Resource(_) => caller.routing.reason.clone(),
+                _ => String::new(),
+            },
             ..caller.author()
         };
         if id.is_some() {
@@ -71,7 +75,9 @@ impl ReplicatedLog {
     /// The author, if the audit log or a rule for approvals needs one. What the server does by itself is not audited.
     fn author_of(&self, caller: &Caller, command: &Command) -> Option<Author> {
         let level = self.state.feature_level();
-        let is_audited = caller.address.is_some() && level >= ACCESS_LEVEL && command.is_administration();
+        let is_copy = caller.who == Identity::Follower && matches!(command, Command::Resource(_));
+        let is_audited =
+            (caller.address.is_some() || is_copy) && level >= ACCESS_LEVEL && command.is_administration();
         let is_proposal = matches!(command, Command::Proposal(_));
         let is_guarded = self.state.has_approval_rules() && command.can_need_approval();
         if !(is_audited || is_proposal || is_guarded) {

@@ -7,6 +7,7 @@
 //! background tasks, gets the parts that it needs. Only the topics that combine all others use [`Services`].
 
 pub mod access;
+pub mod activity;
 pub mod ai;
 mod answers;
 pub mod backup;
@@ -26,6 +27,7 @@ pub mod log;
 pub mod metrics;
 mod metrics_page;
 pub mod namespace;
+pub mod namespace_settings;
 pub mod naming;
 pub mod neighbours;
 pub mod node;
@@ -41,6 +43,7 @@ mod services;
 mod shared;
 mod status;
 pub mod syntax;
+pub mod undo;
 pub mod webhooks;
 
 pub use self::caller::Caller;

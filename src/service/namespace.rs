@@ -61,7 +61,7 @@ impl Namespaces {
         self.get(id).is_ok()
     }
 
-    /// Creates a namespace. If the id is blank, a random UUID is used.
+    /// Creates a namespace. If the id is blank, a random UUID is used. A dry run only checks id and name.
     ///
     /// # Errors
     /// The id or the name is invalid, or the id is taken; otherwise as for any write.
@@ -76,6 +76,9 @@ impl Namespaces {
             return Err(Error::NamespaceTaken { id });
         }
         let wanted = wanted(key, name, description)?;
+        if caller.routing.is_dry_run {
+            return Ok(());
+        }
         match self.log.propose(caller, Command::NamespaceCreate(wanted)).await? {
             Outcome::NamespaceDone => Ok(()),
             Outcome::NamespaceRefused(NamespaceRefusal::Exists | NamespaceRefusal::BuiltIn) => {

@@ -67,12 +67,16 @@ impl Proposals {
         self.commit(caller, edit).await
     }
 
-    /// Refuses what [`Proposals::edit`] would refuse of opening or revising a proposal, without an effect.
+    /// Refuses what [`Proposals::edit`] would refuse of opening or revising a proposal, without an effect. Returns the warnings
+    /// that the proposal would have.
     ///
     /// # Errors
     /// Those of [`Proposals::edit`].
-    pub async fn check(&self, caller: &Caller, edit: &ProposalEdit) -> Result<()> {
-        self.prepare(caller, &mut edit.clone()).await
+    pub async fn check(&self, caller: &Caller, mut edit: ProposalEdit) -> Result<Vec<String>> {
+        self.prepare(caller, &mut edit).await?;
+        let author = caller.author();
+        self.read(move |state| state.foreseen_warnings(edit, &author))
+            .await
     }
 
     async fn prepare(&self, caller: &Caller, change: &mut ProposalEdit) -> Result<()> {
@@ -340,12 +344,6 @@ fn permit_all(access: &Access, caller: &Caller, all: &[Proposed], action: Action
     all.iter().try_for_each(|one| {
         one.as_permission(|target| access.allow(caller, &Needs::Resource(*target, action)))
     })
-}
-
-/// Number of the proposal that the target of an audit row names after the first config.
-fn proposal_in(target: &str) -> Option<u64> {
-    let (_, behind) = target.rsplit_once(" proposal ")?;
-    behind.split(' ').next()?.parse().ok()
 }
 
 fn refused(refusal: ProposalRefusal) -> Error {

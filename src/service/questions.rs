@@ -154,6 +154,17 @@ pub(super) enum Question {
     EndedLogins {},
     /// Removes a service from the list of lost ones. The answer is null.
     DismissLost(NamedService),
+    /// Which connections have ended around a time? The answer is a list.
+    Departed {
+        /// The time, ms since 1970.
+        at_ms: i64,
+        /// Those that had registered an instance of this service.
+        service: Option<NamedService>,
+        /// Without a service: those with this address that listened to configs.
+        ip: String,
+    },
+    /// Which messages has the node sent to the webhook with this id? The answer is a list.
+    Deliveries(String),
     /// What is wrong that only this node knows? The answer is a set of troubles, for webhooks.
     Troubles {},
     /// Which import has the node carried out, or is it carrying out? The answer is a

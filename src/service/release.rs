@@ -59,10 +59,26 @@ pub struct Released {
     pub release: Option<u64>,
     /// Number of the proposal that it has become.
     pub proposal: Option<u64>,
+    /// Numbers of further proposals. Each prompt and skill needs one of its own.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub more_proposals: Vec<u64>,
     /// True if nothing was changed, because the caller only wanted to know the answer.
     pub is_dry_run: bool,
     /// Syntax errors that did not stop it, and what stands in the way of its proposal.
     pub warnings: Vec<String>,
+}
+
+impl Released {
+    /// Adds what has become of a further part.
+    pub fn add(&mut self, part: Released) {
+        self.release = self.release.or(part.release);
+        match self.proposal {
+            None => self.proposal = part.proposal,
+            Some(_) => self.more_proposals.extend(part.proposal),
+        }
+        self.is_dry_run |= part.is_dry_run;
+        self.warnings.extend(part.warnings);
+    }
 }
 
 impl Releases {
@@ -216,7 +232,10 @@ impl Releases {
 
     async fn propose(&self, caller: &Caller, edit: ProposalEdit, released: &mut Released) -> Result<()> {
         if caller.routing.is_dry_run {
-            return self.proposals.check(caller, &edit).await;
+            released
+                .warnings
+                .extend(self.proposals.check(caller, edit).await?);
+            return Ok(());
         }
         let id = self.proposals.edit(caller, edit).await?;
         released.proposal = Some(id);

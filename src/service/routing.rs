@@ -63,6 +63,11 @@ pub struct Series {
 }
 
 impl Series {
+    /// The id, once the first release is committed.
+    pub async fn id(&self) -> Option<u64> {
+        *self.id.lock().await
+    }
+
     /// Goes on with the release that has this id, or begins one.
     pub fn of(id: Option<u64>) -> Series {
         Series {

@@ -13,6 +13,7 @@
 //! Hooks and positions are [documents](domain::kinds::document). Addresses are secrets, because those of chat programs contain
 //! a token: only their host is ever shown.
 
+mod attempts;
 mod delivery;
 mod filter;
 mod format;
@@ -30,6 +31,7 @@ use rand::RngExt as _;
 use serde::Serialize;
 use tokio::sync::Notify;
 
+use self::attempts::Attempts;
 pub use self::delivery::deliver;
 pub use self::filter::{Filter, Kind};
 pub use self::format::Format;
@@ -46,6 +48,7 @@ use super::documents::{self, ATTEMPTS_MAX, Documents};
 use super::log::ReplicatedLog;
 use super::node::ThisNode;
 use super::outcome::unreadable;
+use super::questions::OtherNodes;
 use super::shared::Shared;
 use domain::kinds::StoredKind;
 use domain::kinds::document::Seen;
@@ -63,7 +66,9 @@ pub struct Webhooks {
     documents: Documents,
     wakeups: Arc<Wakeups>,
     node: Arc<ThisNode>,
+    others: OtherNodes,
     egress: Egress,
+    pub(super) attempts: Attempts,
     /// What is wrong at present; `None` before the leader has looked.
     findings: ArcSwapOption<Findings>,
 }
@@ -125,7 +130,9 @@ impl Webhooks {
             documents: Documents::new(&shared.log, &shared.state),
             wakeups,
             node: Arc::clone(&shared.node),
+            others: shared.others.clone(),
             egress,
+            attempts: Attempts::default(),
             findings: ArcSwapOption::empty(),
         }
     }

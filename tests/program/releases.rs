@@ -109,3 +109,29 @@ async fn every_command_has_every_route() {
     }
     door.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_promotion_is_one_release_with_its_prompts() {
+    let (door, folder) = (guarded().await, tempfile::tempdir().expect("a folder"));
+    let token = token(&door, "nacos").await;
+    let me = Operator {
+        door: &door,
+        token: &token,
+        folder: folder.path(),
+    };
+    let mut release = Value::Null;
+    for text in ["old", "new"] {
+        std::fs::write(folder.path().join(text), text).expect("a file");
+        for command in ["config put a", "prompt put greet", "prompt put part"] {
+            me.run(&format!("{command} {text}"));
+        }
+        release = me.json("config promote public prod --yes")["release"].take();
+    }
+    assert_eq!(me.run("prompt get part -n prod").trim(), "new");
+    me.run(&format!("config undo --yes --release {release}"));
+    for prompt in ["greet", "part"] {
+        assert_eq!(me.run(&format!("prompt get {prompt} -n prod")).trim(), "old");
+    }
+    assert_eq!(me.live(), "old");
+    door.close().await;
+}

@@ -84,6 +84,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         "http",
         &[
             "ai",
+            "kinds",
             "proposal",
             "migration",
             "client",
@@ -230,6 +231,9 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("terminal", &[]),
     ("tls", &["clock"]),
     // The topics of `src/service`. Those that are not in `SERVICE_BASE` may also use all of that.
+    ("service::activity", &["access", "services"]),
+    ("service::namespace_settings", &["access", "services"]),
+    ("service::undo", &["config", "release", "services"]),
     ("service::status", &["access", "services"]),
     ("service::neighbours", &["clients", "naming", "services"]),
     ("service::metrics_page", &["services"]),
@@ -266,7 +270,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ),
     ("service::release", &["access", "proposals", "syntax"]),
     ("service::proposals", &["access", "syntax"]),
-    ("service::naming", &["access"]),
+    ("service::naming", &["access", "clients"]),
     ("service::syntax", &["namespace"]),
     ("service::quota", &[]),
     ("service::namespace", &[]),

@@ -402,7 +402,7 @@ async fn what_is_too_large_is_told_by_every_route() {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_answer_repeats_all_that_was_sent() {
     let (door, before) = furnished().await;
-    let large = "x".repeat(30_000);
+    let large = "x".repeat(5_000);
     let names = [
         "serviceName",
         "ip",

@@ -4,6 +4,7 @@
 use support::grpc_client::{Client, Stream, setup};
 use support::wait::until;
 
+use proto::nacos::config::{ConfigBatchListenRequest, ListenContext};
 use proto::nacos::naming::{Instance, InstanceRequest, SubscribeServiceRequest};
 use serde_json::{Value, json};
 use support::door::Door;
@@ -197,6 +198,29 @@ async fn a_service_knows_its_callers_and_what_it_calls() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_config_can_differ_and_be_missing() {
+    let door = open().await;
+    publish(&door, "public", "a", "1").await;
+    publish(&door, "prod", "a", "2").await;
+    let stages = "/nacos/v3/console/rnacos/configs/stages?namespaces=dev,public,prod";
+    for (query, differing, found) in [
+        ("state=differs", 0, 0),
+        ("state=differs&overlapping=true", 1, 1),
+        ("state=unequal", 0, 1),
+    ] {
+        let all = ask(&door, &format!("{stages}&{query}")).await;
+        let counts = [
+            &all["differing"],
+            &all["missing"],
+            &all["unequal"],
+            &all["configs"]["totalCount"],
+        ];
+        assert_eq!(counts, [differing, 1, 1, found], "{query}");
+    }
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_description_changes_and_the_content_stays() {
     let door = open().await;
     publish(&door, "public", "a", "content").await;
@@ -367,6 +391,20 @@ async fn a_service_whose_last_instance_dies_is_listed_until_somebody_dismisses_i
     let dies_soon = "preserved.heart.beat.interval=500,preserved.heart.beat.timeout=1000,\
                      preserved.ip.delete.timeout=1000";
     register("cart", dies_soon).await;
+    // Its process has read a config over another connection.
+    let (mut reader, stream) = Client::introduced(door.grpc_address(), &setup(), "10.0.0.7").await;
+    let listened = ListenContext {
+        group: "g".into(),
+        data_id: "limits".into(),
+        ..ListenContext::default()
+    };
+    let listen = ConfigBatchListenRequest {
+        listen: true,
+        config_listen_contexts: vec![listened],
+        ..ConfigBatchListenRequest::default()
+    };
+    assert_eq!(reader.call(&listen).await.codes(), (200, 0));
+    drop((reader, stream));
     let lost = async || {
         let found = ask(&door, "/nacos/v3/console/rnacos/services").await;
         assert!(found["pageItems"].is_array(), "{found}");
@@ -375,6 +413,15 @@ async fn a_service_whose_last_instance_dies_is_listed_until_somebody_dismisses_i
     };
     until("the service is lost", async || !lost().await.is_empty()).await;
     assert_eq!(lost().await, ["cart"], "the other one was deregistered");
+    let cart = until("its configs are known", async || {
+        let cart = ask(&door, "/nacos/v3/console/rnacos/services/lost").await[0].take();
+        (cart["configs"] != json!([])).then_some(cart)
+    })
+    .await;
+    assert_eq!(
+        [&cart["lastAddress"], &cart["configs"][0]["dataId"]],
+        ["10.0.0.7:80", "limits"]
+    );
     delete("/nacos/v3/console/rnacos/services/lost?serviceName=cart").await;
     assert!(lost().await.is_empty());
     door.close().await;

@@ -1,6 +1,9 @@
 //! The route for releases: dry runs, proposals, emergencies, and taking a release back.
 
+mod activity;
+mod ai;
 mod dry_runs;
+mod namespaces;
 mod undo;
 
 use serde_json::{Value, json};
@@ -82,6 +85,43 @@ fn change(namespace: &str, name: &str, content: Option<&str>) -> Value {
     json!({"namespaceId": namespace, "groupName": "g", "dataId": name, "content": content})
 }
 
+fn form(fields: &[(&str, &str)]) -> String {
+    form_urlencoded::Serializer::new(String::new())
+        .extend_pairs(fields)
+        .finish()
+}
+
+/// The target that publishes a prompt, or with `template` as its address a version of an MCP server. Both are named `pay`.
+fn ai_target(kind: &str, namespace: &str, version: &str, template: &str) -> String {
+    let server = json!({"name": "pay", "protocol": "mcp-sse", "versionDetail": {"version": version, "is_latest": true}});
+    let endpoint = json!({"type": "DIRECT", "data": {"address": template, "port": 80}});
+    let card = json!({"name": "pay", "version": version, "protocolVersion": "0.3.0", "preferredTransport": "JSONRPC", "url": format!("http://{template}")});
+    let (server, endpoint, card) = (server.to_string(), endpoint.to_string(), card.to_string());
+    let (path, fields) = match kind {
+        "prompt" => (
+            "prompt/draft",
+            vec![
+                ("promptKey", "pay"),
+                ("targetVersion", version),
+                ("template", template),
+                ("publish", "true"),
+            ],
+        ),
+        "agent" => ("a2a", vec![("agentCard", &*card)]),
+        _ => (
+            "mcp",
+            vec![
+                ("serverSpecification", &*server),
+                ("endpointSpecification", &endpoint),
+            ],
+        ),
+    };
+    format!(
+        "/v3/console/ai/{path}?namespaceId={namespace}&withRelease=true&{}",
+        form(&fields)
+    )
+}
+
 fn with(mut object: Value, more: Value) -> Value {
     for (name, value) in more.as_object().expect("an object") {
         object[name] = value.clone();
@@ -138,6 +178,19 @@ async fn a_request_that_is_unclear_is_refused() {
     }
     let plain = "/v3/admin/cs/config?namespaceId=prod&groupName=g&dataId=a&content=1&dryRun=true";
     assert_eq!(site.send(&site.admin, "POST", plain, "").await.0, 400);
+    // Older routes ignore unknown fields, but not one that would turn a publish into a deletion.
+    let misspelled = json!([{"groupName": "g", "dataId": "a", "Contents": "1"}]);
+    let proposed = json!({"changes": misspelled}).to_string();
+    let proposals = "/v3/console/rnacos/proposals";
+    assert_eq!(site.send(&site.admin, "POST", proposals, &proposed).await.0, 400);
+    let batch = format!(
+        "/v3/admin/cs/config/batch?{}",
+        form(&[("changes", &misspelled.to_string())])
+    );
+    assert_eq!(site.send(&site.admin, "POST", &batch, "").await.0, 400);
+    let asked = with(changes.clone(), json!({"dryRun": true})).to_string();
+    assert_eq!(site.send(&site.admin, "POST", proposals, &asked).await.0, 200);
+    assert_eq!(site.ask("GET", proposals, "").await, json!([]));
     let dry = "/v3/console/rnacos/releases?dryRun=true";
     assert_eq!(
         site.send(&site.admin, "POST", dry, &changes.to_string()).await.0,

@@ -203,6 +203,22 @@ async fn a_receiver_gets_each_change_in_order_whatever_it_answers() {
         "a long answer is one, too"
     );
 
+    let attempts = until("the last attempt is listed", async || {
+        let answer = door
+            .get("/nacos/v3/console/rnacos/webhooks/deliveries?number=1")
+            .await;
+        let attempts = serde_json::from_str::<Value>(&answer.body).expect("JSON")["data"].take();
+        attempts.as_array().filter(|all| all.len() == 4).cloned()
+    })
+    .await;
+    let accepted: Vec<_> = attempts.iter().map(|one| one["isAccepted"] == true).collect();
+    assert_eq!(accepted, [true, true, false, true], "{attempts:?}");
+    let activity = door
+        .get("/nacos/v3/console/rnacos/activity?kind=webhook")
+        .await
+        .body;
+    assert!(activity.contains("webhook.add"), "{activity}");
+
     // Nothing shows more of the address than its host.
     assert_eq!(test(&door).await["isAccepted"], true);
     let listed = door.get("/nacos/v3/console/rnacos/webhooks").await.body;

@@ -187,7 +187,11 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
         if !is_known(&mut second, &command.to).await? {
             second.client.add_namespace(&command.to, &command.to, "").await?;
         }
-        ai.carry_out(&mut second, &message, how.route)
+        let route = client::Route {
+            part_of: output.release,
+            ..how.route.clone()
+        };
+        ai.carry_out(&mut second, &message, &route)
             .await?
             .into_iter()
             .for_each(complain);

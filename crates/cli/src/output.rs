@@ -12,6 +12,8 @@ pub(crate) struct Output {
     pub(crate) text: Vec<u8>,
     /// [`Exit::NotDone`] if nothing failed but the answer is no, for example because `config diff` found differences.
     pub(crate) exit: Exit,
+    /// Id of the release that the command has made.
+    pub(crate) release: Option<u64>,
 }
 
 impl Output {
@@ -19,6 +21,7 @@ impl Output {
         Output {
             text: text.into(),
             exit: Exit::Done,
+            release: None,
         }
     }
 

@@ -9,7 +9,12 @@ use engine::terminal::complain;
 
 /// The end of a sentence about a release that becomes a proposal: its number, if it has one, and its time.
 pub(crate) fn about_proposal(released: &Released, route: &Route) -> String {
-    let number = released.proposal.map(|id| format!(" with number {id}"));
+    let more: String = released
+        .more_proposals
+        .iter()
+        .map(|id| format!(", {id}"))
+        .collect();
+    let number = released.proposal.map(|id| format!(" with number {id}{more}"));
     let when = route
         .at_ms
         .map(|at_ms| format!("; it will be published at {} UTC", date_time(at_ms)));
@@ -49,7 +54,10 @@ pub(crate) fn summary(context: &Context, mut shown: String, released: &Released,
     if let Some(id) = released.release.filter(|_| !context.json) {
         complain(format!("`rnacos config undo --release {id}` takes it back"));
     }
-    output(context, shown, released)
+    Output {
+        release: released.release,
+        ..output(context, shown, released)
+    }
 }
 
 /// The result of a dry run on a server that has none.

@@ -74,6 +74,8 @@ pub struct Released {
     /// Number of the proposal that it has become.
     #[serde(alias = "id")]
     pub proposal: Option<u64>,
+    /// Numbers of further proposals. Each prompt and skill needs one of its own.
+    pub more_proposals: Vec<u64>,
     /// Syntax errors that did not stop it, and what stands in the way of its proposal.
     pub warnings: Vec<String>,
 }
@@ -104,7 +106,7 @@ pub struct TakenBack {
     pub data_id: String,
     /// Name of the variant; empty for the version that all others get.
     pub gray_name: String,
-    /// `create`, `change`, `remove`, or `keep` if it was changed since.
+    /// `create`, `change`, `remove`, `keep` if it was changed since, or `final` if nothing could bring it back.
     pub action: String,
 }
 

@@ -4,7 +4,9 @@
 //! default. Deleting a namespace deletes nothing in it. The default namespace always exists, cannot be created, changed
 //! or deleted, and is not stored.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
 
 use crate::model::NamespaceId;
 
@@ -191,6 +193,35 @@ impl Namespaces {
     pub(crate) fn restore(&mut self, id: NamespaceId, namespace: Namespace) {
         self.0.insert(id, namespace);
     }
+}
+
+/// Maximum number of keys that may differ in one namespace.
+pub const KEYS_MAX: usize = 200;
+
+/// A colour by which people tell a namespace from the others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Colour {
+    /// Usual for production.
+    Red,
+    /// `orange`
+    Orange,
+    /// `green`
+    Green,
+    /// `blue`
+    Blue,
+    /// `purple`
+    Purple,
+}
+
+/// What people have set for a namespace in the console.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Settings {
+    /// Its colour.
+    pub colour: Option<Colour>,
+    /// Keys in configs that keep their values when the console brings a text from another stage, such as addresses of databases.
+    pub may_differ: BTreeSet<String>,
 }
 
 #[cfg(test)]

@@ -9,6 +9,9 @@ use crate::report::{Imported, Report};
 
 /// Maximum number of items in a batch.
 const ITEMS_MAX: usize = 500;
+/// Maximum number of users, roles and permissions in a batch. They come together, because a dry run must know the users
+/// of roles.
+const ACCOUNTS_MAX: usize = 10_000;
 /// Size of the texts in a batch, in bytes. A single item can be larger.
 const BATCH_BYTES: usize = 4 << 20;
 /// Size of an item beside its texts, in bytes.
@@ -172,10 +175,16 @@ impl Intake {
     /// Adds an item to the batch, or returns the batch and begins another one with the item.
     fn add(&mut self, item: Item) -> Option<Batch> {
         let bytes = ITEM_BYTES + text_bytes(&item);
-        let is_full = self.batch_bytes + bytes > BATCH_BYTES || self.batch.items.len() >= ITEMS_MAX;
+        let is_account = |item: &Item| matches!(item, Item::User(_) | Item::Role(_) | Item::Permission(_));
+        let items_max = if is_account(&item) {
+            ACCOUNTS_MAX
+        } else {
+            ITEMS_MAX
+        };
+        let is_full = self.batch_bytes + bytes > BATCH_BYTES || self.batch.items.len() >= items_max;
         // Servers before 0.4 refuse a whole batch that has a prompt or a skill.
-        let is_resource = |item: &Item| matches!(item, Item::Resource(_));
-        let is_full = is_full || self.batch.items.last().is_some_and(is_resource) != is_resource(&item);
+        let sort = |item: &Item| (matches!(item, Item::Resource(_)), is_account(item));
+        let is_full = is_full || self.batch.items.last().map(sort) != Some(sort(&item));
         let full = (is_full && !self.batch.items.is_empty()).then(|| {
             self.batch_bytes = 0;
             std::mem::take(&mut self.batch)

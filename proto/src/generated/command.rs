@@ -263,6 +263,9 @@ pub struct Author {
     /// Set if the author wants the id of the release: that of its first entry, or 0 in the first entry. From level 4 on.
     #[prost(uint64, optional, tag = "15")]
     pub release: ::core::option::Option<u64>,
+    /// The reason for a change of a prompt or a skill. Only together with `release`.
+    #[prost(string, tag = "16")]
+    pub reason: ::prost::alloc::string::String,
 }
 /// A change of a proposal; crates/domain/src/proposal says what each one does.
 #[derive(Clone, PartialEq, ::prost::Message)]

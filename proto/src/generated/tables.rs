@@ -445,6 +445,9 @@ pub struct AuditRow {
     /// Id of the release that made the change, as in HistoryRow; 0 for other changes. From level 4 on.
     #[prost(uint64, tag = "15")]
     pub release: u64,
+    /// For a prompt or a skill the one version that has changed, and its new state; `added` for a new webhook. Level 4.
+    #[prost(string, tag = "16")]
+    pub detail: ::prost::alloc::string::String,
 }
 /// A distributed lock that is held or waited for. Level 2.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -1,4 +1,4 @@
-//! `/v3/console/rnacos/audit`: the audit log.
+//! `/v3/console/rnacos/audit`: the audit log, and `/activity`: the part of it that a user may read.
 
 use std::sync::Arc;
 
@@ -7,8 +7,10 @@ use crate::http::form::Params;
 use crate::http::reply;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::access::audit::AuditFilter;
+use crate::service::activity::ActivityFilter;
 use crate::service::search::SearchText;
-use engine::error::Result;
+use domain::model::NamespaceId;
+use engine::error::{Error, Result};
 
 /// Default number of rows in a page.
 const PAGE_SIZE: u64 = 100;
@@ -16,16 +18,53 @@ const PAGE_SIZE_MAX: u64 = 1_000;
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get "/v3/console/rnacos/audit"        Users Log V3 search;
-    Get "/v3/console/rnacos/audit/export" Users Log V3 export;
+    Get "/v3/console/rnacos/activity"        Checked Log V3 activity;
+    Get "/v3/console/rnacos/activity/export" Checked Log V3 export_activity;
+    Get "/v3/console/rnacos/audit"           Users   Log V3 search;
+    Get "/v3/console/rnacos/audit/export"    Users   Log V3 export;
 };
 
 fn search(call: Call<'_>) -> Result<Answer> {
-    let wanted = wanted(&call.params)?;
-    let below = call.params.number("below", "long")?;
-    let size = call.params.number("pageSize", "long")?.unwrap_or(PAGE_SIZE);
-    let size = usize::try_from(size.clamp(1, PAGE_SIZE_MAX)).unwrap_or(1);
+    let (wanted, (below, size)) = (wanted(&call.params)?, page(&call.params)?);
     call.reply_blocking(move |services| services.access.audit(&wanted, below, size))
+}
+
+/// The number below which a page begins, and its size.
+fn page(params: &Params<'_>) -> Result<(Option<u64>, usize)> {
+    let size = params.number("pageSize", "long")?.unwrap_or(PAGE_SIZE);
+    let size = usize::try_from(size.clamp(1, PAGE_SIZE_MAX)).unwrap_or(1);
+    Ok((params.number("below", "long")?, size))
+}
+
+fn activity(call: Call<'_>) -> Result<Answer> {
+    let (wanted, (below, size)) = (activity_wanted(&call.params)?, page(&call.params)?);
+    let rights = call.rights();
+    call.reply_blocking(move |services| services.activity(&rights, &wanted, below, size))
+}
+
+fn export_activity(call: Call<'_>) -> Result<Answer> {
+    let (wanted, rights) = (activity_wanted(&call.params)?, call.rights());
+    let services = Arc::clone(call.services);
+    Ok(Answer::Ready(reply::json_lines(move |writer| {
+        services.export_activity(&rights, &wanted, writer)
+    })))
+}
+
+fn activity_wanted(params: &Params<'_>) -> Result<ActivityFilter> {
+    let given = |name| params.get(name).filter(|text| !text.is_empty());
+    let kinds = params.elements("kind").into_iter().map(|name| {
+        serde_json::from_value(name.as_str().into())
+            .map_err(|_unknown| Error::Invalid(format!("'{name:.64}' is no kind of stored thing")))
+    });
+    Ok(ActivityFilter {
+        audit: wanted(params)?,
+        part: SearchText::part(given("part").unwrap_or_default())?,
+        namespace: given("namespaceId").map(NamespaceId::new),
+        kinds: kinds.collect::<Result<_>>()?,
+        name: given("name").map(str::to_owned),
+        release: params.number("release", "long")?,
+        only_emergencies: params.flag("emergency")?.unwrap_or(false),
+    })
 }
 
 /// All matching rows, one JSON object on each line.

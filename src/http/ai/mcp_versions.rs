@@ -148,7 +148,11 @@ fn submit(call: Call<'_>) -> Result<Answer> {
 }
 
 fn publish(call: Call<'_>) -> Result<Answer> {
-    turn(&call, Some(required(&call.params, "version")?), Turn::Publish)
+    let how = match call.params.flag("latest")? {
+        Some(true) => Turn::MakeLatest,
+        _ => Turn::Publish,
+    };
+    turn(&call, Some(required(&call.params, "version")?), how)
 }
 
 fn force_publish(call: Call<'_>) -> Result<Answer> {

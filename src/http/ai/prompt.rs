@@ -180,6 +180,8 @@ pub(super) fn new_version(call: &Call<'_>, version: &str) -> Result<NewVersion> 
         message: params.get("commitMsg").unwrap_or_default().to_owned(),
         description: params.get("description").map(str::to_owned),
         tags: params.get("bizTags").map(read_tags),
+        overwrites: params.flag("overwrite")?.unwrap_or(false),
+        latest: params.get("latestVersion").map(str::to_owned),
         publishes: params.flag("publish")?.unwrap_or(false),
         ..NewVersion::default()
     })

@@ -76,9 +76,9 @@ pub(super) fn reply_text(call: &Call<'_>, json: String) -> Result<Answer> {
     Ok(Answer::Ready(call.route.dialect.reply_json(json.into())))
 }
 
-/// The answer to a change that has not taken effect: a dry run or a proposal.
+/// The answer to a dry run or a proposal, and to any change with `withRelease=true`.
 #[derive(Serialize)]
-struct NotYet<T> {
+struct WithRelease<T> {
     #[serde(flatten)]
     released: Released,
     /// What the change would answer.
@@ -92,14 +92,14 @@ where
     F: Future<Output = Result<(T, Released)>> + Send + 'static,
 {
     let (caller, dialect) = (call.routed_caller()?, call.route.dialect);
-    let is_now = caller.routing.is_now();
+    let is_plain = caller.routing.is_now() && !call.wants_release()?;
     let changed = Box::pin(change(Arc::clone(call.services), caller));
     Ok(Answer::later(async move {
         let (result, released) = changed.await?;
-        Ok(if is_now {
+        Ok(if is_plain {
             dialect.reply(result)
         } else {
-            dialect.reply(NotYet { released, result })
+            dialect.reply(WithRelease { released, result })
         })
     }))
 }

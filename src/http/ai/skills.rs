@@ -115,7 +115,6 @@ fn file(call: &Call<'_>) -> Result<Bytes> {
 
 fn new_version(call: &Call<'_>) -> Result<NewVersion> {
     Ok(NewVersion {
-        overwrites: call.params.flag("overwrite")?.unwrap_or(false),
         is_public: given(&call.params, "scope").map(is_public).transpose()?,
         ..prompt::new_version(call, "targetVersion")?
     })
@@ -155,7 +154,7 @@ fn upload_all(call: Call<'_>) -> Result<Answer> {
             .iter()
             .map(|(folder, why)| failure(folder, why.to_string()))
             .collect();
-        let (mut succeeded, mut last) = (Vec::new(), Released::default());
+        let (mut succeeded, mut all) = (Vec::new(), Released::default());
         for skill in skills {
             let (key, body) = (
                 key(Kind::Skill, &namespace, &skill.name)?,
@@ -164,12 +163,12 @@ fn upload_all(call: Call<'_>) -> Result<Answer> {
             match resources.add_version(&key, &body, &new, &caller).await {
                 Ok((_, released)) => {
                     succeeded.push(key.name);
-                    last = released;
+                    all.add(released);
                 }
                 Err(error) => failed.push(failure(&key.name, error.to_string())),
             }
         }
-        Ok((json!({"succeeded": succeeded, "failed": failed}), last))
+        Ok((json!({"succeeded": succeeded, "failed": failed}), all))
     })
 }
 

@@ -2,9 +2,8 @@
 
 use crate::http::dialect::Dialect;
 use crate::http::routes::Call;
-use domain::access::{Action, Kind, Resource};
+use domain::access::Action;
 use domain::config::ConfigId;
-use domain::model::{NamespaceId, validate};
 use engine::error::{Error, Result};
 
 /// Parses a list of ids.
@@ -31,42 +30,9 @@ pub(super) fn chosen(call: &Call<'_>, ids: &[ConfigId], action: Action) -> Resul
         Dialect::V3 => call.params.namespace(),
         _ => None,
     };
-    within(call, ids, namespace, action)
-}
-
-/// As [`chosen`], within a namespace; blank means all.
-pub(super) fn within(
-    call: &Call<'_>,
-    ids: &[ConfigId],
-    namespace: Option<&str>,
-    action: Action,
-) -> Result<Vec<ConfigId>> {
-    let namespace = namespace.filter(|id| !id.trim().is_empty());
-    namespace
-        .map_or(Ok(()), validate::namespace_id)
-        .map_err(|invalid| Error::Illegal(invalid.to_string()))?;
-    let namespace = namespace.map(NamespaceId::new);
-    let (mut kept, mut found) = (Vec::with_capacity(ids.len()), false);
-    for id in ids {
-        let key = call.services.configs.named_by(&[*id]).pop();
-        let is_elsewhere = |namespace: &NamespaceId| {
-            let key = key.as_ref();
-            key.is_some_and(|key| key.namespace() != namespace.as_str())
-        };
-        if namespace.as_ref().is_some_and(is_elsewhere) {
-            continue;
-        }
-        if let Some(key) = &key {
-            call.permit(&Resource::config(key), action)?;
-            found = true;
-        }
-        kept.push(*id);
-    }
-    if !found && namespace.is_some() {
-        // Otherwise everyone with a login could find out which ids a namespace has.
-        call.visible(Kind::Config, namespace.as_ref())?;
-    }
-    Ok(kept)
+    call.services
+        .configs
+        .chosen(&call.rights(), ids, namespace, action)
 }
 
 #[cfg(test)]

@@ -39,6 +39,8 @@ struct SaveJson {
     rules: Option<ProposedRules>,
     /// When it is published by itself, ms since 1970; `None`: when somebody does it.
     at_ms: Option<i64>,
+    #[serde(default)]
+    dry_run: bool,
 }
 
 /// The proposals that the client may read, or only the one with the number `id`.
@@ -69,6 +71,7 @@ fn save(call: Call<'_>) -> Result<Answer> {
     let body: SaveJson = serde_json::from_slice(&call.request.body)
         .map_err(|error| Error::Invalid(format!("the body is not a JSON object with changes: {error}")))?;
     let (services, mut caller) = (Arc::clone(call.services), call.caller());
+    caller.routing.is_dry_run = body.dry_run || call.params.flag("dryRun")?.unwrap_or(false);
     if body.changes.is_empty() == body.rules.is_none() {
         return Err(Error::Invalid(
             "a proposal has changes of configs, or rules for approvals".to_owned(),
@@ -79,20 +82,18 @@ fn save(call: Call<'_>) -> Result<Answer> {
             return Err(Error::Invalid("open another proposal for other rules".to_owned()));
         }
         let (reason, rules, time) = (body.reason, body.rules, body.at_ms.map(time));
+        let edit = Edit::Open {
+            reason,
+            rules,
+            time,
+            subject: None,
+        }
+        .into();
         return call.reply_later(async move {
-            let id = services
-                .proposals
-                .edit(
-                    &caller,
-                    Edit::Open {
-                        reason,
-                        rules,
-                        time,
-                        subject: None,
-                    }
-                    .into(),
-                )
-                .await?;
+            if caller.routing.is_dry_run {
+                return Ok(json!({"id": null, "warnings": services.proposals.check(&caller, edit).await?}));
+            }
+            let id = services.proposals.edit(&caller, edit).await?;
             Ok(json!({"id": id, "warnings": services.proposals.warnings(id).await}))
         });
     }

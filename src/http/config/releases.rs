@@ -1,18 +1,16 @@
 //! The one route that releases changes of configs: now, as a dry run, as a proposal, at a given time or in an emergency.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::Deserialize;
-use serde::de::IgnoredAny;
 
 use super::together::ChangeJson;
 use crate::http::answer::Answer;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Caller;
-use crate::service::config::undo::Target;
 use crate::service::release::Release;
 use crate::service::routing::{Proposing, Revision, Series};
+use crate::service::undo::Target;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
@@ -49,8 +47,6 @@ pub(super) struct PlacedJson {
     namespace: String,
     #[serde(flatten)]
     change: ChangeJson,
-    #[serde(flatten)]
-    unknown: BTreeMap<String, IgnoredAny>,
 }
 
 /// The releases to take back: by their ids, or the last one with a reason.
@@ -105,15 +101,19 @@ fn release(call: Call<'_>) -> Result<Answer> {
     let body: ReleaseJson = serde_json::from_slice(&call.request.body)
         .map_err(|error| Error::Invalid(format!("the body is not a JSON object with changes: {error}")))?;
     // A change with a misspelled `content` would delete its config.
-    if let Some(name) = body.changes.iter().find_map(|one| one.unknown.keys().next()) {
+    if let Some(name) = body
+        .changes
+        .iter()
+        .find_map(|one| one.change.unknown.keys().next())
+    {
         return Err(Error::Invalid(format!("a change has no field {name:.64}")));
     }
     let caller = caller(&call, &body)?;
-    let configs = Arc::clone(&call.services.configs);
+    let services = Arc::clone(call.services);
     match (body.undo, body.changes.is_empty()) {
         (None, false) => {
             let release = steps(&call, &body.changes, &caller)?;
-            call.reply_later(async move { configs.releases.make(&caller, release).await })
+            call.reply_later(async move { services.configs.releases.make(&caller, release).await })
         }
         (Some(undo), true) => {
             let target = match (undo.releases, undo.reason) {
@@ -122,7 +122,7 @@ fn release(call: Call<'_>) -> Result<Answer> {
                 _ => return Err(Error::Invalid("undo needs either releases or reason".to_owned())),
             };
             let namespace = undo.namespace_id.as_deref().map(NamespaceId::new);
-            call.reply_later(async move { configs.undo(&caller, namespace, target).await })
+            call.reply_later(async move { services.undo(&caller, namespace, target).await })
         }
         _ => Err(Error::Invalid("a release has either changes or undo".to_owned())),
     }

@@ -1,9 +1,11 @@
 //! Publishes and removes several configs together: all of them, or none.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 
 use crate::http::answer::Answer;
 use crate::http::names;
@@ -45,6 +47,8 @@ pub(super) struct ChangeJson {
     encrypted_data_key: Option<String>,
     /// MD5 of the text that must be there; empty if there must be none. Without it, anything may be there.
     md5: Option<String>,
+    #[serde(flatten)]
+    pub(super) unknown: BTreeMap<String, IgnoredAny>,
 }
 
 impl ChangeJson {
@@ -102,6 +106,9 @@ impl ChangeJson {
     ) -> Result<()> {
         let (expected, gray) = (self.expected()?, self.gray()?);
         let Some(content) = &self.content else {
+            if let Some(name) = self.unknown.keys().find(|name| is_meant_as_content(name)) {
+                return Err(Error::Invalid(format!("a change has no field {name:.64}")));
+            }
             let variant = gray.map(|gray| gray.name.to_owned());
             let mut removal = configs.removal(self.key(namespace)?, &Variant::Formal, caller);
             removal.variant = variant;
@@ -126,6 +133,13 @@ impl ChangeJson {
         release.publish(configs.prepare(new, caller)?, expected);
         Ok(())
     }
+}
+
+/// Whether an unknown field probably has the new text. Ignoring it would delete the config.
+fn is_meant_as_content(name: &str) -> bool {
+    let name = name.to_lowercase();
+    (name.len() < 16 && strsim::damerau_levenshtein(&name, "content") <= 2)
+        || ["text", "value", "body"].contains(&&*name)
 }
 
 /// `changes` is a JSON list of [`ChangeJson`], `changeMessage` the reason for all of them.

@@ -154,10 +154,14 @@ fn nothing(dialect: Dialect, why: Nothing, data: Value) -> Reply {
 }
 
 /// The answer to a complete import or copy. `message` is shown in v1.
-fn done(dialect: Dialect, message: &'static str, done: &Transferred) -> Reply {
+fn done(dialect: Dialect, message: &'static str, done: &Transferred, release: Option<u64>) -> Reply {
+    let mut data = data(done);
+    if let Some(id) = release {
+        data["release"] = id.into();
+    }
     match dialect {
-        Dialect::V3 => dialect.reply(data(done)),
-        _ => coded(dialect, 200, message, data(done)),
+        Dialect::V3 => dialect.reply(data),
+        _ => coded(dialect, 200, message, data),
     }
 }
 
@@ -207,7 +211,7 @@ pub(super) fn import(call: Call<'_>) -> Result<Answer> {
         (None, Some(file)) if !file.is_empty() => Box::new(Cursor::new(file)),
         _ => return Ok(Answer::Ready(nothing(dialect, Nothing::Empty, json!({})))),
     };
-    let services = Arc::clone(call.services);
+    let (services, with_release) = (Arc::clone(call.services), call.wants_release()?);
     Ok(Answer::later(async move {
         let opened = tokio::task::spawn_blocking(move || Archive::open(source)).await;
         let none = |why, reason: String| Ok(nothing(dialect, why, json!({"succCount": 0, "reason": reason})));
@@ -222,7 +226,12 @@ pub(super) fn import(call: Call<'_>) -> Result<Answer> {
             Err(Unreadable::Manifest(reason)) => return none(Nothing::Manifest, reason),
         };
         match services.configs.import(archive, &target).await {
-            Ok(transferred) => Ok(done(dialect, "import success", &transferred)),
+            Ok(transferred) => Ok(done(
+                dialect,
+                "import success",
+                &transferred,
+                target.release().await.filter(|_| with_release),
+            )),
             Err(Error::NoNamespace { .. }) => {
                 Ok(nothing(dialect, Nothing::NoNamespace, json!({"succCount": 0})))
             }
@@ -299,17 +308,25 @@ pub(super) fn clone(call: Call<'_>) -> Result<Answer> {
     });
     let mut chosen: Vec<_> = chosen.collect::<Result<_>>()?;
     let ids: Vec<_> = chosen.iter().map(|(id, ..)| *id).collect();
-    let ids = chosen::within(&call, &ids, source, Action::Read)?;
+    let ids = call
+        .services
+        .configs
+        .chosen(&call.rights(), &ids, source, Action::Read)?;
     let known = call.services.configs.named_by(&ids);
     let ids: BTreeSet<_> = ids.into_iter().collect();
     chosen.retain(|(id, ..)| ids.contains(id));
     if known.is_empty() && call.services.namespaces.has(target.namespace.as_public_str()) {
         return Ok(Answer::Ready(none(Nothing::Empty)));
     }
-    let services = Arc::clone(call.services);
+    let (services, with_release) = (Arc::clone(call.services), call.wants_release()?);
     Ok(Answer::later(async move {
         match services.configs.clone_configs(&chosen, &target).await {
-            Ok(transferred) => Ok(done(dialect, "Clone Completed Successfully", &transferred)),
+            Ok(transferred) => Ok(done(
+                dialect,
+                "Clone Completed Successfully",
+                &transferred,
+                target.release().await.filter(|_| with_release),
+            )),
             Err(Error::NoNamespace { .. }) => {
                 Ok(nothing(dialect, Nothing::NoNamespace, json!({"succCount": 0})))
             }

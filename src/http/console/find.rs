@@ -1,4 +1,4 @@
-//! Searches of the console for configs, services and machines in all namespaces.
+//! Searches of the console for configs, services, machines and entries of the AI registry in all namespaces.
 
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -17,12 +17,14 @@ use crate::service::naming::find::{Machines, OfMachine};
 use crate::service::naming::lists::{Listed, ServiceFilter};
 use crate::service::search::SearchText;
 use domain::access::Kind;
+use domain::kinds::StoredKind;
 use domain::model::{NamespaceId, Page};
 use engine::clock;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
+    Get "/v3/console/rnacos/ai"       Checked    Log      V3 ai;
     Get "/v3/console/rnacos/configs"  ConfigList Log      V3 configs;
     Get "/v3/console/rnacos/services" NamingList Registry V3 services;
     Get "/v3/console/rnacos/machines" NamingList Registry V3 machines;
@@ -39,6 +41,11 @@ pub(super) fn one_namespace(params: &Params<'_>) -> Option<NamespaceId> {
         .map(str::trim)
         .filter(|id| !id.is_empty());
     id.map(|id| NamespaceId::from(Some(id)))
+}
+
+/// Whether a list leaves out the configs that store MCP servers and agents.
+pub(super) fn without_ai(params: &Params<'_>) -> Result<bool> {
+    Ok(params.flag("withoutAi")?.unwrap_or(false))
 }
 
 pub(super) fn namespaces(services: &Services, one: Option<NamespaceId>) -> Vec<NamespaceId> {
@@ -63,6 +70,7 @@ fn configs(call: Call<'_>) -> Result<Answer> {
         group: text(params, "groupName"),
         tag: text(params, "tag"),
         kinds: params.elements("type"),
+        without_ai: without_ai(params)?,
         order: match &*text(params, "order") {
             "" | "changed" => Order::Changed,
             "name" => Order::Name,
@@ -83,7 +91,6 @@ fn configs(call: Call<'_>) -> Result<Answer> {
 
 fn config(hit: &Hit) -> Value {
     let (entry, key) = (&hit.entry, &hit.entry.key);
-    let line = hit.line.as_ref();
     json!({
         "id": entry.id.0.to_string(),
         "namespaceId": key.public_namespace(),
@@ -98,7 +105,37 @@ fn config(hit: &Hit) -> Value {
         "user": hit.user,
         "modifiedMs": entry.modified_ms,
         "variants": hit.variants,
-        "line": line.map(|(number, text)| json!({"number": number, "text": text})),
+        "line": hit.line,
+    })
+}
+
+/// MCP servers, agents, prompts and skills whose names contain `name`. `kind` chooses one of the four.
+fn ai(call: Call<'_>) -> Result<Answer> {
+    let (params, page) = (&call.params, page_v3(&call.params)?);
+    let (one, name) = (one_namespace(params), SearchText::part(&text(params, "name"))?);
+    let kinds = match &*text(params, "kind") {
+        "" => vec![
+            StoredKind::McpServer,
+            StoredKind::Agent,
+            StoredKind::Prompt,
+            StoredKind::Skill,
+        ],
+        "mcpServer" => vec![StoredKind::McpServer],
+        "agent" => vec![StoredKind::Agent],
+        "prompt" => vec![StoredKind::Prompt],
+        "skill" => vec![StoredKind::Skill],
+        other => {
+            return Err(Error::Invalid(format!(
+                "kind '{other:.64}' is none of mcpServer, agent, prompt and skill"
+            )));
+        }
+    };
+    let visible = call.rights().readable(Kind::Ai);
+    call.reply_listing(move |services, list| {
+        let found = services
+            .ai
+            .find(&namespaces(services, one), &kinds, &name, &visible);
+        list.reply(PageJson::from(page.part_of(found)))
     })
 }
 
@@ -106,6 +143,7 @@ fn services(call: Call<'_>) -> Result<Answer> {
     let (params, page) = (&call.params, page_v3(&call.params)?);
     let one = one_namespace(params);
     let visible = call.visible(Kind::Naming, one.as_ref())?;
+    let configs = call.rights().readable(Kind::Config);
     let wanted = ServiceFilter {
         name: text(params, "name"),
         group: text(params, "groupName"),
@@ -129,7 +167,7 @@ fn services(call: Call<'_>) -> Result<Answer> {
                 .seen_by(&visible, &namespaces, wanted.of_names());
         let found = PageJson::lazy(&found, service);
         list.reply(SummaryJson {
-            found: WithLost::new(found, &lost, lost_count),
+            found: WithLost::new(found, &lost, lost_count, &configs),
             troubled,
             instances,
             out,

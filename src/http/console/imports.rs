@@ -72,6 +72,7 @@ fn options(call: &Call<'_>, message: &str) -> Result<ImportOptions> {
         overwrites,
         message: message.to_owned(),
         caller,
+        foreseen: Arc::default(),
     })
 }
 

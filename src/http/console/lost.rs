@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::http::answer::Answer;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::naming::lost::{End, Loss, LostService};
-use domain::access::Kind;
+use domain::access::{Kind, Resource, Visible};
 use engine::error::Result;
 
 #[rustfmt::skip]
@@ -29,22 +29,38 @@ pub(super) struct WithLost<Services> {
 }
 
 impl<Services> WithLost<Services> {
-    pub(super) fn new(found: Services, lost: &[LostService], lost_count: usize) -> WithLost<Services> {
+    pub(super) fn new(
+        found: Services,
+        lost: &[LostService],
+        lost_count: usize,
+        configs: &Visible,
+    ) -> WithLost<Services> {
         WithLost {
             found,
-            lost: lost.iter().map(lost_json).collect(),
+            lost: lost.iter().map(|lost| lost_json(lost, configs)).collect(),
             lost_count,
         }
     }
 }
 
-fn lost_json(lost: &LostService) -> Value {
+fn lost_json(lost: &LostService, configs: &Visible) -> Value {
+    let read = lost
+        .configs
+        .iter()
+        .filter(|key| configs.shows(&Resource::config(key)));
+    let read = read.map(|key| json!({"namespaceId": key.public_namespace(), "groupName": key.group(), "dataId": key.data_id()}));
+    let address = match lost.last.ip.contains(':') && !lost.last.ip.starts_with('[') {
+        true => format!("[{}]:{}", lost.last.ip, lost.last.port),
+        false => format!("{}:{}", lost.last.ip, lost.last.port),
+    };
     json!({
         "namespaceId": lost.service.namespace_id().as_public_str(),
         "groupName": lost.service.group(),
         "name": lost.service.name(),
         "atMs": lost.at_ms,
         "subscribers": lost.subscribers.unwrap_or_default(),
+        "lastAddress": address,
+        "configs": read.collect::<Vec<_>>(),
     })
 }
 
@@ -53,11 +69,12 @@ fn losses(call: Call<'_>) -> Result<Answer> {
     let from_ms = call.params.number("fromMs", "long")?.unwrap_or(0);
     let visible = call.visible(Kind::Naming, None)?;
     let all = call.services.naming.subscribers.lost.since(from_ms, &visible);
-    call.reply(all.iter().map(loss).collect::<Vec<_>>())
+    let configs = call.rights().readable(Kind::Config);
+    call.reply(all.iter().map(|one| loss(one, &configs)).collect::<Vec<_>>())
 }
 
-fn loss(loss: &Loss) -> Value {
-    let mut shown = lost_json(&loss.lost);
+fn loss(loss: &Loss, configs: &Visible) -> Value {
+    let mut shown = lost_json(&loss.lost, configs);
     if let (Value::Object(fields), Some((end_ms, how))) = (&mut shown, loss.end) {
         fields.insert("endMs".to_owned(), json!(end_ms));
         fields.insert("isDismissed".to_owned(), json!(how == End::Dismissed));

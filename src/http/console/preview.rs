@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::find::{namespaces, one_namespace};
+use super::find::{namespaces, one_namespace, without_ai};
 use crate::http::answer::Answer;
 use crate::http::form::Params;
 use crate::http::pages::{PageJson, page_v3};
@@ -14,6 +14,7 @@ use crate::http::routes::{Call, Route, rows};
 use crate::service::config::preview::Difference;
 use domain::access::{Action, Kind, Resource};
 use domain::config::{Entry, History};
+use domain::kinds::StoredKind;
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::{Error, Result};
 
@@ -75,11 +76,15 @@ fn difference(found: &Difference) -> Value {
 
 fn deleted(call: Call<'_>) -> Result<Answer> {
     let (page, one) = (page_v3(&call.params)?, one_namespace(&call.params));
-    let visible = call.visible(Kind::Config, one.as_ref())?;
+    let (visible, without_ai) = (
+        call.visible(Kind::Config, one.as_ref())?,
+        without_ai(&call.params)?,
+    );
     call.reply_listing(move |services, list| {
-        let all = services
+        let mut all = services
             .configs
             .deleted_configs(&namespaces(services, one), &visible)?;
+        all.retain(|row| !(without_ai && StoredKind::is_of_ai(row.key.group())));
         let deleted = page.part_of(all);
         list.reply(PageJson::lazy(&deleted, end))
     })

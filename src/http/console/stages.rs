@@ -22,10 +22,11 @@ pub(super) static ROWS: &[Route] = rows! {
 /// Maximum size of the texts in an answer, in bytes. Further cells have none.
 const TEXT_BYTES_MAX: usize = 4 << 20;
 
-const NAMES: [(&str, Agreement); 3] = [
+const NAMES: [(&str, Agreement); 4] = [
     ("same", Agreement::Same),
     ("differs", Agreement::Differs),
     ("missing", Agreement::Missing),
+    ("unequal", Agreement::Unequal),
 ];
 
 /// `withText=true` adds the texts of configs that are not the same everywhere.
@@ -50,6 +51,8 @@ fn stages(call: Call<'_>) -> Result<Answer> {
     }
     let wanted = StagesWanted {
         name: SearchText::part(call.params.get("name").unwrap_or_default())?,
+        is_overlapping: call.params.flag("overlapping")?.unwrap_or(false),
+        without_ai: super::find::without_ai(&call.params)?,
         agreement: match call.params.get("state").unwrap_or_default() {
             "" => None,
             text => {
@@ -69,6 +72,7 @@ fn stages(call: Call<'_>) -> Result<Answer> {
             same: found.same,
             differing: found.differing,
             missing: found.missing,
+            unequal: found.unequal,
             configs: PageJson::lazy(&found.page, |row| config(row, &room)),
         })
     })
@@ -81,6 +85,7 @@ struct StagesJson<'a, Configs> {
     same: usize,
     differing: usize,
     missing: usize,
+    unequal: usize,
     configs: Configs,
 }
 
@@ -109,6 +114,8 @@ fn config(row: &StagesOfConfig, room: &Cell<usize>) -> Value {
         "groupName": key.map(|key| key.group()),
         "dataId": key.map(|key| key.data_id()),
         "state": state.map(|(name, _)| name),
+        "differs": row.differs(),
+        "isMissing": agreement == Agreement::Missing,
         "cells": cells.collect::<Vec<_>>(),
     })
 }

@@ -16,12 +16,18 @@ pub(super) static ROWS: &[Route] = rows! {
     Post   "/v3/console/rnacos/webhooks"        OperatorWrite Log V3 add;
     Put    "/v3/console/rnacos/webhooks"        OperatorWrite Log V3 change;
     Delete "/v3/console/rnacos/webhooks"        OperatorWrite Log V3 remove;
+    Get    "/v3/console/rnacos/webhooks/deliveries" Operator  Log V3 deliveries;
     Post   "/v3/console/rnacos/webhooks/resume" OperatorWrite Log V3 resume;
     Post   "/v3/console/rnacos/webhooks/test"   OperatorWrite Log V3 test;
 };
 
 fn list(call: Call<'_>) -> Result<Answer> {
     call.reply_blocking(|services| services.operation.webhooks.all())
+}
+
+fn deliveries(call: Call<'_>) -> Result<Answer> {
+    let (number, services) = (number(&call.params)?, Arc::clone(call.services));
+    call.reply_later(async move { services.operation.webhooks.deliveries(number).await })
 }
 
 fn number(params: &Params<'_>) -> Result<u32> {

@@ -13,7 +13,7 @@ use domain::state::Record;
 use engine::error::Result;
 
 /// Maximum number of rows that are examined for a page; this takes about half a second.
-const LOOKED_AT_MAX: usize = 100_000;
+pub(in crate::service) const LOOKED_AT_MAX: usize = 100_000;
 
 /// Filter for rows. An empty text matches all rows.
 #[derive(Clone, Debug)]
@@ -74,12 +74,12 @@ pub struct AuditPage {
 }
 
 impl AuditFilter {
-    fn takes(&self, record: &Record) -> bool {
-        (self.user.is_empty() || self.user == *record.user)
-            && self.action.finds(&record.action)
-            && self.target.finds(&record.target)
-            && self.from_ms.is_none_or(|from| record.at_ms >= from)
-            && self.to_ms.is_none_or(|to| record.at_ms < to)
+    pub(in crate::service) fn takes(&self, user: &str, action: &str, target: &str, at_ms: i64) -> bool {
+        (self.user.is_empty() || self.user == user)
+            && self.action.finds(action)
+            && self.target.finds(target)
+            && self.from_ms.is_none_or(|from| at_ms >= from)
+            && self.to_ms.is_none_or(|to| at_ms < to)
     }
 }
 
@@ -97,7 +97,7 @@ impl Access {
                 return ControlFlow::Break(());
             }
             looked_at += 1;
-            if wanted.takes(&record) {
+            if wanted.takes(&record.user, &record.action, &record.target, record.at_ms) {
                 page.items.push(row(number, record));
             }
             ControlFlow::Continue(())
@@ -113,7 +113,7 @@ impl Access {
     pub fn export_audit(&self, wanted: &AuditFilter, out: &mut impl Write) -> io::Result<()> {
         let mut written = Ok(());
         let read = self.state.audit(None, |number, record| {
-            if wanted.takes(&record) {
+            if wanted.takes(&record.user, &record.action, &record.target, record.at_ms) {
                 written = serde_json::to_writer(&mut *out, &row(number, record))
                     .map_err(io::Error::from)
                     .and_then(|()| out.write_all(b"\n"));
@@ -127,7 +127,8 @@ impl Access {
     }
 }
 
-fn row(number: u64, record: Record) -> Row {
+/// A record as people see it.
+pub(in crate::service) fn row(number: u64, record: Record) -> Row {
     Row {
         number,
         at_ms: record.at_ms,

@@ -104,6 +104,20 @@ impl Rights {
         Ok(Visible::everything())
     }
 
+    /// Whether the caller may read any config, service or entry of the AI registry in a namespace.
+    pub fn reads_in(&self, namespace: &NamespaceId) -> bool {
+        let kinds = [Kind::Config, Kind::Naming, Kind::Ai];
+        kinds
+            .into_iter()
+            .any(|kind| self.visible(kind, Some(namespace)).is_ok())
+    }
+
+    /// As [`Rights::visible`] for all namespaces, for a list that is empty if the caller may read nothing.
+    pub fn readable(&self, kind: Kind) -> Visible {
+        self.visible(kind, None)
+            .unwrap_or_else(|_denied| Visible::nothing())
+    }
+
     /// Records that the request, or a part of it, was refused.
     pub fn note_refused(&self, denied: Denied) {
         if let Some(request) = refusable(&self.caller) {

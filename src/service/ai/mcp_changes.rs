@@ -307,10 +307,12 @@ impl McpServers {
                     "version {version} of the MCP server {name} is {from}, which does not allow this"
                 ))
             })?;
-            if from != to && to == State::Online {
-                let is_newer = summary
-                    .latest()
-                    .is_none_or(|latest| version::compare(&version, latest).is_gt());
+            let wants_latest = matches!(turn, Turn::MakeLatest);
+            if (from != to || wants_latest) && to == State::Online {
+                let is_newer = wants_latest
+                    || summary
+                        .latest()
+                        .is_none_or(|latest| version::compare(&version, latest).is_gt());
                 summary.release(
                     id,
                     &self.stored(namespace, name, id, &version)?,

@@ -9,6 +9,7 @@
 //! Prompts and skills have a table of their own ([`resources`]).
 
 mod agents;
+mod find;
 pub mod http_clients;
 pub mod index;
 mod mcp;
@@ -18,6 +19,7 @@ mod programs;
 pub mod resources;
 pub mod skills;
 mod store;
+mod undo;
 
 use std::sync::Arc;
 

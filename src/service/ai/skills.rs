@@ -46,6 +46,8 @@ pub struct NewVersion {
     pub is_public: Option<bool>,
     /// Whether it replaces a draft that is there.
     pub overwrites: bool,
+    /// The version that must be the latest online one; empty if there must be none.
+    pub latest: Option<String>,
     /// Whether it is online at once. The content of the newest version then adds none, unless it gets a number.
     pub publishes: bool,
 }
@@ -126,6 +128,7 @@ impl Resources {
         check_text("description", new.description.as_deref().unwrap_or_default())?;
         while_others_change(|| async move {
             let before = self.applied.find(key).unwrap_or_default();
+            check_latest(key, &before, new.latest.as_deref())?;
             let mut after = Resource::clone(&before);
             if before.revision == 0 {
                 after.owner = caller.user().into();
@@ -319,6 +322,19 @@ impl Resources {
         }
         known.insert(stored.md5.0, digest.clone());
         Ok(digest)
+    }
+}
+
+/// Refuses a version that was written without knowing the latest one.
+fn check_latest(key: &Key, resource: &Resource, seen: Option<&str>) -> Result<()> {
+    let latest = resource.latest().map_or("", |latest| &latest.version);
+    match seen.is_none_or(|seen| seen == latest) {
+        true => Ok(()),
+        false => Err(Error::Conflict(format!(
+            "somebody else is changing the {} {}",
+            key.kind.as_str(),
+            key.name
+        ))),
     }
 }
 

@@ -17,12 +17,14 @@ type Newest = BTreeMap<String, String>;
 
 /// The clients that listen to a config.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
+#[serde(default, rename_all = "camelCase")]
 pub struct Arrival {
     /// Number of clients that listen.
     pub listening: usize,
     /// Number of them that have the newest version.
     pub current: usize,
+    /// Number of them that see a variant, and so not the text that the others get.
+    pub on_variant: usize,
     /// The clients, or some of them if there are too many.
     pub clients: Vec<ListeningClient>,
 }
@@ -138,6 +140,7 @@ impl Listeners {
             };
             all.found.listening += there.listening;
             all.found.current += there.current;
+            all.found.on_variant += there.on_variant;
             all.found.clients.extend(there.clients);
         }
         all.found.clients.sort_unstable();
@@ -169,6 +172,7 @@ impl Listeners {
         Arrival {
             listening: clients.len(),
             current: clients.iter().filter(|client| client.is_current).count(),
+            on_variant: clients.iter().filter(|client| !client.variant.is_empty()).count(),
             clients: clients.into_iter().take(LISTED_MAX).collect(),
         }
     }

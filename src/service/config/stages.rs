@@ -7,6 +7,7 @@ use super::Configs;
 use crate::service::search::SearchText;
 use domain::access::Visible;
 use domain::config::{Entry, Query};
+use domain::kinds::StoredKind;
 use domain::model::{NamespaceId, Page, PageRequest};
 
 /// Maximum number of namespaces that are compared at once; a wider table cannot be read.
@@ -21,6 +22,8 @@ pub enum Agreement {
     Differs,
     /// A namespace does not have it.
     Missing,
+    /// One of the two before. Only for choosing configs.
+    Unequal,
 }
 
 /// A config in all namespaces, in their order; `None` where it does not exist.
@@ -30,16 +33,18 @@ pub struct StagesOfConfig(pub Vec<Option<Arc<Entry>>>);
 impl StagesOfConfig {
     /// Compares the texts.
     pub fn agreement(&self) -> Agreement {
-        if self.0.iter().any(Option::is_none) {
-            return Agreement::Missing;
+        match (self.0.iter().any(Option::is_none), self.differs()) {
+            (true, _) => Agreement::Missing,
+            (false, true) => Agreement::Differs,
+            (false, false) => Agreement::Same,
         }
+    }
+
+    /// Whether the namespaces that have it have different texts.
+    pub fn differs(&self) -> bool {
         let mut texts = self.0.iter().flatten().map(|entry| entry.md5);
         let first = texts.next();
-        if texts.all(|md5| Some(md5) == first) {
-            Agreement::Same
-        } else {
-            Agreement::Differs
-        }
+        texts.any(|md5| Some(md5) != first)
     }
 
     /// The config in the first namespace that has it.
@@ -55,6 +60,10 @@ pub struct StagesWanted {
     pub name: SearchText,
     /// Only those that compare like this; `None` for all.
     pub agreement: Option<Agreement>,
+    /// Whether a config that is missing somewhere also counts as different, if its other texts are.
+    pub is_overlapping: bool,
+    /// Whether the configs that store MCP servers and agents are left out.
+    pub without_ai: bool,
 }
 
 /// A page of configs, and what was counted over all pages.
@@ -64,10 +73,12 @@ pub struct Stages {
     pub page: Page<StagesOfConfig>,
     /// Number of configs that are the same everywhere.
     pub same: usize,
-    /// Number of configs that every namespace has, with different texts.
+    /// Number of configs with different texts.
     pub differing: usize,
     /// Number of configs that a namespace lacks.
     pub missing: usize,
+    /// Number of configs that are not the same everywhere.
+    pub unequal: usize,
 }
 
 impl Configs {
@@ -86,6 +97,7 @@ impl Configs {
                     if [entry.key.data_id(), entry.key.group()]
                         .iter()
                         .any(|name| wanted.name.finds(name))
+                        && !(wanted.without_ai && StoredKind::is_of_ai(entry.key.group()))
                     {
                         all.push((stage, entry));
                     }
@@ -94,7 +106,7 @@ impl Configs {
         all.sort_unstable_by(|(stage, one), (other_stage, other)| {
             by_name(one, other).then(stage.cmp(other_stage))
         });
-        let (mut same, mut differing, mut missing) = (0, 0, 0);
+        let (mut same, mut differing, mut missing, mut unequal) = (0, 0, 0, 0);
         let mut shown = Vec::new();
         for places in all.chunk_by(|(_, one), (_, other)| by_name(one, other).is_eq()) {
             let mut row = StagesOfConfig(vec![None; namespaces.len()]);
@@ -103,13 +115,16 @@ impl Configs {
                     *cell = Some(Arc::clone(entry));
                 }
             }
-            let agreement = row.agreement();
-            match agreement {
-                Agreement::Same => same += 1,
-                Agreement::Differs => differing += 1,
-                Agreement::Missing => missing += 1,
-            }
-            if wanted.agreement.is_none_or(|wanted| wanted == agreement) {
+            let is = |one: Agreement| match one {
+                Agreement::Differs if wanted.is_overlapping => row.differs(),
+                Agreement::Unequal => row.agreement() != Agreement::Same,
+                one => row.agreement() == one,
+            };
+            unequal += usize::from(is(Agreement::Unequal));
+            same += usize::from(is(Agreement::Same));
+            differing += usize::from(is(Agreement::Differs));
+            missing += usize::from(is(Agreement::Missing));
+            if wanted.agreement.is_none_or(is) {
                 shown.push(row);
             }
         }
@@ -118,6 +133,7 @@ impl Configs {
             same,
             differing,
             missing,
+            unequal,
         }
     }
 }

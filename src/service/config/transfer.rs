@@ -63,6 +63,13 @@ pub struct Target {
     pub source_user: String,
 }
 
+impl Target {
+    /// Id of the release, once a config is written.
+    pub async fn release(&self) -> Option<u64> {
+        self.caller.routing.series.as_ref()?.id().await
+    }
+}
+
 /// A config in the result of an import.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]

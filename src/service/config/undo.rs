@@ -2,69 +2,50 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
-use std::sync::Arc;
 
 use serde::Serialize;
 
 use super::{Configs, Name, NewConfig};
 use crate::service::caller::Caller;
 use crate::service::outcome::unreadable;
-use crate::service::release::{Release, Released};
+use crate::service::release::Release;
 use domain::access::{Action, Resource};
 use domain::config::batch::{Expected, StepRefusal};
 use domain::config::{History, HistoryId, Operation, Variant, has_reason};
 use domain::kinds::StoredKind;
 use domain::model::{ConfigKey, NamespaceId, PageRequest};
-use domain::state::LEVEL_4;
 use engine::error::{Error, Result};
 
 /// Maximum time between releases with the same reason and author that count as one, ms. Scripts publish one config after the
 /// other.
 const PAUSE_MS: i64 = 2_000;
 
-/// The releases to take back.
-#[derive(Clone, Debug)]
-pub enum Target {
-    /// Those with these ids.
-    Ids(BTreeSet<u64>),
-    /// The last one with this reason.
-    Reason(String),
-}
-
-/// A version of a config that the release has changed.
+/// A version of a config that the release has changed, or a prompt or a skill.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TakenBack {
-    namespace_id: String,
-    group_name: String,
-    data_id: String,
+    pub(in crate::service) namespace_id: String,
+    /// Group of the config, or `prompt` or `skill`.
+    pub(in crate::service) group_name: String,
+    pub(in crate::service) data_id: String,
     /// Empty for the version that all other clients get.
-    gray_name: String,
-    action: Effect,
+    pub(in crate::service) gray_name: String,
+    /// Whether it is a prompt or a skill.
+    pub(in crate::service) is_resource: bool,
+    pub(in crate::service) action: Effect,
 }
 
 /// What the undo does to a version.
 #[derive(Clone, Copy, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-enum Effect {
+pub(in crate::service) enum Effect {
     Create,
     Change,
     Remove,
     /// It was changed since the release, and stays as it is.
     Keep,
-}
-
-/// The result of an undo.
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Undone {
-    /// Ids of the releases that are taken back.
-    undoes: BTreeSet<u64>,
-    changes: Vec<TakenBack>,
-    /// Number of log entries. With more than one, clients do not get all changes at the same moment.
-    entries: usize,
-    #[serde(flatten)]
-    released: Released,
+    /// Nothing is kept that could bring it back: a deleted version of a prompt or a skill, its draft, labels or settings.
+    Final,
 }
 
 /// The changes that a release has made to one version of a config.
@@ -80,72 +61,42 @@ struct Changed {
 }
 
 impl Configs {
-    /// Takes back a release, in one namespace or in all, by the route that the caller asks for. `None` if the history has
-    /// no such release. Changes below feature level 4 belong to none.
-    ///
-    /// # Errors
-    /// As [`Releases::make`](crate::service::release::Releases::make). Of an undo that needs several log entries, the first
-    /// ones may be committed; it can be repeated.
-    pub async fn undo(
-        self: &Arc<Self>,
-        caller: &Caller,
-        namespace: Option<NamespaceId>,
-        target: Target,
-    ) -> Result<Option<Undone>> {
-        self.log.needs_level(LEVEL_4, "ids of releases need")?;
-        self.log.catch_up().await?;
-        let (configs, author) = (Arc::clone(self), caller.clone());
-        let planned =
-            tokio::task::spawn_blocking(move || configs.plan_undo(&author, namespace.as_ref(), &target));
-        let planned = planned
-            .await
-            .map_err(|error| Error::Internal(error.to_string()))?;
-        let Some((release, mut undone)) = planned? else {
-            return Ok(None);
-        };
-        let parts = match caller.routing.proposal {
-            Some(_) => vec![release],
-            None => release.into_parts(),
-        };
-        undone.entries = parts.len();
-        for part in parts {
-            let mut released = self.releases.make(caller, part).await?;
-            undone.released.warnings.append(&mut released.warnings);
-            undone.released.release = released.release;
-            undone.released.proposal = released.proposal;
-        }
-        Ok(Some(undone))
-    }
-
-    fn plan_undo(
+    /// The release that takes back what these have done to configs, in one namespace or in all. Blocks.
+    pub(in crate::service) fn plan_undo(
         &self,
         caller: &Caller,
         namespace: Option<&NamespaceId>,
-        target: &Target,
-    ) -> Result<Option<(Release, Undone)>> {
-        let ids = match target {
-            Target::Ids(ids) => ids.clone(),
-            Target::Reason(reason) => self.last_with_reason(namespace, reason)?,
-        };
-        // Older changes have the id 0.
-        let Some(oldest) = ids.first().filter(|id| **id != 0) else {
-            return Ok(None);
-        };
-        let reason = format!("undo: release {oldest}");
-        let (mut release, mut changes) = (Release::default(), Vec::new());
-        let all = self.changed_by(namespace, &ids)?;
+        ids: &BTreeSet<u64>,
+    ) -> Result<(Release, Vec<TakenBack>)> {
+        let mut all = self.changed_by(namespace, ids)?;
+        all.retain(|_, changed| changed.first.is_some());
+        let subject = self.subject_of(all.values().flat_map(|changed| &changed.first));
+        let subject = subject.filter(|(namespace, name)| {
+            let entry = Resource::ai(namespace, Some(name));
+            self.releases
+                .allow(caller, entry, caller.routing.action())
+                .is_ok()
+        });
+        let mut release = subject
+            .as_ref()
+            .map_or_else(Release::default, |(namespace, name)| {
+                Release::of_ai(namespace, name)
+            });
+        let mut changes = Vec::new();
         // The configs of an MCP server or an agent refer to each other, so none of them goes back without the others.
-        let is_of_ai = |key: &ConfigKey| StoredKind::of_group(key.group()) != StoredKind::Config;
+        let is_of_ai = |key: &ConfigKey| StoredKind::is_of_ai(key.group());
         let keeps_ai = all
             .iter()
             .any(|((key, _), changed)| changed.is_superseded && is_of_ai(key));
         for ((key, gray_name), changed) in all {
             let Some(first) = changed.first else { continue };
-            self.releases
-                .allow(caller, Resource::config(&key), Action::Read)?;
+            if subject.is_none() {
+                self.releases
+                    .allow(caller, Resource::config(&key), Action::Read)?;
+            }
             let action = match changed.is_superseded || keeps_ai && is_of_ai(&key) {
                 true => Effect::Keep,
-                false => self.take_back(caller, &first, &reason, &mut release)?,
+                false => self.take_back(caller, &first, &mut release)?,
             };
             self.check_unchanged(&key, changed.newest)?;
             changes.push(TakenBack {
@@ -153,23 +104,38 @@ impl Configs {
                 group_name: key.group().to_owned(),
                 data_id: key.data_id().to_owned(),
                 gray_name,
+                is_resource: false,
                 action,
             });
         }
-        let undone = Undone {
-            undoes: ids,
-            changes,
-            entries: 0,
-            released: Released {
-                is_dry_run: caller.routing.is_dry_run,
-                ..Released::default()
-            },
-        };
-        Ok((!undone.changes.is_empty()).then_some((release, undone)))
+        Ok((release, changes))
+    }
+
+    /// The MCP server or agent that all these changes belong to. The registry writes its name as that of the application.
+    fn subject_of<'a>(&self, changes: impl Iterator<Item = &'a History>) -> Option<(NamespaceId, String)> {
+        let mut subjects = BTreeSet::new();
+        for change in changes {
+            if !StoredKind::is_of_ai(change.key.group()) {
+                return None;
+            }
+            let now = self
+                .state
+                .get(&change.key)
+                .map(|entry| entry.attributes.app_name.to_string());
+            let names = now.into_iter().chain([change.attributes.app_name.to_string()]);
+            subjects.extend(names.map(|name| (change.key.namespace_id(), name)));
+        }
+        subjects
+            .pop_first()
+            .filter(|(_, name)| subjects.is_empty() && !name.is_empty())
     }
 
     /// The releases that had this reason when it was used last.
-    fn last_with_reason(&self, namespace: Option<&NamespaceId>, reason: &str) -> Result<BTreeSet<u64>> {
+    pub(in crate::service) fn last_with_reason(
+        &self,
+        namespace: Option<&NamespaceId>,
+        reason: &str,
+    ) -> Result<BTreeSet<u64>> {
         let mut times = BTreeMap::new();
         let read = self.state.for_each_change(namespace, |row| {
             if !has_reason(&row.message, reason) {
@@ -262,13 +228,7 @@ impl Configs {
     }
 
     /// Adds the step that restores what was there before this change.
-    fn take_back(
-        &self,
-        caller: &Caller,
-        change: &History,
-        reason: &str,
-        release: &mut Release,
-    ) -> Result<Effect> {
+    fn take_back(&self, caller: &Caller, change: &History, release: &mut Release) -> Result<Effect> {
         let key = &change.key;
         let now = match &change.variant {
             Variant::Formal => self.state.get(key).map(|entry| entry.md5),
@@ -276,8 +236,7 @@ impl Configs {
         };
         let expected = now.map_or(Expected::Nothing, Expected::Content);
         if change.operation == Operation::Insert {
-            let mut removal = self.removal(key.clone(), &change.variant, caller);
-            reason.clone_into(&mut removal.authorship.message);
+            let removal = self.removal(key.clone(), &change.variant, caller);
             release.remove(removal, expected);
             return Ok(Effect::Remove);
         }
@@ -288,7 +247,6 @@ impl Configs {
             caller,
         );
         publication.publish.variant = change.variant.clone();
-        reason.clone_into(&mut publication.publish.authorship.message);
         release.publish(publication, expected);
         Ok(if now.is_some() {
             Effect::Change

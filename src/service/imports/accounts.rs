@@ -1,15 +1,29 @@
 //! Users, roles and permissions of other registries.
 
+use std::collections::HashSet;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
 use migration::item::{Permission, Role, User};
 
 use super::{ImportOptions, Imported, Outcome, Step};
 use crate::service::access::Access;
 use crate::service::access::accounts::check_name;
-use domain::access::{Actions, Edit, PasswordHash};
+use domain::access::{Actions, DirectoryRefusal, Edit, PasswordHash};
 use engine::error::{Error, Result};
 
 /// Begin of the names of users that Nacos creates when somebody logs in over LDAP.
 const LDAP_PREFIX: &str = "LDAP_";
+
+/// Users and roles that do not exist only because the import is a dry run.
+#[derive(Debug, Default)]
+pub struct Foreseen {
+    users: Mutex<HashSet<String>>,
+    roles: Mutex<HashSet<String>>,
+}
+
+fn lock(names: &Mutex<HashSet<String>>) -> MutexGuard<'_, HashSet<String>> {
+    names.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 impl Access {
     /// Takes over a user with the hash of the password.
@@ -52,6 +66,9 @@ impl Access {
         let is_guessable = tokio::task::spawn_blocking(move || hash.verify(&name)).await;
         let write = self.accounts.edit_by(&options.caller, edit);
         let mut done = options.write(outcome, write).await?;
+        if options.caller.routing.is_dry_run {
+            lock(&options.foreseen.users).insert(it.user.clone());
+        }
         if is_guessable.unwrap_or(false) {
             // So are the first users of older versions of Nacos and r-nacos.
             "the password is the name of the user: set another one".clone_into(&mut done.why);
@@ -66,8 +83,11 @@ impl Access {
         if directory.is_given(&it.user, &it.role) {
             return Ok(Outcome::Equal.into());
         }
-        if !options.caller.routing.is_dry_run && directory.user(&it.user).is_none() {
-            return Ok(Imported::new(Outcome::Refused, "there is no such user"));
+        if directory.user(&it.user).is_none() && !lock(&options.foreseen.users).contains(&it.user) {
+            return Err(Error::Invalid(DirectoryRefusal::NoUser.to_string()));
+        }
+        if options.caller.routing.is_dry_run {
+            lock(&options.foreseen.roles).insert(it.role.clone());
         }
         let edit = Edit::Bind {
             role: it.role.as_str().into(),
@@ -96,6 +116,10 @@ impl Access {
             .has_permission(&it.role, &resource, actions.as_str())
         {
             return Ok(Outcome::Equal.into());
+        }
+        let has_users = self.directory().users_of(&it.role).next().is_some();
+        if !has_users && !lock(&options.foreseen.roles).contains(&it.role) {
+            return Err(Error::Invalid(DirectoryRefusal::NoRole.to_string()));
         }
         let edit = Edit::Grant {
             role: it.role.as_str().into(),

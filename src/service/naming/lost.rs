@@ -13,9 +13,10 @@ use std::time::Duration;
 use tokio::sync::Notify;
 
 use super::subscribers::Subscribers;
+use crate::service::clients::Clients;
 use crate::service::questions::{NamedService, Question};
 use domain::access::{Resource, Visible};
-use domain::model::{NamespaceId, ServiceKey};
+use domain::model::{ConfigKey, Endpoint, NamespaceId, ServiceKey};
 use domain::naming::RegistryEvent;
 use engine::clock;
 
@@ -44,6 +45,10 @@ pub struct LostService {
     pub at_ms: i64,
     /// Number of clients that subscribed to it at that time, on all nodes; `None` until they are counted.
     pub subscribers: Option<usize>,
+    /// Address of its last instance.
+    pub last: Endpoint,
+    /// The configs that the process of that instance has read, once the subscribers are counted.
+    pub configs: Vec<ConfigKey>,
 }
 
 /// How a loss ended.
@@ -77,7 +82,7 @@ struct LostList {
 }
 
 impl LostList {
-    fn add(&mut self, service: ServiceKey, now_ms: i64) {
+    fn add(&mut self, service: ServiceKey, last: Endpoint, now_ms: i64) {
         self.remove(&service);
         let is_old = |lost: &LostService| lost.at_ms <= now_ms - KEPT_MS;
         while let Some(first) = self.services.first_entry()
@@ -91,6 +96,8 @@ impl LostList {
             service,
             at_ms: now_ms,
             subscribers: None,
+            last,
+            configs: Vec::new(),
         };
         self.services.insert(self.added, lost);
     }
@@ -136,10 +143,10 @@ impl LostList {
         latest_first.filter(move |lost| shown.contains(&lost.at_ms))
     }
 
-    fn set_subscribers(&mut self, service: &ServiceKey, count: usize) {
+    fn explain(&mut self, service: &ServiceKey, count: usize, configs: Vec<ConfigKey>) {
         let number = self.numbers.get(service);
         if let Some(lost) = number.and_then(|number| self.services.get_mut(number)) {
-            lost.subscribers = Some(count);
+            (lost.subscribers, lost.configs) = (Some(count), configs);
         }
     }
 }
@@ -160,8 +167,9 @@ impl LostServices {
                 RegistryEvent::Vanished {
                     service,
                     is_deregistered: false,
+                    last,
                 } => {
-                    self.lock().add(service.clone(), clock::wall_ms());
+                    self.lock().add(service.clone(), last.clone(), clock::wall_ms());
                     self.changed.notify_one();
                 }
                 RegistryEvent::Appeared(service) => {
@@ -225,26 +233,26 @@ impl Subscribers {
             .await;
     }
 
-    /// Counts the subscribers of lost services; never returns.
+    /// Finds the subscribers of lost services, and the configs that their last instances have read; never returns.
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
-    pub async fn count_those_of_lost(&self) {
+    pub async fn explain_losses(&self, clients: &Clients) {
         loop {
             self.lost.changed.notified().await;
             tokio::time::sleep(RETURN_WITHIN + Duration::from_secs(1)).await;
-            while let Some(service) = self.uncounted() {
-                let count = self.watchers_everywhere(&service, 0).await.count;
-                self.lost.lock().set_subscribers(&service, count);
+            while let Some(lost) = self.uncounted() {
+                let count = self.watchers_everywhere(&lost.service, 0).await.count;
+                let configs = clients.last_read(&lost.service, &lost.last.ip, lost.at_ms).await;
+                self.lost.lock().explain(&lost.service, count, configs);
             }
         }
     }
 
-    fn uncounted(&self) -> Option<ServiceKey> {
+    fn uncounted(&self) -> Option<LostService> {
         let list = self.lost.lock();
         let mut shown = list.still_lost(clock::wall_ms()).take(SHOWN_MAX);
-        let first = shown.find(|lost| lost.subscribers.is_none());
-        first.map(|lost| lost.service.clone())
+        shown.find(|lost| lost.subscribers.is_none()).cloned()
     }
 }
 
@@ -258,6 +266,10 @@ mod tests {
         ServiceKey::new(&NamespaceId::default(), "g", name)
     }
 
+    fn last() -> Endpoint {
+        Endpoint::new("10.0.0.1", 80, "DEFAULT")
+    }
+
     fn names(list: &LostList, now_ms: i64) -> Vec<String> {
         list.still_lost(now_ms)
             .map(|lost| lost.service.name().to_owned())
@@ -267,16 +279,16 @@ mod tests {
     #[test]
     fn a_lost_service_is_shown_until_it_comes_back_or_a_day_is_over() {
         let mut list = LostList::default();
-        list.add(service("a"), 0);
+        list.add(service("a"), last(), 0);
         assert_eq!(names(&list, RETURN_MS - 1), [""; 0], "it may come back at once");
-        list.add(service("b"), 10);
-        list.add(service("c"), 20);
+        list.add(service("b"), last(), 10);
+        list.add(service("c"), last(), 20);
         assert_eq!(names(&list, 20 + RETURN_MS), ["c", "b", "a"]);
         list.remove(&service("b"));
-        list.add(service("a"), 30);
+        list.add(service("a"), last(), 30);
         assert_eq!(names(&list, 30 + RETURN_MS), ["a", "c"], "lost again");
         assert_eq!(names(&list, 20 + KEPT_MS), ["a"]);
-        list.add(service("d"), 30 + KEPT_MS);
+        list.add(service("d"), last(), 30 + KEPT_MS);
         assert_eq!((list.services.len(), list.numbers.len()), (1, 1));
     }
 
@@ -284,7 +296,7 @@ mod tests {
     fn losses_that_have_ended_are_remembered_for_a_day() {
         let mut list = LostList::default();
         for (name, at_ms) in [("a", 0), ("b", 10), ("quick", 20), ("d", 30)] {
-            list.add(service(name), at_ms);
+            list.add(service(name), last(), at_ms);
         }
         list.end(&service("quick"), 21, End::Returned);
         list.end(&service("a"), RETURN_MS, End::Returned);
@@ -305,7 +317,7 @@ mod tests {
     fn the_list_is_bounded() {
         let mut list = LostList::default();
         for number in 0..SERVICES_MAX + 2 {
-            list.add(service(&number.to_string()), 0);
+            list.add(service(&number.to_string()), last(), 0);
         }
         assert_eq!(
             (list.services.len(), list.numbers.len()),
@@ -317,15 +329,15 @@ mod tests {
     #[test]
     fn subscribers_are_counted_once_for_each_loss() {
         let mut list = LostList::default();
-        list.add(service("a"), 0);
-        list.set_subscribers(&service("a"), 12);
-        list.set_subscribers(&service("gone"), 1);
+        list.add(service("a"), last(), 0);
+        list.explain(&service("a"), 12, Vec::new());
+        list.explain(&service("gone"), 1, Vec::new());
         let counts = |list: &LostList| -> Vec<_> {
             let shown = list.still_lost(RETURN_MS);
             shown.map(|lost| lost.subscribers).collect()
         };
         assert_eq!(counts(&list), [Some(12)]);
-        list.add(service("a"), 0);
+        list.add(service("a"), last(), 0);
         assert_eq!(counts(&list), [None]);
     }
 
@@ -335,6 +347,7 @@ mod tests {
         let vanished = |name: &str, is_deregistered| RegistryEvent::Vanished {
             service: service(name),
             is_deregistered,
+            last: last(),
         };
         lost.on_events(&[vanished("a", false), vanished("b", true), vanished("c", false)]);
         lost.on_events(&[RegistryEvent::Appeared(service("a"))]);
@@ -349,7 +362,7 @@ mod tests {
         let lost = LostServices::default();
         let longer_ago = clock::wall_ms() - RETURN_MS;
         for number in 0..SHOWN_MAX + 3 {
-            lost.lock().add(service(&number.to_string()), longer_ago);
+            lost.lock().add(service(&number.to_string()), last(), longer_ago);
         }
         let (latest, count) = lost.seen_by(&Visible::everything(), &[NamespaceId::default()], |_| true);
         assert_eq!((latest.len(), count), (SHOWN_MAX, SHOWN_MAX + 3));

@@ -6,14 +6,14 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::{Proposals, permit, proposal_in};
+use super::{Proposals, permit};
 use crate::service::access::{Identity, Needs};
 use crate::service::caller::Caller;
 use domain::access::Action;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::proposal::review::{ProposedText, ShownProposal};
 use domain::proposal::{EMERGENCY, Outlook, Proposal, ProposedRules, Rule};
-use domain::state::{LEVEL_4, ReadError, Reader};
+use domain::state::{LEVEL_4, ReadError, Reader, Record};
 use engine::clock;
 use engine::error::Result;
 
@@ -163,7 +163,7 @@ fn is_changed_by_others(state: &Reader, proposal: &Proposal, user: &str) -> Read
     let (mut is_changed, mut rows) = (true, 0);
     state.audit(None, |_, record| {
         rows += 1;
-        let is_about_it = proposal_in(&record.target) == Some(proposal.id);
+        let is_about_it = Record::proposal_in(&record.target).is_some_and(|(id, _)| id == proposal.id);
         match &*record.action {
             "proposal.open" if is_about_it => is_changed = false,
             "proposal.change" | "proposal.schedule" if is_about_it && record.user != user => {}

@@ -33,7 +33,7 @@ impl Publication {
 }
 
 /// Changes that are made together: all of them, or none. The default has no step yet.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Release {
     pub(super) steps: Vec<Step>,
     pub(super) form: Form,
@@ -44,7 +44,7 @@ pub struct Release {
 }
 
 /// The kind of log entry that a release becomes.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) enum Form {
     /// Any steps.
     #[default]

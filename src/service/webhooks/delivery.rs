@@ -10,6 +10,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::Webhooks;
+use super::attempts::Attempt;
 use super::filter::Filter;
 use super::hook::{Hook, Progress};
 use super::message::{self, CHANGES_MAX};
@@ -18,7 +19,6 @@ use super::troubles::{Findings, Troubles};
 use crate::service::caller::Caller;
 use crate::service::documents;
 use crate::service::failure_log::FailureLog;
-use crate::service::node::ThisNode;
 use crate::service::outcome::unreadable;
 use domain::model::ServiceKey;
 use domain::state::{AuditRows, ReadError, Reader, Record};
@@ -184,7 +184,7 @@ impl Delivery {
         if self.gathered.changes.is_empty() && self.progress.missed == 0 && !has_troubles {
             self.progress.next = self.read;
         } else if (is_quiet || is_late || has_troubles) && self.may_send(now) {
-            self.send(&webhooks.node).await;
+            self.send(webhooks).await;
             if self.keep_troubles() {
                 // At once, so that a new leader seldom repeats one.
                 return self.store_now(webhooks).await;
@@ -254,12 +254,12 @@ impl Delivery {
         self.sent.len() < self.hook.form.per_minute()
     }
 
-    async fn send(&mut self, node: &ThisNode) {
+    async fn send(&mut self, webhooks: &Webhooks) {
         let now_ms = clock::wall_ms();
         let count = self.gathered.changes.len().min(self.changes_max);
         let notices = self.gathered.troubles.waiting.len().min(self.changes_max);
         let message = message::changes(
-            node,
+            &webhooks.node,
             &self.gathered.changes[..count],
             self.gathered.offset,
             &self.gathered.troubles.waiting[..notices],
@@ -269,6 +269,16 @@ impl Delivery {
         let answered = self.sender.send(&message).await;
         let now = clock::now();
         self.sent.push_back(now);
+        let attempt = Attempt {
+            at_ms: now_ms,
+            took_ms: clock::wall_ms() - now_ms,
+            changes: count,
+            troubles: notices,
+            is_accepted: answered.is_accepted,
+            status: answered.status,
+            error: answered.error.clone(),
+        };
+        webhooks.attempts.note(self.number, &self.hook.id, attempt);
         if answered.is_accepted {
             self.gathered.changes.drain(..count);
             self.progress = Progress {

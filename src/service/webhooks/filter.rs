@@ -68,7 +68,7 @@ impl Filter {
             return Ok(Some(record));
         }
         // The row of a proposal names only its first config. The hook gets the first one that it may hear of.
-        let Some((id, rest)) = proposal_in(&record.target).filter(|_| kind == Kind::Proposal) else {
+        let Some((id, rest)) = Record::proposal_in(&record.target).filter(|_| kind == Kind::Proposal) else {
             return Ok(None);
         };
         let configs = proposed(id)?;
@@ -104,13 +104,6 @@ impl Filter {
         });
         has_namespace && has_item
     }
-}
-
-/// Number of the proposal that the target of an audit row names after the first config, and the text behind the number.
-pub(super) fn proposal_in(target: &str) -> Option<(u64, &str)> {
-    let (_, behind) = target.rsplit_once(" proposal ")?;
-    let (number, rest) = behind.split_at(behind.find(' ').unwrap_or(behind.len()));
-    Some((number.parse().ok()?, rest))
 }
 
 #[cfg(test)]

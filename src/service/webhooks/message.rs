@@ -2,7 +2,6 @@
 
 use serde::Serialize;
 
-use super::filter::proposal_in;
 use super::sentences::Language;
 use super::troubles::TroubleNotice;
 use crate::service::node::ThisNode;
@@ -117,7 +116,7 @@ pub(super) fn changes(
 fn link(node: &ThisNode, record: &Record) -> Option<String> {
     let subject = Subject::of(Action::from_name(&record.action)?, &record.target);
     let page = match subject.kind {
-        StoredKind::Proposal => format!("proposals/{}", proposal_in(&record.target)?.0),
+        StoredKind::Proposal => format!("proposals/{}", Record::proposal_in(&record.target)?.0),
         StoredKind::Config => {
             let (group, data_id) = subject.item?;
             format!("config/{}/{group}/{data_id}/history", subject.namespace?)

@@ -2,9 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::filter::{Kind, proposal_in};
+use super::filter::Kind;
 use super::troubles::{Trouble, TroubleNotice};
 use domain::kinds::{Action, StoredKind, Subject};
+use domain::state::Record;
 
 /// Language of the messages for a chat.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -126,7 +127,7 @@ impl Language {
         let namespace = subject.namespace.unwrap_or_default();
         match subject.kind {
             StoredKind::Proposal => {
-                let (id, more) = proposal_in(target).unwrap_or_default();
+                let (id, more) = Record::proposal_in(target).unwrap_or_default();
                 let (first, _) = target.rsplit_once(" proposal ").unwrap_or_default();
                 let rules = || self.say(["the approval rules of {0}", "{0} 的审批规则"], &[namespace]);
                 [
@@ -134,9 +135,10 @@ impl Language {
                     self.resource(first).unwrap_or_else(rules) + &self.notes(more),
                 ]
             }
-            StoredKind::Namespace | StoredKind::ApprovalRule | StoredKind::SyntaxRule => {
-                only(namespace.to_owned())
-            }
+            StoredKind::Namespace
+            | StoredKind::ApprovalRule
+            | StoredKind::SyntaxRule
+            | StoredKind::NamespaceSetting => only(namespace.to_owned()),
             StoredKind::Quota => pair(
                 target
                     .split_once('=')
@@ -200,16 +202,17 @@ fn wording(action: Action, kind: StoredKind, target: &str) -> Wording {
         A::PromptDelete => ["deleted the prompt {0}", "删除了提示词 {0}"],
         A::SkillChange => ["changed the skill {0}", "修改了技能 {0}"],
         A::SkillDelete => ["deleted the skill {0}", "删除了技能 {0}"],
-        A::ProposalOpen => ["opened proposal {0} for {1}", "发起了提案 {0}，涉及 {1}"],
-        A::ProposalChange => ["changed proposal {0} for {1}", "修改了提案 {0}，涉及 {1}"],
-        A::ProposalSchedule => ["changed the time of proposal {0} for {1}", "修改了提案 {0} 的发布时间，涉及 {1}"],
-        A::ProposalApprove => ["approved proposal {0} for {1}", "批准了提案 {0}，涉及 {1}"],
-        A::ProposalReject => ["rejected proposal {0} for {1}", "拒绝了提案 {0}，涉及 {1}"],
-        A::ProposalWithdraw => ["withdrew proposal {0} for {1}", "撤回了提案 {0}，涉及 {1}"],
-        A::ProposalPublish => ["published proposal {0} for {1}", "发布了提案 {0}，涉及 {1}"],
-        A::ProposalFail => ["could not publish proposal {0} for {1} at its time", "未能按时发布提案 {0}，涉及 {1}"],
+        A::ProposalOpen => ["opened proposal {0} for {1}", "发起了变更申请 {0}，涉及 {1}"],
+        A::ProposalChange => ["changed proposal {0} for {1}", "修改了变更申请 {0}，涉及 {1}"],
+        A::ProposalSchedule => ["changed the time of proposal {0} for {1}", "修改了变更申请 {0} 的发布时间，涉及 {1}"],
+        A::ProposalApprove => ["approved proposal {0} for {1}", "批准了变更申请 {0}，涉及 {1}"],
+        A::ProposalReject => ["rejected proposal {0} for {1}", "驳回了变更申请 {0}，涉及 {1}"],
+        A::ProposalWithdraw => ["withdrew proposal {0} for {1}", "撤回了变更申请 {0}，涉及 {1}"],
+        A::ProposalPublish => ["published proposal {0} for {1}", "发布了变更申请 {0}，涉及 {1}"],
+        A::ProposalFail => ["could not publish proposal {0} for {1} at its time", "未能按时发布变更申请 {0}，涉及 {1}"],
         A::ApprovalsSet => ["changed the approval rules of {0}", "修改了 {0} 的审批规则"],
         A::SwitchSet if kind == StoredKind::SyntaxRule => ["changed the syntax check of {0}", "修改了 {0} 的语法检查"],
+        A::SwitchSet if kind == StoredKind::NamespaceSetting => ["changed the settings of {0}", "修改了 {0} 的设置"],
         A::SwitchSet if kind == StoredKind::Quota => ["changed the quota of {0}", "修改了 {0} 的配额"],
         A::SwitchSet => ["set the switch {0} to {1}", "将开关 {0} 设为 {1}"],
         A::WebhookSet => ["saved the webhook {0}", "保存了 Webhook {0}"],
@@ -262,13 +265,13 @@ mod tests {
                 "proposal.approve",
                 "prod:g:config/a proposal 7 and 2 more",
                 "ann approved proposal 7 for a (prod / g) and 2 more.",
-                "ann 批准了提案 7，涉及 a（prod / g） 及另外 2 个。",
+                "ann 批准了变更申请 7，涉及 a（prod / g） 及另外 2 个。",
             ),
             (
                 "proposal.open",
                 "prod proposal 8",
                 "ann opened proposal 8 for the approval rules of prod.",
-                "ann 发起了提案 8，涉及 prod 的审批规则。",
+                "ann 发起了变更申请 8，涉及 prod 的审批规则。",
             ),
             (
                 "skill.delete",

@@ -99,6 +99,7 @@ pub(super) fn sample(kind: StoredKind) -> Sample {
             "",
         ),
         K::SyntaxRule => http("PUT /v3/console/rnacos/syntax?namespaceId=NS&mode=warn", "", ""),
+        K::NamespaceSetting => http("PUT /v3/console/rnacos/namespaces?namespaceId=NS&allow=%5B%22NAME%22%5D", "", ""),
         K::Quota => http("POST /v3/admin/cs/capacity?namespaceId=NS&quota=7", "", ""),
         K::Switch => http("PUT /v1/ns/operator/switches?entry=masters&value=NAME", "GET /v1/ns/operator/switches", ""),
         // It is off, so nothing is sent.

@@ -171,6 +171,30 @@ pub(crate) fn rows() -> Vec<Row> {
     let node = || vec![missing("node"), unreadable("node=one", "long")];
     row("DELETE", "/v3/console/rnacos/members", node());
     row("POST", "/v3/console/rnacos/leader", node());
+    let mut entries = pages("");
+    entries.push(case("kind=config", 400, "none of mcpServer, agent"));
+    row("GET", "/v3/console/rnacos/ai", entries);
+    for path in [
+        "/v3/console/rnacos/activity",
+        "/v3/console/rnacos/activity/export",
+    ] {
+        let filters = vec![
+            case("kind=moon", 400, "no kind of stored thing"),
+            unreadable("release=x", "long"),
+            unreadable("emergency=perhaps", "boolean"),
+        ];
+        row("GET", path, filters);
+    }
+    row("GET", "/v3/console/rnacos/namespaces", vec![]);
+    let settings = vec![
+        missing("colour, allow or forbid"),
+        case("namespaceId=t@t&colour=red", 400, "illegal characters"),
+        case("namespaceId=nosuch&colour=red", 404, "not exist"),
+        case("colour=pink", 400, "none of red, orange"),
+        case("allow=x", 400, "allow is not a JSON list"),
+        case("allow=%5B%22%22%5D", 400, "a key must have 1 to"),
+    ];
+    row("PUT", "/v3/console/rnacos/namespaces", settings);
     let syntax = "/v3/console/rnacos/syntax";
     let illegal = || case("namespaceId=t@t&mode=off", 400, "illegal characters");
     row("GET", syntax, vec![illegal()]);
@@ -243,6 +267,7 @@ pub(crate) fn rows() -> Vec<Row> {
     row("DELETE", hooks, number());
     row("POST", "/v3/console/rnacos/webhooks/resume", number());
     row("POST", "/v3/console/rnacos/webhooks/test", number());
+    row("GET", "/v3/console/rnacos/webhooks/deliveries", number());
     let range = case("range=year", 400, "neither hour nor day");
     row("GET", "/v3/console/rnacos/trends", vec![range]);
     let active = unreadable("active=perhaps", "boolean");

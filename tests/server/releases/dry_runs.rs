@@ -9,7 +9,7 @@ use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 
-use super::{Site, change, with};
+use super::{Site, ai_target, change, with};
 
 const NAMESPACES: [&str; 2] = ["test", "prod"];
 const NAMES: [&str; 2] = ["a.json", "b.json"];
@@ -67,12 +67,10 @@ async fn everything(site: &Site) -> Vec<Value> {
     all
 }
 
-/// An answer without what only a real run can know: ids, and what stands in the way of the proposal that it has opened.
+/// An answer without what only a real run can know: the ids of its release and its proposals.
 fn comparable((status, mut data): (u16, Value)) -> (u16, Value) {
     if let Some(data) = data.as_object_mut() {
-        data.retain(|name, _| !["release", "proposal", "isDryRun"].contains(&name.as_str()));
-        let warnings = data["warnings"].as_array_mut().expect("warnings");
-        warnings.retain(|warning| warning.as_str().is_some_and(|text| text.contains("JSON")));
+        data.retain(|name, _| !["release", "proposal", "moreProposals", "isDryRun"].contains(&name.as_str()));
     }
     (status, data)
 }
@@ -126,6 +124,103 @@ async fn a_dry_run_answers_what_the_real_run_answers() {
         (200, true),
         (400, false),
         (403, false),
+        (409, false),
+    ];
+    assert!(seen.is_superset(&expected.into()), "{seen:?}");
+    site.door.close().await;
+}
+
+/// Verb and target of a change of the MCP server, the agent or the prompt `pay`.
+fn random_ai_request(dice: &mut StdRng) -> (&'static str, String) {
+    let (namespace, version) = (pick(dice, &NAMESPACES), pick(dice, &["1.0.0", "1.0.1", "2.0.0"]));
+    let (kind, text) = (
+        pick(dice, &["mcp", "agent", "prompt"]),
+        pick(dice, &["10.0.0.1", "10.0.0.2"]),
+    );
+    let named = |path| {
+        format!("/v3/console/ai/{path}=pay&namespaceId={namespace}&version={version}&withRelease=true")
+    };
+    let (verb, target) = match (dice.random_range(0..6), kind) {
+        (0, "mcp") => ("DELETE", named("mcp?mcpName")),
+        (0, "agent") => ("DELETE", named("a2a?agentName")),
+        (0, _) => ("DELETE", named("prompt?promptKey")),
+        (1, "mcp") => ("POST", named("mcp/offline?mcpName")),
+        (1, "prompt") => ("POST", named("prompt/offline?promptKey")),
+        (2 | 3, "mcp" | "agent") => ("PUT", ai_target(kind, namespace, version, text)),
+        _ => ("POST", ai_target(kind, namespace, version, text)),
+    };
+    let routes = [
+        "",
+        "",
+        "&emergencyReason=fire",
+        "&propose=true",
+        "&atMs=4000000000000",
+    ];
+    (verb, target + pick(dice, &routes))
+}
+
+/// The newest change, and all that the AI registry shows. Direct addresses are instances of services.
+async fn whole_registry(site: &Site) -> Vec<Value> {
+    let mut all = Vec::new();
+    for (path, query) in [
+        ("audit", "action=.&pageSize=1"),
+        ("proposals", ""),
+        ("ai", ""),
+        ("machines", "address=10."),
+    ] {
+        all.push(
+            site.ask("GET", &format!("/v3/console/rnacos/{path}"), query)
+                .await,
+        );
+    }
+    // This time is computed for each answer.
+    for instance in all[3].as_array_mut().expect("instances") {
+        instance["sinceMs"].take();
+    }
+    all
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dry_run_in_the_ai_registry_answers_what_the_real_run_answers() {
+    let seed = std::env::var("SEED").map_or(1, |seed| seed.parse().expect("a number"));
+    let (site, mut dice) = (Site::open().await, StdRng::seed_from_u64(seed));
+    let users = [
+        site.admin.clone(),
+        site.user("rita", "*:*:ai/*", "r").await,
+        site.user("tess", "test:*:ai/pay", "rw").await,
+        site.user("nina", "*:*:ai/*", "rw").await,
+    ];
+    site.allow_emergencies("nina").await;
+    let mut seen = BTreeSet::new();
+    for round in 0..ROUNDS {
+        if round == ROUNDS / 3 {
+            let groups = ["prompt", "mcp-server", "mcp-server-versions", "agent"];
+            let rules = json!(groups.map(|group| json!({"groupName": group, "approvals": 1})));
+            let rules = super::form(&[("namespaceId", "prod"), ("rules", &rules.to_string())]);
+            site.ask("PUT", "/v3/console/rnacos/approvals", &rules).await;
+        }
+        let (user, (verb, target)) = (pick(&mut dice, &users), random_ai_request(&mut dice));
+        let about = format!("seed {seed}, round {round}: {verb} {target}");
+        let before = whole_registry(&site).await;
+        let foreseen = site.send(&user, verb, &format!("{target}&dryRun=true"), "").await;
+        assert_eq!(whole_registry(&site).await, before, "{about}");
+        let answer = site.send(&user, verb, &target, "").await;
+        if answer.0 != 200 {
+            assert_eq!(whole_registry(&site).await, before, "{about}");
+        }
+        seen.insert((answer.0, answer.1["proposal"].is_u64()));
+        // A result may name the time.
+        let without_result = |(status, mut data): (u16, Value)| {
+            data.as_object_mut().map(|data| data.remove("result"));
+            comparable((status, data))
+        };
+        assert_eq!(without_result(foreseen), without_result(answer), "{about}");
+    }
+    let expected = [
+        (200, false),
+        (200, true),
+        (403, false),
+        (404, false),
         (409, false),
     ];
     assert!(seen.is_superset(&expected.into()), "{seen:?}");

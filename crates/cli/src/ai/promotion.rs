@@ -24,6 +24,8 @@ pub(crate) struct Promotion {
     equal: usize,
     /// What is not copied, with the reasons.
     left: Vec<String>,
+    /// Keys whose values the console would keep in the target.
+    replaced_keys: Vec<String>,
 }
 
 /// A version to publish.
@@ -76,6 +78,23 @@ impl Promotion {
             let left = left_behind::of_namespace(&mut context.client, from, Copier::Promote, &[]).await?;
             plan.left.extend(left.iter().map(ToString::to_string));
         }
+        let all = context
+            .client
+            .modern(http::Method::GET, "/v3/console/rnacos/namespaces", &[])
+            .await;
+        // Only a hint, which a client without a login does not get.
+        let all = all.ok().flatten().unwrap_or_default();
+        let target = NamespaceId::new(to);
+        let settings = all
+            .as_array()
+            .into_iter()
+            .flatten()
+            .find(|one| one["namespaceId"] == target.as_public_str());
+        let keys = settings
+            .and_then(|one| one["mayDiffer"].as_array())
+            .into_iter()
+            .flatten();
+        plan.replaced_keys = keys.filter_map(|key| key.as_str()).map(str::to_owned).collect();
         Ok(plan)
     }
 
@@ -137,7 +156,11 @@ impl Promotion {
             .left
             .iter()
             .map(|left| format!("not copied: {}\n", crate::output::one_line(left)));
-        steps.chain(left).collect()
+        let keys = (!self.replaced_keys.is_empty()).then(|| {
+            let keys = crate::output::one_line(&self.replaced_keys.join(", "));
+            format!("whole texts are replaced; only the console keeps the values of {keys}\n")
+        });
+        steps.chain(left).chain(keys).collect()
     }
 
     /// Asks the server whether it would refuse a version, so that a promotion does not end halfway.
@@ -156,14 +179,14 @@ impl Promotion {
             .map_err(|error| Failure::NotDone(format!("nothing was changed:\n{error}")))
     }
 
-    /// Publishes the versions, each as a release of its own. Returns a sentence for each.
+    /// Publishes the versions, as parts of one release. Returns a sentence for each.
     pub(crate) async fn carry_out(
         &self,
         context: &mut Context,
         message: &str,
         route: &Route,
     ) -> Result<Vec<String>, Failure> {
-        let mut done = Vec::new();
+        let (mut done, mut route) = (Vec::new(), route.clone());
         for Step {
             copy, keeps_number, ..
         } in &self.steps
@@ -187,8 +210,11 @@ impl Promotion {
                 params,
                 file,
             };
-            match new.publish(context, route).await {
-                Ok((sentence, _)) => done.push(sentence),
+            match new.publish(context, &route).await {
+                Ok((sentence, released)) => {
+                    route.part_of = route.part_of.or(released.release);
+                    done.push(sentence);
+                }
                 Err(error) => {
                     done.push(format!("{} {}: {error}", copy.kind.as_str(), copy.name));
                     return Err(Failure::NotDone(done.join("\n")));

@@ -31,7 +31,8 @@ impl Change<'_> {
         let client = &mut context.client;
         let routed = route.params(reason);
         let routed = routed.iter().map(|(name, value)| (*name, value.as_str()));
-        let params: Vec<_> = self.params.iter().copied().chain(routed).collect();
+        let mut params: Vec<_> = self.params.iter().copied().chain(routed).collect();
+        params.push(("withRelease", "true"));
         // The paths of the console need a login, also on a server whose administration is open.
         let area = if route.needs_login() { "console" } else { "admin" };
         let path = format!("/v3/{area}/ai{}", self.path);
@@ -39,7 +40,8 @@ impl Change<'_> {
             Some(file) => client.own_file(&path, &params, file).await?,
             None => client.own(self.verb, &path, &params).await?,
         };
-        if !route.is_dry_run && !route.is_later() {
+        // Nacos and version 0.3 answer only with the result.
+        if answer.get("isDryRun").is_none() {
             return Ok((answer, Released::default()));
         }
         let result = answer.get("result").cloned().unwrap_or_default();

@@ -31,7 +31,7 @@ pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> Command
         .unwrap_or_default();
     let unknown = || {
         Failure::NotDone(
-            "the history has no change of a config by this release. Ids need feature level 4; `rnacos config history` shows them"
+            "the history has no change by this release. Ids need feature level 4; `rnacos config history` shows them"
                 .to_owned(),
         )
     };
@@ -51,7 +51,10 @@ pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> Command
             .await?;
         undone = done.ok_or_else(unknown)?;
     }
-    let is_partial = undone.changes.iter().any(|change| change.action == "keep");
+    let is_partial = undone
+        .changes
+        .iter()
+        .any(|change| ["keep", "final"].contains(&&*change.action));
     Ok(summary(&context, describe(&undone), &undone.released, &route).no_if(is_partial))
 }
 
@@ -86,7 +89,12 @@ fn describe(undone: &Undone) -> String {
         count("change", '~', ""),
         count("remove", '-', ""),
     );
-    let left_out = count("keep", '!', ": it was changed since, and stays as it is");
+    let left_out = count("keep", '!', ": it was changed since, and stays as it is")
+        + count(
+            "final",
+            '!',
+            ": only versions that went online or offline can be taken back",
+        );
     let namespaces = Vec::from_iter(namespaces).join(", ");
     shown.push_str(&format!(
         "{namespaces}: {new} new, {changed} changed, {deleted} deleted, 0 equal"
@@ -109,8 +117,7 @@ async fn undo_by_message(
     let released = last_release(&mut context, namespace, message).await?;
     if released.is_empty() {
         return Err(Failure::NotDone(format!(
-            "no config of {namespace} was changed with the message {message:?}. For a prompt or a skill, publish the \
-             earlier version"
+            "no config of {namespace} was changed with the message {message:?}"
         )));
     }
     let mut back = TakenBack::default();

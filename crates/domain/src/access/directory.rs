@@ -676,7 +676,8 @@ impl Directory {
             .map(AsRef::as_ref)
     }
 
-    fn users_of(&self, role: &str) -> impl Iterator<Item = &str> {
+    /// The users that have a role.
+    pub fn users_of(&self, role: &str) -> impl Iterator<Item = &str> {
         let all = self.roles.iter().filter(move |(_, roles)| roles.contains(role));
         all.map(|(user, _)| user.as_ref())
     }

@@ -9,6 +9,7 @@
 //! All functions depend only on their arguments: no clock, no random number, no lookup.
 
 pub mod agent;
+pub mod change;
 pub mod copy;
 pub mod mcp;
 pub mod prompt;

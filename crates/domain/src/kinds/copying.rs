@@ -2,8 +2,8 @@
 
 use super::StoredKind::{
     self, Agent, ApprovalRule, Audit, Config, Follow, History, Instance, Lock, LoginSetting, McpServer,
-    Membership, Namespace, Override, Permission, Prompt, Proposal, Quota, Role, Service, Session,
-    SigningSecret, Skill, Switch, SyntaxRule, Token, User, Variant, Webhook,
+    Membership, Namespace, NamespaceSetting, Override, Permission, Prompt, Proposal, Quota, Role, Service,
+    Session, SigningSecret, Skill, Switch, SyntaxRule, Token, User, Variant, Webhook,
 };
 
 /// Something that copies what a namespace has.
@@ -109,6 +109,7 @@ impl StoredKind {
             (Proposal, _) => Named("approvals count only where they were given; propose them again"),
             (ApprovalRule, _) => Named("set them with `rnacos namespace approvals`"),
             (SyntaxRule, _) => Named("set them with `rnacos namespace syntax`"),
+            (NamespaceSetting, _) => Named("set them in the console, on the page of the namespace"),
             (Quota, _) => Named("they are not enforced; set them again if tools read them"),
             (User | Role | Permission, Import | Export) => Copied,
             (User | Role | Permission, Promote | Clone | Copier::Follow)
@@ -124,8 +125,10 @@ impl StoredKind {
             Variant | History | Proposal | ApprovalRule | SyntaxRule => Reference::Beside(Config),
             Agent | Instance | Override => Reference::Beside(Service),
             Permission | Webhook | Follow => Reference::Namespaces,
-            Membership | Session | Namespace | Config | Prompt | Skill | Service | Quota | Switch | User
-            | Role | Token | LoginSetting | SigningSecret | Audit | Lock => Reference::None,
+            Membership | Session | Namespace | Config | Prompt | Skill | Service | NamespaceSetting
+            | Quota | Switch | User | Role | Token | LoginSetting | SigningSecret | Audit | Lock => {
+                Reference::None
+            }
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Documents: small values in JSON that are read and replaced as a whole. Webhooks, syntax rules and quotas are such.
+//! Documents: small values in JSON that are read and replaced as a whole. Webhooks, syntax rules, quotas and the
+//! settings of namespaces are such.
 //!
 //! They share the table of the switches, each kind under its own prefix. Every node has all of them in memory. An empty
 //! value means that there is no document.
@@ -11,12 +12,14 @@ use serde::de::DeserializeOwned;
 
 use super::StoredKind;
 use crate::model::{Md5, NamespaceId};
-use crate::syntax;
+use crate::{namespace, syntax};
 
 /// Prefix of the names of webhooks and of their positions.
 pub const WEBHOOK: &str = "webhook";
 /// Prefix of the names of syntax rules.
 pub const SYNTAX: &str = "syntax";
+/// Prefix of the names of the settings of namespaces.
+pub const NAMESPACE: &str = "namespace";
 /// Prefix of the names of quotas.
 pub const QUOTA: &str = "quota";
 
@@ -39,6 +42,14 @@ impl Document for syntax::Rules {
 
     fn name(namespace: &NamespaceId) -> String {
         [SYNTAX, ":", namespace.as_public_str()].concat()
+    }
+}
+
+impl Document for namespace::Settings {
+    type Key = NamespaceId;
+
+    fn name(namespace: &NamespaceId) -> String {
+        [NAMESPACE, ":", namespace.as_public_str()].concat()
     }
 }
 
@@ -122,7 +133,7 @@ impl Documents {
 /// The namespace that the document with this name belongs to.
 pub(crate) fn namespace_in(name: &str) -> Option<&str> {
     match name.split_once(':')? {
-        (SYNTAX, namespace) => Some(namespace),
+        (SYNTAX | NAMESPACE, namespace) => Some(namespace),
         (QUOTA, scope) => scope.strip_prefix("namespace:"),
         _ => None,
     }

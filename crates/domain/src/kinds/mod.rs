@@ -78,6 +78,8 @@ kinds! {
     ApprovalRule: "approval rules",
     /// What a namespace does with syntax errors.
     SyntaxRule: "syntax rules",
+    /// The colour of a namespace, and the keys that may differ from other stages.
+    NamespaceSetting: "settings of namespaces",
     /// The quota of a namespace or group.
     Quota: "quotas",
     /// A switch of the service registry.
@@ -190,8 +192,8 @@ pub enum Limit {
 
 use StoredKind::{
     Agent, ApprovalRule, Audit, Config, Follow, History, Instance, Lock, LoginSetting, McpServer, Membership,
-    Namespace, Override, Permission, Prompt, Proposal, Quota, Role, Service, Session, SigningSecret, Skill,
-    Switch, SyntaxRule, Token, User, Variant, Webhook,
+    Namespace, NamespaceSetting, Override, Permission, Prompt, Proposal, Quota, Role, Service, Session,
+    SigningSecret, Skill, Switch, SyntaxRule, Token, User, Variant, Webhook,
 };
 
 impl StoredKind {
@@ -216,6 +218,7 @@ impl StoredKind {
             Proposal => Tables(&[t::PROPOSALS, t::TEXTS]),
             ApprovalRule => Tables(&[t::RULES]),
             SyntaxRule => Prefix(&[t::SWITCHES], document::SYNTAX),
+            NamespaceSetting => Prefix(&[t::SWITCHES], document::NAMESPACE),
             Quota => Prefix(&[t::SWITCHES], document::QUOTA),
             Switch => Tables(&[t::SWITCHES]),
             Webhook => Prefix(&[t::SWITCHES], document::WEBHOOK),
@@ -235,16 +238,16 @@ impl StoredKind {
     pub fn is_in_namespace(self) -> bool {
         match self {
             Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill | Service
-            | Instance | Override | Proposal | ApprovalRule | SyntaxRule | Quota => true,
+            | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting | Quota => true,
             Membership | Session | Switch | Webhook | User | Role | Permission | Token | LoginSetting
             | SigningSecret | Audit | Lock | Follow => false,
         }
     }
 
-    /// Who may change it. For a proposal: who may publish it.
+    /// Who may change it. For a proposal: who may publish it. The colour of a namespace needs an administrator.
     pub fn writer(self) -> Writer {
         match self {
-            Config | Variant | Proposal => Writer::Permitted(access::Kind::Config),
+            Config | Variant | Proposal | NamespaceSetting => Writer::Permitted(access::Kind::Config),
             McpServer | Agent | Prompt | Skill => Writer::Permitted(access::Kind::Ai),
             Service | Instance | Override => Writer::Permitted(access::Kind::Naming),
             Lock => Writer::Permitted(access::Kind::Lock),
@@ -280,7 +283,7 @@ impl StoredKind {
                 A::ProposalFail,
             ],
             ApprovalRule => &[A::ApprovalsSet],
-            SyntaxRule | Quota | Switch => &[A::SwitchSet],
+            SyntaxRule | NamespaceSetting | Quota | Switch => &[A::SwitchSet],
             Webhook => &[A::WebhookSet, A::WebhookRemove],
             User => &[
                 A::UserCreate,
@@ -313,10 +316,9 @@ impl StoredKind {
         match self {
             Config | Variant | McpServer | Agent => Some(Topic::Config),
             Proposal => Some(Topic::Proposal),
-            Namespace | Prompt | Skill | Service | Override | ApprovalRule | SyntaxRule | Quota | Switch
-            | Webhook | User | Role | Permission | Token | LoginSetting | Audit | Follow => {
-                Some(Topic::Administration)
-            }
+            Namespace | Prompt | Skill | Service | Override | ApprovalRule | SyntaxRule
+            | NamespaceSetting | Quota | Switch | Webhook | User | Role | Permission | Token
+            | LoginSetting | Audit | Follow => Some(Topic::Administration),
             Membership | Session | History | Instance | SigningSecret | Lock => None,
         }
     }
@@ -325,8 +327,8 @@ impl StoredKind {
     pub fn in_backups(self) -> InBackups {
         match self {
             Membership | Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill
-            | Service | Instance | Override | Proposal | ApprovalRule | SyntaxRule | Quota | Switch
-            | Webhook | Follow => InBackups::All,
+            | Service | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting
+            | Quota | Switch | Webhook | Follow => InBackups::All,
             User | Role | Permission | Token | LoginSetting | SigningSecret | Audit => InBackups::WithUsers,
             Session | Lock => InBackups::None,
         }
@@ -342,8 +344,8 @@ impl StoredKind {
             // Version 0.3 wrote it into the reasons of changes.
             History | Audit => Secret::Part("login for a followed registry"),
             Membership | Session | Namespace | Config | Variant | McpServer | Agent | Prompt | Skill
-            | Service | Instance | Override | Proposal | ApprovalRule | SyntaxRule | Quota | Switch
-            | Role | Permission | LoginSetting | Lock => Secret::None,
+            | Service | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting
+            | Quota | Switch | Role | Permission | LoginSetting | Lock => Secret::None,
         }
     }
 
@@ -353,8 +355,8 @@ impl StoredKind {
             Namespace | Config | Variant | ApprovalRule => Covered::Yes,
             McpServer | Agent | Prompt | Skill => Covered::IfNamed,
             Membership | Session | History | Service | Instance | Override | Proposal | SyntaxRule
-            | Quota | Switch | Webhook | User | Role | Permission | Token | LoginSetting | SigningSecret
-            | Audit | Lock | Follow => Covered::No,
+            | NamespaceSetting | Quota | Switch | Webhook | User | Role | Permission | Token
+            | LoginSetting | SigningSecret | Audit | Lock | Follow => Covered::No,
         }
     }
 
@@ -365,8 +367,8 @@ impl StoredKind {
             | Instance | Override | Proposal | Webhook | User | Role | Permission | Token | Audit | Lock
             | Follow => true,
             // These are small, and only ever replaced.
-            Membership | Session | ApprovalRule | SyntaxRule | Quota | Switch | LoginSetting
-            | SigningSecret => false,
+            Membership | Session | ApprovalRule | SyntaxRule | NamespaceSetting | Quota | Switch
+            | LoginSetting | SigningSecret => false,
         }
     }
 
@@ -381,6 +383,11 @@ impl StoredKind {
                 crate::syntax::PATTERNS_MAX,
                 "patterns of one namespace",
                 "join patterns with `*`",
+            ),
+            NamespaceSetting => count(
+                crate::namespace::KEYS_MAX,
+                "keys that may differ in one namespace",
+                "take one off the list",
             ),
             Follow => Limit::Fixed("one"),
             History => {
@@ -449,6 +456,11 @@ impl StoredKind {
     /// The kind of what is stored among the switches under this name.
     pub fn of_switch(name: &str) -> StoredKind {
         StoredKind::of_row(tables::SWITCHES, name.as_bytes()).unwrap_or(Switch)
+    }
+
+    /// Whether the configs of this group store MCP servers or agents.
+    pub fn is_of_ai(group: &str) -> bool {
+        StoredKind::of_group(group) != Config
     }
 
     /// The kind that the configs of this group belong to.

@@ -46,7 +46,7 @@ impl<'a> Subject<'a> {
                 resource(kind).unwrap_or(within(namespace))
             }
             K::Namespace | K::ApprovalRule => within(Some(target)),
-            K::SyntaxRule | K::Quota => {
+            K::SyntaxRule | K::NamespaceSetting | K::Quota => {
                 within(document::namespace_in(target.split('=').next().unwrap_or(target)))
             }
             // The target is a role, a pattern of resources, and actions.

@@ -51,6 +51,8 @@ pub enum RegistryEvent {
         service: ServiceKey,
         /// True if somebody has deregistered the instance, false if its beats or its connection have ended.
         is_deregistered: bool,
+        /// Address of that instance.
+        last: Endpoint,
     },
     /// An application has registered at the address of its copy, or has left it to the copy. Readers see no difference.
     Replaced(ServiceKey),

@@ -351,6 +351,9 @@ impl State {
                 if approval == Approval::Emergency {
                     record.reason = emergency(author);
                 }
+                if self.level >= LEVEL_4 {
+                    subject::add_detail(pending, &command, author, &mut record)?;
+                }
                 Some(record)
             }
             None => None,

@@ -10,6 +10,7 @@ use super::command::{ACCESS_LEVEL, Author, Command, LEVEL_3, LEVEL_4, NamingComm
 use super::outcome::Outcome;
 use super::rows;
 use crate::access::{Edit, Kind, Resource};
+use crate::ai::change::VersionChange;
 use crate::ai::resource::Put;
 use crate::config::change::After;
 use crate::config::{Edit as ConfigEdit, Entry, GrayVersions, History, Operation, Variant};
@@ -21,6 +22,9 @@ use crate::proposal::Edit as ProposalEdit;
 
 /// Maximum number of rows kept. Part of the log format, as are the limits in `state/mod.rs`.
 pub const ROWS_MAX: u64 = 1_000_000;
+
+/// Beginning of the reason of a change that was made in an emergency.
+pub(super) const EMERGENCY_MARK: &str = "emergency: ";
 
 /// Maximum length of a switch's value in an audit row.
 const VALUE_BYTES_MAX: usize = 256;
@@ -50,6 +54,30 @@ pub struct Record {
     pub source: String,
     /// Id of the release that has made the change; 0 for other changes, and below feature level 4.
     pub release: u64,
+    /// For a prompt or a skill the [`VersionChange`], and [`Record::ADDED`] for a new webhook. From feature level 4 on.
+    pub detail: String,
+}
+
+impl Record {
+    /// The detail of a row that has added a webhook.
+    pub const ADDED: &str = "added";
+
+    /// What has become of a version of a prompt or a skill, if exactly one has changed.
+    pub fn version_change(&self) -> Option<VersionChange> {
+        VersionChange::parse(&self.detail)
+    }
+
+    /// The reason without its mark, if the change was made in an emergency.
+    pub fn emergency(&self) -> Option<&str> {
+        self.reason.strip_prefix(EMERGENCY_MARK)
+    }
+
+    /// Number of the proposal that a target names after the first config, and the text behind the number.
+    pub fn proposal_in(target: &str) -> Option<(u64, &str)> {
+        let (_, behind) = target.rsplit_once(" proposal ")?;
+        let (number, rest) = behind.split_at(behind.find(' ').unwrap_or(behind.len()));
+        Some((number.parse().ok()?, rest))
+    }
 }
 
 /// Range of existing rows: exactly those numbered `oldest..next`.

@@ -155,6 +155,8 @@ pub struct Author {
     /// Set if the author wants the id of the release: that of its first entry, or 0 in the first entry. The outcome is then
     /// [`Outcome::Released`](super::Outcome::Released). Needs feature level 4.
     pub release: Option<u64>,
+    /// The reason for a change of a prompt or a skill; changes of configs carry their own. Only together with `release`.
+    pub reason: String,
 }
 
 /// A command with its operation id and author, as stored in the log.
@@ -248,6 +250,7 @@ impl Command {
                 standing: author.standing as u32,
                 emergency: author.emergency.clone(),
                 release: author.release,
+                reason: author.reason.clone(),
             }),
             command: Some(self.to_wire()),
         };
@@ -541,6 +544,7 @@ impl Envelope {
                 },
                 emergency: author.emergency,
                 release: author.release,
+                reason: author.reason,
             }),
             command,
         })

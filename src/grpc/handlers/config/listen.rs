@@ -21,6 +21,7 @@ use crate::grpc::rights::Rights;
 use crate::service::Services;
 use crate::service::access::Needs;
 use crate::service::access::review::Reviewed;
+use crate::service::clients::Clients;
 use crate::service::config::Reading;
 use crate::service::config::listen::Listened;
 use crate::service::config::watch::{ConfigWatch, Notice, Pusher, Who};
@@ -191,8 +192,19 @@ fn who<'a>(client: &'a Client, tag: Option<&'a str>) -> Who<'a> {
 /// The configs to which a connection listens. Dropped together with the connection.
 struct Listening {
     watch: Arc<ConfigWatch>,
+    clients: Arc<Clients>,
+    /// The address that the client reports.
+    ip: Box<str>,
     /// Dropping this ends the task that sends notifications.
     _alive: oneshot::Sender<Infallible>,
+}
+
+impl Drop for Listening {
+    fn drop(&mut self) {
+        self.clients
+            .departures
+            .note(&self.ip, Vec::new(), self.watch.keys());
+    }
 }
 
 impl Listening {
@@ -218,7 +230,12 @@ impl Listening {
                     }
                 }
             });
-            Listening { watch, _alive: alive }
+            Listening {
+                watch,
+                clients: Arc::clone(&gateway.services().clients),
+                ip: client.setup.client_ip.clone(),
+                _alive: alive,
+            }
         })
     }
 }

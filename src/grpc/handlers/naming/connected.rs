@@ -16,6 +16,7 @@ use super::SERVICE_INFO;
 use crate::grpc::connection::Client;
 use crate::grpc::dispatch::{Call, Failure};
 use crate::grpc::push::PushError;
+use crate::service::clients::Clients;
 use crate::service::naming::client::{NamingClient, Who};
 use crate::service::naming::watch::NamingPusher;
 
@@ -25,6 +26,9 @@ const ACK_WITHIN: Duration = Duration::from_secs(5);
 /// A client that has registered an instance or subscribed to a service.
 pub(in crate::grpc::handlers) struct Connected {
     pub(in crate::grpc::handlers) client: Arc<NamingClient>,
+    clients: Arc<Clients>,
+    /// The address that the client reports.
+    ip: Box<str>,
     /// Dropping this ends the task that serves the client.
     _alive: oneshot::Sender<Infallible>,
 }
@@ -32,6 +36,9 @@ pub(in crate::grpc::handlers) struct Connected {
 impl Drop for Connected {
     /// Deregisters the client's instances here and not in its task, so that they end immediately with the connection.
     fn drop(&mut self) {
+        self.clients
+            .departures
+            .note(&self.ip, self.client.registered(), Vec::new());
         self.client.leave();
     }
 }
@@ -54,6 +61,8 @@ impl Connected {
             });
             Connected {
                 client: naming,
+                clients: Arc::clone(&call.services().clients),
+                ip: client.setup.client_ip.clone(),
                 _alive: alive,
             }
         });

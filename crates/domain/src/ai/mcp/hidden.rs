@@ -20,6 +20,8 @@ pub enum Turn {
     Submit,
     /// Publishes a version that was submitted before.
     Publish,
+    /// As [`Turn::Publish`], and the version becomes the latest one, even if others are greater.
+    MakeLatest,
     /// Publishes a version in any state.
     ForcePublish,
     /// Takes a published version offline.
@@ -31,7 +33,7 @@ impl Turn {
     pub fn state(self, from: State) -> Option<State> {
         match (self, from) {
             (Turn::Submit, State::Draft)
-            | (Turn::Publish, State::Online | State::Offline)
+            | (Turn::Publish | Turn::MakeLatest, State::Online | State::Offline)
             | (Turn::ForcePublish, _) => Some(State::Online),
             (Turn::TakeOffline, State::Online | State::Offline) => Some(State::Offline),
             _ => None,

@@ -158,6 +158,7 @@ impl Shown<'_> {
             (false, true) => self.events.push(RegistryEvent::Vanished {
                 service: service.key.clone(),
                 is_deregistered: edited.is_deregistered,
+                last: endpoint.clone(),
             }),
             _ => {}
         }

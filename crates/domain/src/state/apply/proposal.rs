@@ -355,6 +355,7 @@ impl State {
                     now_ms: who.now_ms,
                     user: by.clone(),
                     address: who.address.to_owned(),
+                    reason: proposal.reason.clone(),
                     ..Author::default()
                 };
                 let put = Command::Resource(Box::new(rows::read_resource(texts)?));
@@ -435,7 +436,7 @@ fn read_proposal(pending: &mut Pending, id: u64) -> Result<Option<Proposal>, App
 
 /// The reason of a change that nobody has approved.
 pub(super) fn emergency(author: &Author) -> String {
-    format!("emergency: {}", author.emergency)
+    format!("{}{}", audit::EMERGENCY_MARK, author.emergency)
 }
 
 /// Notes since when an account has its present login: somebody else may use it from then on.

@@ -1,11 +1,12 @@
-//! Finds the name of a changed thing for its audit row, if the state has the name and the command does not.
+//! Finds what an audit row says of a changed thing, if the state knows it and the command does not.
 
 use super::{ApplyFault, Pending};
+use crate::ai::change::VersionChange;
 use crate::follow::Edit;
 use crate::kinds::StoredKind;
-use crate::state::audit::webhook_name;
-use crate::state::command::{Command, NamingCommand};
-use crate::state::rows::{follow, naming};
+use crate::state::audit::{Record, webhook_name};
+use crate::state::command::{Author, Command, NamingCommand};
+use crate::state::rows::{follow, naming, resource};
 
 /// What a command changes, if only the state can name it: a webhook that is removed, or the registry that is followed.
 /// Called before the command is carried out, because afterwards a removed thing has no name.
@@ -26,4 +27,49 @@ pub(super) fn subject(pending: &mut Pending, command: &Command) -> Result<Option
         }
         _ => None,
     })
+}
+
+/// Adds what rows say from feature level 4 on. Called before the command is carried out.
+pub(super) fn add_detail(
+    pending: &mut Pending,
+    command: &Command,
+    author: &Author,
+    record: &mut Record,
+) -> Result<(), ApplyFault> {
+    match command {
+        Command::Naming(NamingCommand::SwitchPut { name, value, .. })
+            if !value.is_empty() && StoredKind::of_switch(name) == StoredKind::Webhook =>
+        {
+            let key = name.as_bytes();
+            let row = pending.read(naming::SWITCHES, key.to_vec())?;
+            let stored = row.map(|row| naming::read_switch(key, row)).transpose()?;
+            if stored.is_none_or(|(_, value)| value.is_empty()) {
+                Record::ADDED.clone_into(&mut record.detail);
+            }
+        }
+        Command::Resource(put) => {
+            let before = pending.read(resource::RESOURCES, resource::key(&put.key))?;
+            let before = before
+                .map(resource::read_resource)
+                .transpose()?
+                .unwrap_or_default();
+            let after = put.resource.as_ref();
+            let change = after.and_then(|after| VersionChange::between(&before, after));
+            let new = change
+                .as_ref()
+                .filter(|change| before.version(&change.version).is_none());
+            let message = new.and_then(|new| Some(&*after?.version(&new.version)?.message));
+            let reason = match &*author.reason {
+                "" => message.unwrap_or_default(),
+                reason => reason,
+            };
+            let reasons = [&*record.reason, reason]
+                .into_iter()
+                .filter(|text| !text.is_empty());
+            record.reason = Vec::from_iter(reasons).join("; ");
+            record.detail = change.map(|change| change.to_string()).unwrap_or_default();
+        }
+        _ => {}
+    }
+    Ok(())
 }

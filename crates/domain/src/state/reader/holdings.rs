@@ -48,7 +48,7 @@ impl Reader {
                 self.proposals()?.iter().filter(is_counted).count()
             }
             K::ApprovalRule => self.approval_rules().of(namespace).len(),
-            K::SyntaxRule | K::Quota => {
+            K::SyntaxRule | K::NamespaceSetting | K::Quota => {
                 let is_counted =
                     |name: &&str| document::namespace_in(name) == Some(namespace.as_public_str());
                 self.documents().names(kind).filter(is_counted).count()

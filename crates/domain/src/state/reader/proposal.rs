@@ -12,9 +12,11 @@ use crate::config::Publish;
 use crate::config::batch::{Step, StepChange, Stored};
 use crate::model::{Md5, NamespaceId};
 use crate::proposal::review::{Earlier, ProposedText, ShownProposal, Warning, lossy_text, resource_text};
-use crate::proposal::{Approvals, Edit, KEPT_MS, Ledger, Live, People, Phase, Proposal, Proposed, Rules};
-use crate::state::LEVEL_4;
+use crate::proposal::{
+    Actor, Approvals, Edit, KEPT_MS, Ledger, Live, People, Phase, Proposal, Proposed, Rules,
+};
 use crate::state::rows::{proposal as rows, resource};
+use crate::state::{Author, LEVEL_4, ProposalEdit, Standing};
 
 impl Reader {
     /// All proposals, oldest first.
@@ -268,6 +270,50 @@ impl Reader {
             warnings.extend(ids.into_iter().map(Warning::After));
         }
         Ok(warnings.iter().map(Warning::to_string).collect())
+    }
+
+    /// The warnings that a proposal would have if it were opened or revised now.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn foreseen_warnings(&self, change: ProposalEdit, author: &Author) -> Result<Vec<String>, ReadError> {
+        let (directory, index, configs) = (self.access(), self.applied().0 + 1, change.proposed());
+        let who = Actor {
+            name: &author.user,
+            account: self.people(&directory, author.now_ms).account(&author.user),
+            address: &author.address,
+            is_person: author.standing == Standing::Person && directory.user(&author.user).is_some(),
+            since: 0,
+            now_ms: author.now_ms,
+        };
+        let (mut proposal, time) = match change.edit {
+            Edit::Open {
+                reason, rules, time, ..
+            } => {
+                let mut proposal = Proposal::open(index, reason, configs, who);
+                if let Some(wanted) = &rules {
+                    proposal.old_rules = self
+                        .approval_rules()
+                        .of(&NamespaceId::new(&wanted.namespace_id))
+                        .to_vec();
+                }
+                (Proposal { rules, ..proposal }, time)
+            }
+            Edit::Revise { id, time, .. } => (
+                Proposal {
+                    configs,
+                    ..self.proposal(id)?.unwrap_or_default()
+                },
+                time,
+            ),
+            _ => return Ok(Vec::new()),
+        };
+        proposal.add_editor(who);
+        proposal.revise(index, time, who);
+        let shown = self.show_proposals(vec![proposal], author.now_ms)?;
+        shown.first().map_or(Ok(Vec::new()), |shown| {
+            self.proposal_warnings(shown, author.now_ms)
+        })
     }
 
     /// Whether so few users could approve an open proposal that it cannot get enough approvals.

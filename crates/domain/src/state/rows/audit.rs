@@ -54,6 +54,7 @@ pub(in crate::state) fn record(record: Record) -> wire::AuditRow {
         new_md5: md5(record.new_md5),
         source: record.source,
         release: record.release,
+        detail: record.detail,
     }
 }
 
@@ -70,6 +71,7 @@ pub(in crate::state) fn read_record(row: Bytes) -> Result<Record, RowError> {
         new_md5: Md5::from_bytes(&row.new_md5),
         source: row.source,
         release: row.release,
+        detail: row.detail,
     })
 }
 

@@ -1,0 +1,111 @@
+//! What a change has done to one version of a prompt or a skill. The audit log keeps it, for people and for an undo.
+
+use std::fmt;
+
+use super::resource::{Resource, State};
+
+/// The word for a version that is gone.
+const DELETED: &str = "deleted";
+
+/// A version, and what has become of it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct VersionChange {
+    /// Number of the version.
+    pub version: Box<str>,
+    /// Its state afterwards; `None` if it was deleted.
+    pub state: Option<State>,
+}
+
+impl VersionChange {
+    /// The one version that is new or has another state, or else the one that is gone. `None` if there are none or several.
+    pub fn between(before: &Resource, after: &Resource) -> Option<VersionChange> {
+        let state_before = |version: &str| before.version(version).map(|stored| stored.state);
+        let mut changed: Vec<_> = after
+            .versions
+            .iter()
+            .filter(|stored| state_before(&stored.version) != Some(stored.state))
+            .map(|stored| (&stored.version, Some(stored.state)))
+            .collect();
+        if changed.is_empty() {
+            let gone = before
+                .versions
+                .iter()
+                .filter(|stored| after.version(&stored.version).is_none());
+            changed.extend(gone.map(|stored| (&stored.version, None)));
+        }
+        let [(version, state)] = changed[..] else {
+            return None;
+        };
+        Some(VersionChange {
+            version: version.clone(),
+            state,
+        })
+    }
+
+    /// Reads what `Display` writes.
+    pub fn parse(text: &str) -> Option<VersionChange> {
+        let (version, word) = text.rsplit_once(' ')?;
+        let states = [State::Draft, State::Online, State::Offline];
+        let state = states.into_iter().find(|state| state.as_str() == word);
+        (state.is_some() || word == DELETED).then(|| VersionChange {
+            version: version.into(),
+            state,
+        })
+    }
+}
+
+/// Rows of the audit log contain this text, so it is part of the log format.
+impl fmt::Display for VersionChange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "{} {}",
+            self.version,
+            self.state.map_or(DELETED, State::as_str)
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ai::resource::Stored;
+    use crate::model::Md5;
+
+    fn resource(versions: &[(&str, State)]) -> Resource {
+        let stored = |(version, state): &(&str, State)| Stored {
+            version: (*version).into(),
+            state: *state,
+            md5: Md5::of(b""),
+            bytes: 0,
+            author: "".into(),
+            message: "".into(),
+            created_ms: 0,
+            modified_ms: 0,
+        };
+        Resource {
+            versions: versions.iter().map(stored).collect(),
+            ..Resource::default()
+        }
+    }
+
+    #[test]
+    fn only_a_change_of_one_version_is_told() {
+        use State::{Draft, Offline, Online};
+        let before = resource(&[("1.0.0", Online), ("1.0.1", Draft)]);
+        let cases: [(&[(&str, State)], Option<&str>); 6] = [
+            (&[("1.0.0", Online), ("1.0.1", Online)], Some("1.0.1 online")),
+            (&[("1.0.0", Offline), ("1.0.1", Draft)], Some("1.0.0 offline")),
+            (&[("1.0.0", Online), ("2.0.0", Online)], Some("2.0.0 online")),
+            (&[("1.0.0", Online)], Some("1.0.1 deleted")),
+            (&[("1.0.0", Online), ("1.0.1", Draft)], None),
+            (&[], None),
+        ];
+        for (after, told) in cases {
+            let change = VersionChange::between(&before, &resource(after));
+            assert_eq!(change.as_ref().map(ToString::to_string).as_deref(), told);
+            assert_eq!(told.and_then(VersionChange::parse), change);
+        }
+        assert_eq!(VersionChange::parse("added"), None);
+    }
+}

@@ -1,0 +1,65 @@
+//! `/v3/console/rnacos/namespaces`: what is set for each namespace.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use crate::http::answer::Answer;
+use crate::http::form::Params;
+use crate::http::names;
+use crate::http::routes::{Call, Route, rows};
+use crate::service::namespace_settings::SettingsChange;
+use domain::model::NamespaceId;
+use domain::namespace::Colour;
+use engine::error::{Error, Result};
+
+#[rustfmt::skip]
+pub(super) static ROWS: &[Route] = rows! {
+    Get "/v3/console/rnacos/namespaces" Checked Log V3 list;
+    Put "/v3/console/rnacos/namespaces" Checked Log V3 change;
+};
+
+fn list(call: Call<'_>) -> Result<Answer> {
+    let rights = call.rights();
+    call.reply_blocking(move |services| Ok(services.namespace_settings(&rights)))
+}
+
+/// `colour` sets the colour, or removes it if it is empty. `allow` and `forbid` are JSON lists of keys that may differ from
+/// now on, or no longer.
+fn change(call: Call<'_>) -> Result<Answer> {
+    let params = &call.params;
+    let name = names::config(params);
+    name.check_characters()?;
+    let namespace = NamespaceId::from(name.namespace);
+    let change = SettingsChange {
+        colour: params.get("colour").map(colour).transpose()?,
+        allowed: keys(params, "allow")?,
+        forbidden: keys(params, "forbid")?,
+    };
+    if ["colour", "allow", "forbid"]
+        .into_iter()
+        .all(|name| params.get(name).is_none())
+    {
+        return Err(Error::missing("colour, allow or forbid"));
+    }
+    let (services, caller) = (Arc::clone(call.services), call.caller());
+    let changed = async move {
+        services
+            .change_namespace_settings(&caller, &namespace, &change)
+            .await
+    };
+    call.done_after(changed, true)
+}
+
+fn colour(name: &str) -> Result<Option<Colour>> {
+    let given = (!name.is_empty()).then(|| serde_json::from_value(name.into()));
+    given.transpose().map_err(|_unknown| {
+        Error::Invalid(format!(
+            "colour '{name:.64}' is none of red, orange, green, blue and purple"
+        ))
+    })
+}
+
+fn keys(params: &Params<'_>, name: &str) -> Result<BTreeSet<String>> {
+    serde_json::from_str(params.get(name).unwrap_or("[]"))
+        .map_err(|error| Error::Invalid(format!("{name} is not a JSON list: {error}")))
+}

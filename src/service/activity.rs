@@ -1,0 +1,356 @@
+//! The audit log for everybody: the rows about what a caller may read, and one row for each change in the AI registry.
+
+use std::collections::HashMap;
+use std::io::{self, Write};
+use std::ops::ControlFlow;
+
+use serde::Serialize;
+
+use super::access::Rights;
+use super::access::audit::{AuditFilter, LOOKED_AT_MAX, Row, row};
+use super::outcome::unreadable;
+use super::search::SearchText;
+use super::services::Services;
+use domain::access::{Kind, Resource, Visible};
+use domain::ai::resource::State;
+use domain::ai::{agent, mcp};
+use domain::kinds::{Action, StoredKind, Subject};
+use domain::model::{ConfigKey, NamespaceId, PageRequest};
+use domain::state::Record;
+use engine::error::Result;
+
+/// Rows of one entry of the AI registry can belong to one change if they are at most this far apart, ms.
+const TOGETHER_MS: u64 = 2_000;
+
+/// The search ends after so many rows in sequence that are too old. Single ones come from a node with a wrong clock.
+const OLDER_MAX: usize = 1_000;
+
+/// Number of rows that an export reads at a time.
+const EXPORTED_AT_ONCE: usize = 1_000;
+
+/// Filter for rows. What is empty matches all rows.
+#[derive(Clone, Debug)]
+pub struct ActivityFilter {
+    /// User, action, target and time.
+    pub audit: AuditFilter,
+    /// Part of the target, the user, the address, the reason, or the name of an entry of the AI registry.
+    pub part: SearchText,
+    /// The namespace.
+    pub namespace: Option<NamespaceId>,
+    /// Kinds of which the changed thing must have one.
+    pub kinds: Vec<StoredKind>,
+    /// Whole name of an entry of the AI registry.
+    pub name: Option<String>,
+    /// Id of a release.
+    pub release: Option<u64>,
+    /// Only changes that were made in an emergency.
+    pub only_emergencies: bool,
+}
+
+/// A change.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Change {
+    #[serde(flatten)]
+    row: Row,
+    kind: StoredKind,
+    namespace_id: Option<String>,
+    is_emergency: bool,
+    /// Name of the MCP server, agent, prompt or skill.
+    name: Option<String>,
+    /// Its version that was released or deleted.
+    version: Option<String>,
+    /// Number of versions that it has released or deleted.
+    #[serde(skip)]
+    versions: usize,
+    /// Whether it has only made a draft.
+    #[serde(skip)]
+    is_draft: bool,
+}
+
+/// A page of changes, newest first.
+#[derive(Debug, Default, Serialize)]
+pub struct ActivityPage {
+    items: Vec<Change>,
+    /// Number to continue below; `None` if there are no more rows.
+    next: Option<u64>,
+}
+
+/// What a caller may read.
+struct Sight<'a> {
+    rights: &'a Rights,
+    is_administrator: bool,
+    configs: Visible,
+    services: Visible,
+    ai: Visible,
+    /// Whether it may read anything in a namespace.
+    namespaces: HashMap<String, bool>,
+}
+
+impl Services {
+    /// The newest changes that match and that the caller may read, below a given number if there is one. A page may be short
+    /// although more follow: `next` is set then. Blocks.
+    ///
+    /// # Errors
+    /// The tables cannot be read.
+    pub fn activity(
+        &self,
+        rights: &Rights,
+        wanted: &ActivityFilter,
+        below: Option<u64>,
+        size: usize,
+    ) -> Result<ActivityPage> {
+        let mut sight = Sight::of(rights);
+        let (mut page, mut looked_at, mut older, mut failed) = (ActivityPage::default(), 0, 0, Ok(()));
+        // The rows of one change follow each other. It is matched when all of them are read.
+        let mut open: Option<Change> = None;
+        let read = self.configs.state.audit(below, |number, record| {
+            let is_older = wanted.audit.from_ms.is_some_and(|from| record.at_ms < from);
+            older = if is_older { older + 1 } else { 0 };
+            let change = match self.change_of(number, record, &mut sight) {
+                Ok(change) => change,
+                Err(error) => {
+                    failed = Err(error);
+                    return ControlFlow::Break(());
+                }
+            };
+            if let Some((open, change)) = open.as_mut().zip(change.as_ref())
+                && open.takes_in(change)
+            {
+                return ControlFlow::Continue(());
+            }
+            page.items.extend(open.take().filter(|open| wanted.takes(open)));
+            looked_at += 1;
+            if older > OLDER_MAX {
+                return ControlFlow::Break(());
+            }
+            if page.items.len() == size || looked_at > LOOKED_AT_MAX {
+                page.next = Some(number + 1);
+                return ControlFlow::Break(());
+            }
+            open = change;
+            ControlFlow::Continue(())
+        });
+        read.map_err(unreadable)?;
+        page.items.extend(open.filter(|open| wanted.takes(open)));
+        failed.map(|()| page)
+    }
+
+    /// Writes all changes of [`Services::activity`], as one line of JSON each.
+    ///
+    /// # Errors
+    /// The tables cannot be read, or `out` fails.
+    pub fn export_activity(
+        &self,
+        rights: &Rights,
+        wanted: &ActivityFilter,
+        out: &mut impl Write,
+    ) -> io::Result<()> {
+        let mut below = None;
+        loop {
+            let page = self.activity(rights, wanted, below, EXPORTED_AT_ONCE);
+            let page = page.map_err(io::Error::other)?;
+            for change in &page.items {
+                serde_json::to_writer(&mut *out, change)?;
+                out.write_all(b"\n")?;
+            }
+            below = page.next;
+            if below.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// `None` if the caller may not see the row.
+    fn change_of(&self, number: u64, record: Record, sight: &mut Sight<'_>) -> Result<Option<Change>> {
+        let action = Action::from_name(&record.action).unwrap_or(Action::AuditLost);
+        let subject = Subject::of(action, &record.target);
+        let (mut kind, mut name, mut version, mut shown_action) = (subject.kind, None, None, None);
+        match (kind, subject.namespace, subject.item) {
+            (StoredKind::Config, Some(namespace), Some((group, data_id))) if StoredKind::is_of_ai(group) => {
+                let key = ConfigKey::new(&NamespaceId::new(namespace), group, data_id);
+                name = self.owner_of(&key)?;
+                if let Some(name) = &name {
+                    kind = StoredKind::of_group(group);
+                    version = version_in(&key, name);
+                    shown_action = Some(ai_action(&key, action == Action::ConfigRemove));
+                }
+            }
+            (StoredKind::Prompt | StoredKind::Skill, ..) => {
+                name = record.target.split_once('/').map(|(_, name)| name.to_owned());
+                let change = record.version_change();
+                let change = change.filter(|change| matches!(change.state, None | Some(State::Online)));
+                if change.as_ref().is_some_and(|change| change.state.is_none()) {
+                    shown_action = kind.actions().last().map(|delete| delete.name());
+                }
+                version = change.map(|change| change.version.into());
+            }
+            (StoredKind::Webhook, ..) if record.detail == Record::ADDED => shown_action = Some("webhook.add"),
+            _ => {}
+        }
+        if !sight.is_administrator && !self.shows(sight, &subject, &record.target, name.as_deref())? {
+            return Ok(None);
+        }
+        let (namespace_id, emergency) = (
+            subject.namespace.map(str::to_owned),
+            record.emergency().map(str::to_owned),
+        );
+        let is_draft = record
+            .version_change()
+            .is_some_and(|change| change.state == Some(State::Draft));
+        let (is_emergency, mut row) = (emergency.is_some(), row(number, record));
+        row.reason = emergency.unwrap_or(row.reason);
+        row.action = shown_action.map_or(row.action, str::to_owned);
+        Ok(Some(Change {
+            row,
+            kind,
+            namespace_id,
+            is_emergency,
+            name,
+            versions: usize::from(version.is_some()),
+            version,
+            is_draft,
+        }))
+    }
+
+    /// The MCP server or agent that a config belongs to. The registry writes its name as that of the application.
+    fn owner_of(&self, key: &ConfigKey) -> Result<Option<String>> {
+        let name = match self.configs.state.get(key) {
+            Some(entry) => entry.attributes.app_name.to_string(),
+            None => {
+                let newest = self
+                    .configs
+                    .history
+                    .page(key, PageRequest { number: 1, size: 1 })?;
+                let newest = newest.items.first();
+                newest
+                    .map(|row| row.attributes.app_name.to_string())
+                    .unwrap_or_default()
+            }
+        };
+        Ok(Some(name).filter(|name| !name.is_empty()))
+    }
+
+    /// Whether somebody who is no administrator sees a row. `name` is that of its entry in the AI registry.
+    fn shows(
+        &self,
+        sight: &mut Sight<'_>,
+        subject: &Subject<'_>,
+        target: &str,
+        name: Option<&str>,
+    ) -> Result<bool> {
+        let Some(namespace) = subject.namespace.filter(|_| subject.kind.is_in_namespace()) else {
+            return Ok(false);
+        };
+        let id = NamespaceId::new(namespace);
+        let item = |kind| {
+            subject.item.map(|(group, name)| Resource {
+                group: Some(group),
+                name: Some(name),
+                ..Resource::all(kind, id.as_str())
+            })
+        };
+        let shows_config = || item(Kind::Config).is_some_and(|config| sight.configs.shows(&config));
+        Ok(match subject.kind {
+            StoredKind::Config | StoredKind::Prompt | StoredKind::Skill => {
+                name.is_some_and(|name| sight.ai.shows(&Resource::ai(&id, Some(name)))) || shows_config()
+            }
+            StoredKind::Service | StoredKind::Override => {
+                item(Kind::Naming).is_some_and(|service| sight.services.shows(&service))
+            }
+            StoredKind::Proposal => {
+                let stored = Record::proposal_in(target).map(|(id, _)| self.configs.state.proposal(id));
+                match stored.transpose().map_err(unreadable)?.flatten() {
+                    // Its reason may tell of any of its configs.
+                    Some(proposal) => {
+                        let is_read = |one: &Resource<'_>| sight.configs.shows(one) || sight.ai.shows(one);
+                        proposal.rules.is_none()
+                            && proposal.configs.iter().all(|one| one.as_permission(is_read))
+                    }
+                    None => shows_config(),
+                }
+            }
+            _ => *sight
+                .namespaces
+                .entry(namespace.to_owned())
+                .or_insert_with(|| sight.rights.reads_in(&id)),
+        })
+    }
+}
+
+impl Sight<'_> {
+    fn of(rights: &Rights) -> Sight<'_> {
+        Sight {
+            rights,
+            is_administrator: rights.administer().is_ok(),
+            configs: rights.readable(Kind::Config),
+            services: rights.readable(Kind::Naming),
+            ai: rights.readable(Kind::Ai),
+            namespaces: HashMap::new(),
+        }
+    }
+}
+
+impl Change {
+    /// Takes in the row before it, if that belongs to the same change of the same entry.
+    fn takes_in(&mut self, before: &Change) -> bool {
+        let (own, other) = (&self.row, &before.row);
+        let is_near = own.at_ms.abs_diff(other.at_ms) <= TOGETHER_MS;
+        let is_part = match self.kind {
+            StoredKind::McpServer | StoredKind::Agent => is_near && own.release == other.release,
+            // Tools of Nacos make a draft and then publish it, with a request for each.
+            _ => is_near && before.is_draft && self.version.is_some(),
+        };
+        let is_same_entry =
+            (self.kind, &self.namespace_id, &self.name) == (before.kind, &before.namespace_id, &before.name);
+        if self.name.is_none() || !is_same_entry || own.user != other.user || !is_part {
+            return false;
+        }
+        if before.version.is_some() {
+            // Of several versions, none is named.
+            self.version = before.version.clone().filter(|_| self.versions == 0);
+            self.versions += 1;
+            self.row.action.clone_from(&before.row.action);
+        }
+        if self.row.reason.is_empty() {
+            self.row.reason.clone_from(&before.row.reason);
+        }
+        true
+    }
+}
+
+impl ActivityFilter {
+    fn takes(&self, change: &Change) -> bool {
+        let Change { row, name, .. } = change;
+        let texts = [&row.target, &row.user, &row.address, &row.reason];
+        let namespace = self.namespace.as_ref().map(NamespaceId::as_public_str);
+        self.audit.takes(&row.user, &row.action, &row.target, row.at_ms)
+            && texts.into_iter().chain(name).any(|text| self.part.finds(text))
+            && namespace.is_none_or(|wanted| change.namespace_id.as_deref() == Some(wanted))
+            && (self.kinds.is_empty() || self.kinds.contains(&change.kind))
+            && (self.name.is_none() || self.name == *name)
+            && (self.release.is_none() || self.release == row.release)
+            && (change.is_emergency || !self.only_emergencies)
+    }
+}
+
+/// The version of an MCP server or an agent, if this config holds one.
+fn version_in(key: &ConfigKey, name: &str) -> Option<String> {
+    let version = match key.group() {
+        mcp::SERVERS => mcp::version_in(key.data_id()).map(|(_, version)| version),
+        agent::CARDS => key.data_id().strip_prefix(&agent::card_id(name, "")),
+        _ => None,
+    };
+    version.map(str::to_owned)
+}
+
+/// Tools and resources are also removed when a version is released again without them.
+fn ai_action(key: &ConfigKey, is_removed: bool) -> &'static str {
+    let is_deleted = is_removed && ![mcp::TOOLS, mcp::RESOURCES].contains(&key.group());
+    match (StoredKind::of_group(key.group()), is_deleted) {
+        (StoredKind::Agent, true) => "agent.delete",
+        (StoredKind::Agent, false) => "agent.change",
+        (_, true) => "mcp.delete",
+        (_, false) => "mcp.change",
+    }
+}

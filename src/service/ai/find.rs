@@ -1,0 +1,103 @@
+//! Searches for MCP servers, agents, prompts and skills in several namespaces.
+
+use serde::Serialize;
+use serde_json::Value;
+
+use super::AiRegistry;
+use crate::service::search::SearchText;
+use domain::access::{Resource, Visible};
+use domain::ai::resource::Kind;
+use domain::ai::{Object, mcp, text};
+use domain::config::Pattern;
+use domain::kinds::StoredKind;
+use domain::model::{NamespaceId, PageRequest};
+
+/// An entry of the AI registry in a list.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Found {
+    kind: StoredKind,
+    namespace_id: String,
+    name: String,
+    /// Id of an MCP server.
+    id: Option<String>,
+    /// The version that clients get.
+    version: Option<String>,
+    description: String,
+    /// Whether it is switched off.
+    is_off: bool,
+}
+
+impl AiRegistry {
+    /// The entries of these kinds whose names match and that the client may see, by name. Blocks.
+    pub fn find(
+        &self,
+        namespaces: &[NamespaceId],
+        kinds: &[StoredKind],
+        name: &SearchText,
+        visible: &Visible,
+    ) -> Vec<Found> {
+        let mut found = Vec::new();
+        for namespace in namespaces {
+            let is_wanted = |one: &str| name.finds(one) && visible.shows(&Resource::ai(namespace, Some(one)));
+            let entry = |kind, name: &str| Found {
+                kind,
+                namespace_id: namespace.as_public_str().to_owned(),
+                name: name.to_owned(),
+                id: None,
+                version: None,
+                description: String::new(),
+                is_off: false,
+            };
+            let summary = |kind, summary: &Object| {
+                let field = |name| text(summary, name).map(str::to_owned);
+                Found {
+                    id: field("id").filter(|_| kind == StoredKind::McpServer),
+                    version: field("latestPublishedVersion"),
+                    description: field("description").unwrap_or_default(),
+                    is_off: summary.get(mcp::ENABLED) == Some(&Value::Bool(false)),
+                    ..entry(kind, text(summary, "name").unwrap_or_default())
+                }
+            };
+            if kinds.contains(&StoredKind::McpServer) {
+                let names = self.mcp.index.matching(namespace, &Pattern::blur(""));
+                let wanted = names.iter().filter(|(name, _)| is_wanted(name));
+                let known =
+                    wanted.filter_map(|(_, data_id)| self.mcp.index.with_id(namespace, mcp::id_of(data_id)?));
+                found.extend(known.map(|known| summary(StoredKind::McpServer, &known.summary.0)));
+            }
+            if kinds.contains(&StoredKind::Agent) {
+                let page = PageRequest {
+                    number: 1,
+                    size: usize::MAX,
+                };
+                let agents = self
+                    .agents
+                    .list(namespace, &Pattern::blur(""), visible, page)
+                    .items;
+                let wanted = agents
+                    .iter()
+                    .filter(|agent| text(agent, "name").is_some_and(is_wanted));
+                found.extend(wanted.map(|agent| summary(StoredKind::Agent, agent)));
+            }
+            for kind in Kind::ALL
+                .into_iter()
+                .filter(|kind| kinds.contains(&StoredKind::from(*kind)))
+            {
+                let all = self.resources.list(kind, namespace);
+                found.extend(
+                    all.iter()
+                        .filter(|(name, _)| is_wanted(name))
+                        .map(|(name, resource)| Found {
+                            version: resource.latest().map(|latest| latest.version.to_string()),
+                            description: resource.description.to_string(),
+                            is_off: resource.is_disabled,
+                            ..entry(kind.into(), name)
+                        }),
+                );
+            }
+        }
+        found.sort_by(|one, other| one.name.cmp(&other.name));
+        found
+    }
+}

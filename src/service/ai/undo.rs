@@ -1,0 +1,137 @@
+//! Plans the way back for prompts and skills: a version that a release has brought online goes offline, and the reverse.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
+
+use super::resources::Resources;
+use crate::service::caller::Caller;
+use crate::service::config::undo::{Effect, TakenBack};
+use crate::service::outcome::unreadable;
+use crate::service::release::Release;
+use domain::ai::change::VersionChange;
+use domain::ai::resource::{Key, Kind, Put, Resource, State};
+use domain::config::has_reason;
+use domain::kinds::{Action, Subject};
+use domain::model::NamespaceId;
+use domain::state::Record;
+use engine::clock;
+use engine::error::Result;
+
+/// Number of the newest audit rows in which a release is looked for.
+const ROWS_MAX: usize = 100_000;
+
+impl Resources {
+    /// The last release with this reason that has changed a prompt or a skill. Blocks.
+    pub(in crate::service) fn last_with_reason(
+        &self,
+        namespace: Option<&NamespaceId>,
+        reason: &str,
+    ) -> Result<BTreeSet<u64>> {
+        let mut last = None;
+        self.for_each_change(namespace, |_, record| {
+            last = last.or(has_reason(&record.reason, reason).then_some(record.release));
+        })?;
+        Ok(last.into_iter().collect())
+    }
+
+    /// Each prompt and skill that these releases have changed, with the release that takes the change back. Blocks.
+    pub(in crate::service) fn plan_undo(
+        &self,
+        caller: &Caller,
+        namespace: Option<&NamespaceId>,
+        ids: &BTreeSet<u64>,
+    ) -> Result<Vec<(TakenBack, Option<Release>)>> {
+        let mut changed: BTreeMap<Key, Vec<Option<VersionChange>>> = BTreeMap::new();
+        self.for_each_change(namespace, |key, record| {
+            if ids.contains(&record.release) {
+                changed.entry(key).or_default().push(record.version_change());
+            }
+        })?;
+        let mut planned = Vec::new();
+        for (key, changes) in changed {
+            self.store.allow_read(caller, &key.namespace, &key.name)?;
+            let before = self.applied.find(&key).unwrap_or_default();
+            let (action, after) = match reverse(&before, &changes) {
+                Ok(after) => (Effect::Change, Some(after)),
+                Err(effect) => (effect, None),
+            };
+            let change = TakenBack {
+                namespace_id: key.namespace.as_public_str().to_owned(),
+                group_name: key.kind.as_str().to_owned(),
+                data_id: key.name.to_string(),
+                gray_name: String::new(),
+                is_resource: true,
+                action,
+            };
+            let put = after.map(|after| Put {
+                key,
+                expected: before.revision,
+                resource: Some(after),
+                contents: Vec::new(),
+            });
+            planned.push((change, put.map(Release::from)));
+        }
+        Ok(planned)
+    }
+
+    /// Calls `found` with the recent audit rows of prompts and skills, newest first.
+    fn for_each_change(
+        &self,
+        namespace: Option<&NamespaceId>,
+        mut found: impl FnMut(Key, &Record),
+    ) -> Result<()> {
+        let mut rows = 0;
+        let read = self.store.configs.state.audit(None, |_, record| {
+            let key = key_in(&record).filter(|key| namespace.is_none_or(|wanted| *wanted == key.namespace));
+            if let Some(key) = key {
+                found(key, &record);
+            }
+            rows += 1;
+            match rows < ROWS_MAX {
+                true => ControlFlow::Continue(()),
+                false => ControlFlow::Break(()),
+            }
+        });
+        read.map_err(unreadable)
+    }
+}
+
+fn key_in(record: &Record) -> Option<Key> {
+    let action = Action::from_name(&record.action)?;
+    let kind = match action {
+        Action::PromptChange | Action::PromptDelete => Kind::Prompt,
+        Action::SkillChange | Action::SkillDelete => Kind::Skill,
+        _ => return None,
+    };
+    Some(Key {
+        kind,
+        namespace: NamespaceId::new(Subject::of(action, &record.target).namespace?),
+        name: record.target.split_once('/')?.1.into(),
+    })
+}
+
+/// A resource with these changes taken back, newest first; or why it stays as it is.
+fn reverse(now: &Resource, changes: &[Option<VersionChange>]) -> std::result::Result<Resource, Effect> {
+    let (mut back, now_ms) = (now.clone(), clock::wall_ms());
+    for change in changes {
+        let Some(VersionChange {
+            version,
+            state: Some(state),
+        }) = change
+        else {
+            return Err(Effect::Final);
+        };
+        let turned = match (state, back.version(version).map(|stored| stored.state)) {
+            (State::Draft, _) => return Err(Effect::Final),
+            // Clients that ask for its label would get no version, or another one than before the release.
+            (State::Online, _) if back.labels.values().any(|labelled| labelled == version) => {
+                return Err(Effect::Keep);
+            }
+            (State::Online, Some(State::Online)) => back.take_offline(version, now_ms),
+            (State::Offline, Some(State::Offline)) => back.publish(version, now_ms),
+            _ => return Err(Effect::Keep),
+        };
+        turned.map_err(|_changed_since| Effect::Keep)?;
+    }
+    Ok(back)
+}

@@ -1,0 +1,144 @@
+//! What the connections that ended lately had registered and read. A dead process cannot be asked any more, and the config
+//! that has ended it is the first thing that people look for.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::{Mutex, PoisonError};
+
+use serde::{Deserialize, Serialize};
+
+use super::Clients;
+use crate::service::questions::{NamedService, Question};
+use domain::model::{ConfigKey, NamespaceId, ServiceKey};
+use engine::clock;
+
+/// Maximum number of connections that a node remembers; the oldest are dropped.
+const KEPT_MAX: usize = 1_000;
+/// Maximum number of services or configs that are remembered of a connection.
+const NAMES_MAX: usize = 100;
+/// Maximum number of connections in an answer.
+const TOLD_MAX: usize = 50;
+/// A service is lost within this time after the end of its process, ms. Heartbeats are missed only after 30 s.
+const LOST_WITHIN_MS: u64 = 60_000;
+/// The connections of a process end within this time, ms.
+const TOGETHER_MS: u64 = 2_000;
+
+#[derive(Debug)]
+struct Departure {
+    at_ms: i64,
+    ip: Box<str>,
+    services: Vec<ServiceKey>,
+    configs: Vec<ConfigKey>,
+}
+
+/// The connections of this node that have ended lately.
+#[derive(Debug, Default)]
+pub struct Departures(Mutex<VecDeque<Departure>>);
+
+/// A connection that has ended, as nodes tell each other.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(in crate::service) struct Departed {
+    at_ms: i64,
+    ip: String,
+    /// Namespace, group and data id of the configs that it has listened to.
+    configs: Vec<(String, String, String)>,
+}
+
+impl Departures {
+    /// Notes the end of a connection, with the address that its client has reported.
+    pub fn note(&self, ip: &str, mut services: Vec<ServiceKey>, mut configs: Vec<ConfigKey>) {
+        if services.is_empty() && configs.is_empty() {
+            return;
+        }
+        services.truncate(NAMES_MAX);
+        configs.truncate(NAMES_MAX);
+        services.shrink_to_fit();
+        configs.shrink_to_fit();
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if all.len() == KEPT_MAX {
+            all.pop_front();
+        }
+        all.push_back(Departure {
+            at_ms: clock::wall_ms(),
+            ip: ip.into(),
+            services,
+            configs,
+        });
+    }
+
+    /// The answer to [`Question::Departed`].
+    pub(in crate::service) fn around(
+        &self,
+        at_ms: i64,
+        service: Option<&ServiceKey>,
+        ip: &str,
+    ) -> Vec<Departed> {
+        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let near = all
+            .iter()
+            .rev()
+            .filter(|one| one.at_ms.abs_diff(at_ms) <= LOST_WITHIN_MS);
+        let wanted = near.filter(|one| match service {
+            Some(service) => one.services.contains(service),
+            None => *one.ip == *ip && !one.configs.is_empty(),
+        });
+        let name = |key: &ConfigKey| {
+            [key.namespace(), key.group(), key.data_id()]
+                .map(str::to_owned)
+                .into()
+        };
+        let told = wanted.take(TOLD_MAX).map(|one| Departed {
+            at_ms: one.at_ms,
+            ip: one.ip.to_string(),
+            configs: one.configs.iter().map(name).collect(),
+        });
+        told.collect()
+    }
+}
+
+impl Clients {
+    /// The configs that the process of a service's last instance has read. The instance had this address, and was lost at
+    /// this time. Asks all nodes.
+    pub(in crate::service) async fn last_read(
+        &self,
+        service: &ServiceKey,
+        ip: &str,
+        at_ms: i64,
+    ) -> Vec<ConfigKey> {
+        let nearest = |all: &[Departed], at_ms: i64| {
+            let found = all.iter().min_by_key(|one| one.at_ms.abs_diff(at_ms));
+            found.map(|one| (one.ip.clone(), one.at_ms))
+        };
+        // An instance may have another address than its client reports.
+        let publishers = self.departed(at_ms, Some(service), "").await;
+        let (ip, at_ms) = nearest(&publishers, at_ms).unwrap_or((ip.to_owned(), at_ms));
+        let readers = self.departed(at_ms, None, &ip).await;
+        let Some((_, ended_ms)) = nearest(&readers, at_ms) else {
+            return Vec::new();
+        };
+        let together = readers
+            .iter()
+            .filter(|one| one.at_ms.abs_diff(ended_ms) <= TOGETHER_MS);
+        let names: BTreeSet<_> = together.flat_map(|one| &one.configs).collect();
+        let keys = names.into_iter().take(NAMES_MAX);
+        keys.map(|(namespace, group, data_id)| ConfigKey::new(&NamespaceId::new(namespace), group, data_id))
+            .collect()
+    }
+
+    async fn departed(&self, at_ms: i64, service: Option<&ServiceKey>, ip: &str) -> Vec<Departed> {
+        let question = Question::Departed {
+            at_ms,
+            service: service.map(NamedService::of),
+            ip: ip.to_owned(),
+        };
+        let mut all = self.departures.around(at_ms, service, ip);
+        all.extend(
+            self.others
+                .ask_connected::<Vec<Departed>>(&question)
+                .await
+                .into_iter()
+                .flatten(),
+        );
+        all
+    }
+}

@@ -1,0 +1,122 @@
+//! The settings of namespaces, and the list that shows them beside syntax and approval rules.
+
+use std::collections::BTreeSet;
+
+use serde::Serialize;
+
+use super::access::{Needs, Rights};
+use super::caller::Caller;
+use super::documents::{self, Documents};
+use super::services::Services;
+use domain::access::{Action, Kind, Resource};
+use domain::model::NamespaceId;
+use domain::namespace::{Colour, KEYS_MAX, Settings};
+use domain::proposal::Rule;
+use domain::state::LEVEL_4;
+use domain::syntax;
+use engine::error::{Error, Result};
+
+/// Maximum length of a key that may differ, in bytes.
+const KEY_BYTES_MAX: usize = 512;
+
+/// Everything that is set for a namespace.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ShownSettings {
+    namespace_id: String,
+    #[serde(flatten)]
+    settings: Settings,
+    syntax: syntax::Rules,
+    rules: Vec<Rule>,
+    /// Which of the stored values cannot be read. Their defaults are shown.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    errors: Vec<String>,
+}
+
+/// A change of the settings. It names keys one by one, so that two people can change the list at the same time.
+#[derive(Debug, Default)]
+pub struct SettingsChange {
+    /// The new colour, or none; `None` keeps it.
+    pub colour: Option<Option<Colour>>,
+    /// Keys that may differ from now on.
+    pub allowed: BTreeSet<String>,
+    /// Keys that may no longer differ.
+    pub forbidden: BTreeSet<String>,
+}
+
+impl Services {
+    /// What is set for each namespace in which the caller may read something.
+    pub fn namespace_settings(&self, rights: &Rights) -> Vec<ShownSettings> {
+        let (documents, rules) = (self.documents(), self.configs.state.approval_rules());
+        let readable = self
+            .namespaces
+            .all()
+            .into_iter()
+            .filter(|one| rights.reads_in(&one.id));
+        let shown = readable.map(|namespace| {
+            let settings = documents.get::<Settings>(&namespace.id);
+            let syntax = documents.get::<syntax::Rules>(&namespace.id);
+            let errors = [settings.as_ref().err(), syntax.as_ref().err()];
+            ShownSettings {
+                namespace_id: namespace.id.as_public_str().to_owned(),
+                errors: errors.into_iter().flatten().map(ToString::to_string).collect(),
+                settings: settings.ok().flatten().unwrap_or_default(),
+                syntax: syntax.ok().flatten().unwrap_or_default(),
+                rules: rules.of(&namespace.id).to_vec(),
+            }
+        });
+        shown.collect()
+    }
+
+    /// Changes the settings of a namespace. The colour needs an administrator, and keys the permission to write all its
+    /// configs. A new colour also replaces settings that cannot be read.
+    ///
+    /// # Errors
+    /// The caller may not, there is no such namespace, or a limit is exceeded; otherwise as for any write.
+    pub async fn change_namespace_settings(
+        &self,
+        caller: &Caller,
+        namespace: &NamespaceId,
+        change: &SettingsChange,
+    ) -> Result<()> {
+        let needs = match change.colour {
+            Some(_) => Needs::Administrator,
+            None => Needs::Resource(Resource::all(Kind::Config, namespace.as_str()), Action::Write),
+        };
+        self.access.allow(caller, &needs)?;
+        self.configs
+            .log
+            .needs_level(LEVEL_4, "settings of namespaces need")?;
+        self.namespaces.get(namespace.as_public_str())?;
+        if change
+            .allowed
+            .iter()
+            .any(|key| key.is_empty() || key.len() > KEY_BYTES_MAX)
+        {
+            return Err(Error::Invalid(format!(
+                "a key must have 1 to {KEY_BYTES_MAX} bytes"
+            )));
+        }
+        let documents = self.documents();
+        let changed = documents.update::<Settings>(caller, namespace, |seen| {
+            let mut settings = match documents::value::<Settings>(seen) {
+                Err(_) if change.colour.is_some() => Settings::default(),
+                stored => stored?.unwrap_or_default(),
+            };
+            settings.colour = change.colour.unwrap_or(settings.colour);
+            settings.may_differ.retain(|key| !change.forbidden.contains(key));
+            settings.may_differ.extend(change.allowed.iter().cloned());
+            if settings.may_differ.len() > KEYS_MAX {
+                return Err(Error::Invalid(format!(
+                    "at most {KEYS_MAX} keys may differ in a namespace"
+                )));
+            }
+            Ok(Some(settings).filter(|settings| *settings != Settings::default()))
+        });
+        changed.await
+    }
+
+    fn documents(&self) -> Documents {
+        Documents::new(&self.configs.log, &self.configs.state)
+    }
+}

@@ -1,0 +1,115 @@
+//! Takes back a release: what it has done to configs, variants and the AI registry.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::caller::Caller;
+use super::config::undo::TakenBack;
+use super::release::{Release, Released};
+use super::services::Services;
+use domain::model::NamespaceId;
+use domain::state::LEVEL_4;
+use engine::error::{Error, Result};
+
+/// The releases to take back.
+#[derive(Clone, Debug)]
+pub enum Target {
+    /// Those with these ids.
+    Ids(BTreeSet<u64>),
+    /// The last one with this reason.
+    Reason(String),
+}
+
+/// The result of an undo.
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Undone {
+    /// Ids of the releases that are taken back.
+    undoes: BTreeSet<u64>,
+    changes: Vec<TakenBack>,
+    /// Number of log entries. With more than one, clients do not get all changes at the same moment.
+    entries: usize,
+    #[serde(flatten)]
+    released: Released,
+}
+
+impl Services {
+    /// Takes back a release, in one namespace or in all, by the route that the caller asks for. `None` if the history has
+    /// no such release. Changes below feature level 4 belong to none.
+    ///
+    /// # Errors
+    /// As [`Releases::make`](super::release::Releases::make). Of an undo that needs several log entries, the first ones may be
+    /// committed; it can be repeated.
+    pub async fn undo(
+        self: &Arc<Self>,
+        caller: &Caller,
+        namespace: Option<NamespaceId>,
+        target: Target,
+    ) -> Result<Option<Undone>> {
+        let releases = &self.configs.releases;
+        self.configs.log.needs_level(LEVEL_4, "ids of releases need")?;
+        self.configs.log.catch_up().await?;
+        let (services, author) = (Arc::clone(self), caller.clone());
+        let planned =
+            tokio::task::spawn_blocking(move || services.plan_undo(&author, namespace.as_ref(), target));
+        let (parts, mut undone) = planned
+            .await
+            .map_err(|error| Error::Internal(error.to_string()))??;
+        let Some(oldest) = undone.undoes.first().filter(|_| !undone.changes.is_empty()) else {
+            return Ok(None);
+        };
+        let mut caller = caller.clone();
+        if caller.routing.reason.is_empty() {
+            caller.routing.reason = format!("undo: release {oldest}");
+        }
+        if parts.len() > 1 && !caller.routing.is_dry_run {
+            // So that it does not end halfway for a permission or a rule.
+            let mut asking = caller.clone();
+            asking.routing.is_dry_run = true;
+            for part in &parts {
+                releases.make(&asking, part.clone()).await?;
+            }
+        }
+        (undone.entries, undone.released.is_dry_run) = (parts.len(), caller.routing.is_dry_run);
+        for part in parts {
+            undone.released.add(releases.make(&caller, part).await?);
+        }
+        Ok(Some(undone))
+    }
+
+    fn plan_undo(
+        &self,
+        caller: &Caller,
+        namespace: Option<&NamespaceId>,
+        target: Target,
+    ) -> Result<(Vec<Release>, Undone)> {
+        let ids = match target {
+            Target::Ids(ids) => ids,
+            Target::Reason(reason) => match self.configs.last_with_reason(namespace, &reason)? {
+                ids if ids.is_empty() => self.ai.resources.last_with_reason(namespace, &reason)?,
+                ids => ids,
+            },
+        };
+        // Older changes have the id 0.
+        if ids.first().is_none_or(|oldest| *oldest == 0) {
+            return Ok(Default::default());
+        }
+        let (release, mut changes) = self.configs.plan_undo(caller, namespace, &ids)?;
+        let mut parts = match caller.routing.proposal {
+            Some(_) => Vec::from_iter((!release.is_empty()).then_some(release)),
+            None => release.into_parts(),
+        };
+        for (change, release) in self.ai.resources.plan_undo(caller, namespace, &ids)? {
+            changes.push(change);
+            parts.extend(release);
+        }
+        let undone = Undone {
+            undoes: ids,
+            changes,
+            ..Undone::default()
+        };
+        Ok((parts, undone))
+    }
+}

@@ -1,0 +1,75 @@
+//! The latest messages that this node has sent to each webhook. They are kept in memory.
+
+use std::collections::VecDeque;
+use std::sync::{Mutex, PoisonError};
+
+use serde::{Deserialize, Serialize};
+
+use super::{HOOKS_MAX, Webhooks};
+use crate::service::questions::Question;
+use engine::error::Result;
+
+/// Maximum number of attempts that are kept of a webhook.
+const KEPT_MAX: usize = 50;
+
+/// An attempt to send a message.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Attempt {
+    /// When it began, ms since 1970.
+    pub(super) at_ms: i64,
+    pub(super) took_ms: i64,
+    /// Number of changes in the message.
+    pub(super) changes: usize,
+    /// Number of troubles in the message.
+    pub(super) troubles: usize,
+    pub(super) is_accepted: bool,
+    /// Status of the answer; `None`: there was none.
+    pub(super) status: Option<u16>,
+    pub(super) error: String,
+}
+
+/// For each number, the id of the webhook that has it, and its attempts, oldest first.
+#[derive(Debug, Default)]
+pub(in crate::service) struct Attempts(Mutex<[(String, VecDeque<Attempt>); HOOKS_MAX as usize]>);
+
+impl Attempts {
+    pub(super) fn note(&self, number: u32, hook: &str, attempt: Attempt) {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let (id, kept) = &mut all[(number % HOOKS_MAX) as usize];
+        if id != hook {
+            hook.clone_into(id);
+            kept.clear();
+        }
+        if kept.len() == KEPT_MAX {
+            kept.pop_front();
+        }
+        kept.push_back(attempt);
+    }
+
+    /// The answer to [`Question::Deliveries`].
+    pub(in crate::service) fn of(&self, hook: &str) -> Vec<Attempt> {
+        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let found = all.iter().filter(|(id, _)| id == hook);
+        found.flat_map(|(_, kept)| kept.iter().cloned()).collect()
+    }
+}
+
+impl Webhooks {
+    /// The latest attempts of all nodes to send to a webhook, newest first.
+    ///
+    /// # Errors
+    /// There is none with this number.
+    pub async fn deliveries(&self, number: u32) -> Result<Vec<Attempt>> {
+        let id = self.known(number)?.id;
+        let mut all = self.attempts.of(&id);
+        let others = self
+            .others
+            .ask_connected::<Vec<Attempt>>(&Question::Deliveries(id))
+            .await;
+        all.extend(others.into_iter().flatten());
+        all.sort_by_key(|attempt| std::cmp::Reverse(attempt.at_ms));
+        all.truncate(KEPT_MAX);
+        Ok(all)
+    }
+}

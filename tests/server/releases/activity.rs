@@ -1,0 +1,129 @@
+//! Who sees which changes, and how they are told.
+
+use serde_json::json;
+
+use super::{Site, ai_target, change};
+
+/// A line for each change, oldest first.
+async fn activity(site: &Site, token: &str, query: &str) -> Vec<String> {
+    let (status, page) = site
+        .send(token, "GET", &format!("/v3/console/rnacos/activity?{query}"), "")
+        .await;
+    assert_eq!(status, 200, "{page}");
+    let rows = page["items"].as_array().expect("rows").iter().rev();
+    rows.map(|row| {
+        let fields = [
+            &row["namespaceId"],
+            &row["action"],
+            &row["name"],
+            &row["version"],
+            &row["reason"],
+        ];
+        Vec::from_iter(fields.iter().filter_map(|field| field.as_str())).join(" ")
+    })
+    .collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn everybody_sees_the_changes_of_what_they_may_read() {
+    let site = Site::open().await;
+    let tess = site.user("tess", "test:*:*", "r").await;
+    let dana = site.user("dana", "prod:*:ai/pay", "r").await;
+    let nina = site.user("nina", "prod:g:config/a", "rw").await;
+    site.allow_emergencies("nina").await;
+    for (namespace, name) in [("test", "a"), ("prod", "b")] {
+        site.release(json!({"changes": [change(namespace, name, Some("1"))], "reason": "first"}))
+            .await;
+    }
+    for kind in ["mcp", "agent", "prompt"] {
+        site.change_ai(&site.admin, "POST", &ai_target(kind, "prod", "1.1.0", "10.0.0.1"))
+            .await;
+    }
+    site.change_ai(
+        &site.admin,
+        "DELETE",
+        "/v3/console/ai/mcp?namespaceId=prod&mcpName=pay&withRelease=true",
+    )
+    .await;
+    let both = ["a", "b"].map(|name| change("prod", name, Some("2")));
+    site.release(json!({"changes": both, "propose": true, "reason": "about b"}))
+        .await;
+    let rule = "namespaceId=prod&rules=%5B%7B%22approvals%22%3A1%7D%5D";
+    site.ask("PUT", "/v3/console/rnacos/approvals", rule).await;
+    let urgent = json!({"changes": [change("prod", "a", Some("3"))], "emergencyReason": "fire"});
+    assert_eq!(site.try_release(&nina, &urgent).await.0, 200);
+
+    assert_eq!(
+        activity(&site, &tess, "").await,
+        ["test namespace.create", "test config.publish first"]
+    );
+    let of_nina = [
+        "prod namespace.create",
+        "prod approvals.set",
+        "prod config.publish fire",
+    ];
+    assert_eq!(activity(&site, &nina, "").await, of_nina);
+    let of_dana = [
+        "prod mcp.change pay 1.1.0",
+        "prod agent.change pay 1.1.0",
+        "prod prompt.change pay 1.1.0",
+        "prod mcp.delete pay 1.1.0",
+    ];
+    assert_eq!(activity(&site, &dana, "name=pay").await, of_dana);
+    assert_eq!(
+        activity(&site, &dana, "action=mcp.&pageSize=1").await,
+        of_dana[3..]
+    );
+    assert_eq!(activity(&site, &site.admin, "emergency=true").await, of_nina[2..]);
+    assert_eq!(
+        activity(&site, &site.admin, "part=ABOUT").await,
+        ["prod proposal.open about b"]
+    );
+    assert_eq!(activity(&site, &site.admin, "kind=user").await.len(), 4);
+    site.door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lists_leave_out_the_configs_of_the_ai_registry_if_asked() {
+    let site = Site::open().await;
+    site.release(json!({"changes": [change("prod", "a", Some("1"))]}))
+        .await;
+    site.change_ai(
+        &site.admin,
+        "POST",
+        &ai_target("mcp", "prod", "1.0.0", "10.0.0.1"),
+    )
+    .await;
+    for (query, count) in [("", 3), ("withoutAi=true", 1)] {
+        assert_eq!(
+            site.ask("GET", "/v3/console/rnacos/configs", query).await["totalCount"],
+            count
+        );
+    }
+    site.door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_dry_run_of_an_import_knows_which_roles_would_fail() {
+    let site = Site::open().await;
+    let hash = "$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu";
+    let items = json!([
+        {"item": "user", "user": "ann", "password": hash},
+        {"item": "role", "user": "ann", "role": "shop"},
+        {"item": "role", "user": "nobody", "role": "bank"},
+        {"item": "permission", "role": "shop", "resource": "prod:*:*", "action": "r"},
+        {"item": "permission", "role": "bank", "resource": "prod:*:*", "action": "r"},
+    ]);
+    let import = async |query| {
+        let target = format!("/v3/console/rnacos/import{query}");
+        site.send(&site.admin, "POST", &target, &items.to_string()).await
+    };
+    let foreseen = import("?dryRun=true").await;
+    assert_eq!(
+        foreseen.1.to_string().matches("refused").count(),
+        2,
+        "{foreseen:?}"
+    );
+    assert_eq!(import("").await, foreseen);
+    site.door.close().await;
+}

@@ -1,0 +1,80 @@
+//! The way back in the AI registry.
+
+use serde_json::{Value, json};
+
+use super::{Site, ai_target};
+
+impl Site {
+    /// Returns the id of the release.
+    pub(super) async fn change_ai(&self, token: &str, verb: &str, target: &str) -> Value {
+        let (status, mut data) = self.send(token, verb, target, "").await;
+        assert_eq!(status, 200, "{target}: {data}");
+        data["release"].take()
+    }
+
+    async fn latest(&self, kind: &str) -> Value {
+        let found = self
+            .ask("GET", "/v3/console/rnacos/ai", &format!("kind={kind}&name=PA"))
+            .await;
+        found["pageItems"][0]["version"].clone()
+    }
+
+    /// What an undo does to each thing.
+    async fn undo(&self, token: &str, id: &Value) -> Vec<Value> {
+        let (status, data) = self
+            .try_release(token, &json!({"undo": {"releases": [id]}}))
+            .await;
+        assert_eq!(status, 200, "{data}");
+        let changes = data["changes"].as_array().expect("changes");
+        changes.iter().map(|change| change["action"].clone()).collect()
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_version_of_a_prompt_is_taken_back_and_a_deletion_is_named() {
+    let site = Site::open().await;
+    let (admin, prompt) = (&site.admin, |version| {
+        ai_target("prompt", "prod", version, version)
+    });
+    site.change_ai(admin, "POST", &prompt("1.0.0")).await;
+    let second = site
+        .change_ai(admin, "POST", &format!("{}&reason=shorter", prompt("1.0.1")))
+        .await;
+    let unaware = format!("{}&latestVersion=1.0.0", prompt("1.0.2"));
+    assert_eq!(site.send(admin, "POST", &unaware, "").await.0, 409);
+    let undone = site.release(json!({"undo": {"reason": "shorter"}})).await;
+    assert_eq!(
+        (&undone["undoes"], site.latest("prompt").await),
+        (&json!([second]), "1.0.0".into())
+    );
+    assert_eq!(site.undo(admin, &second).await, ["keep"]);
+    assert_eq!(site.undo(admin, &undone["release"]).await, ["change"]);
+    assert_eq!(site.latest("prompt").await, "1.0.1");
+    let all = "/v3/console/ai/prompt?namespaceId=prod&promptKey=pay&withRelease=true";
+    let deleted = site.change_ai(admin, "DELETE", all).await;
+    assert_eq!(site.undo(admin, &deleted).await, ["final"]);
+    site.door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_permission_for_an_mcp_server_is_enough_for_the_way_back() {
+    let site = Site::open().await;
+    let dana = site.user("dana", "prod:*:ai/pay", "rw").await;
+    let other = site.user("olga", "prod:*:ai/other", "rw").await;
+    let server = |version| ai_target("mcp", "prod", version, "10.0.0.1") + "&latest=true";
+    site.change_ai(&dana, "POST", &server("1.0.0")).await;
+    let second = site.change_ai(&dana, "PUT", &server("2.0.0")).await;
+    assert_eq!(
+        site.try_release(&other, &json!({"undo": {"releases": [second]}}))
+            .await
+            .0,
+        403
+    );
+    let first =
+        "/v3/console/ai/mcp/online?namespaceId=prod&mcpName=pay&version=1.0.0&latest=true&withRelease=true";
+    let back = site.change_ai(&dana, "POST", first).await;
+    assert_eq!(site.latest("mcpServer").await, "1.0.0");
+    assert_eq!(site.undo(&dana, &back).await, ["change"]);
+    assert_eq!(site.latest("mcpServer").await, "2.0.0");
+    site.door.close().await;
+}
