@@ -26,5 +26,8 @@ pub(crate) fn advised(error: &ClientError) -> String {
         ClientError::Unreachable(_) if has("no server answers at") => "; name one with --url",
         _ => "",
     };
-    text + advice
+    match advice {
+        "" => text,
+        advice => text.trim_end_matches(['.', '!']).to_owned() + advice,
+    }
 }

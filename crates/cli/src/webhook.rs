@@ -132,7 +132,12 @@ async fn write(
     mut params: Vec<(&'static str, String)>,
     done: &str,
 ) -> CommandResult {
-    context.confirm_write(&format!("change webhook {number}"))?;
+    let action = if verb == Method::DELETE {
+        "delete"
+    } else {
+        "change"
+    };
+    context.confirm_write(&format!("{action} webhook {number}"))?;
     params.push(("number", number.to_string()));
     context.client.own(verb, PATH, &borrowed(&params)).await?;
     Ok(Output::done(context.json, format!("{done} webhook {number}")))

@@ -38,7 +38,7 @@ pub async fn of_namespace(
         .filter(|(kind, _)| *kind != StoredKind::Namespace);
     let Some(counts) = counts else {
         let names: Vec<_> = named.map(|(kind, _)| kind.name()).collect();
-        let why = "if there are any, they are not copied".to_owned();
+        let why = "the source does not say whether it has any".to_owned();
         return Ok(vec![left(format!("{} of {namespace}", names.join(", ")), why)]);
     };
     let found = named.filter_map(|(kind, why)| {

@@ -16,7 +16,7 @@ use domain::access::{self, Action, Resource};
 use domain::lock::{Asker, Edit, Kind, LockAnswer, LockKey, NAME_BYTES_MAX};
 use engine::shutdown::Shutdown;
 
-/// Default duration of a lease.
+/// Duration of a lease whose `expiredTime` is negative.
 const LEASE_MS: u64 = 30_000;
 /// Maximum duration of a lease.
 const LEASE_MS_MAX: u64 = 1_800_000;

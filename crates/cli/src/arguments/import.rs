@@ -106,7 +106,7 @@ pub(crate) enum ExportCommand {
 /// Another registry, and the login there.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct Remote {
-    /// URL of the server, such as http://10.0.0.1:8848. For r-nacos also a file; the import takes a folder, too.
+    /// URL of the server, such as http://10.0.0.1:8848. For r-nacos also a file, and for `import r-nacos` its data folder.
     #[arg(value_name = "REGISTRY", value_hint = ValueHint::AnyPath)]
     pub(crate) at: String,
     /// Name of the user to log in as there.

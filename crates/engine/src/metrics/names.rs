@@ -62,7 +62,7 @@ families! {
     GRPC_IN_FLIGHT = Gauge "rnacos_grpc_requests_in_flight" "Unary gRPC requests being served.";
     GRPC_CONNECTIONS = Gauge "rnacos_grpc_connections" "Open connections of the gRPC port, by kind: registered clients, other nodes, and connections that are neither.";
     GRPC_ACCEPTED = Counter "rnacos_grpc_connections_accepted_total" "Connections accepted on the gRPC port.";
-    GRPC_CONNECTIONS_REFUSED = Counter "rnacos_grpc_connections_refused_total" "Refused connections of the gRPC port, by reason: too many connections, no HTTP/2, or clear text although clients must use TLS.";
+    GRPC_CONNECTIONS_REFUSED = Counter "rnacos_grpc_connections_refused_total" "Refused connections of the gRPC port, by reason: too many connections, no HTTP/2, clear text although clients must use TLS, or no client certificate.";
     GRPC_ACCEPT_ERRORS = Counter "rnacos_grpc_accept_errors_total" "Connections that the gRPC port could not accept, for example because file descriptors ran out.";
     GRPC_OVERRUN = Counter "rnacos_grpc_requests_refused_total" "gRPC requests refused because too many requests, or too many bytes, were being processed.";
     GRPC_MALFORMED = Counter "rnacos_grpc_malformed_total" "gRPC requests and stream messages that could not be decoded.";

@@ -119,7 +119,9 @@ pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
             .map_err(|error| error.to_string())
     };
     let seconds = |text: &str| value::within(text, 60, 31_536_000);
-    let strong_passwords = sources.take("RNACOS_PASSWORD_POLICY", policy, || true);
+    let strong_passwords = sources
+        .take_optional("RNACOS_PASSWORD_POLICY", policy)
+        .unwrap_or(true);
     let access = sources.take("RNACOS_ENABLE_CONSOLE_AUTH", value::boolean, || true);
     let token_ttl = sources.take("RNACOS_API_LOGIN_TIMEOUT", seconds, || TOKEN_TTL_S);
     let console_ttl = sources.take("RNACOS_CONSOLE_LOGIN_TIMEOUT", seconds, || token_ttl);

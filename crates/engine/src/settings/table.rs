@@ -541,7 +541,7 @@ pub const SETTINGS: &[Setting] = &[
         "login-failures-per-minute",
         "COUNT",
         "5",
-        "Number of wrong passwords for a user from one address. After that, further attempts are refused for a minute.",
+        "Number of wrong passwords for a user from one address. After that, further attempts are refused for up to a minute. An address may try 20 times as many for all users together.",
     ),
     row(
         ACCESS,
