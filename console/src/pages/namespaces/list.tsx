@@ -45,14 +45,13 @@ export function List() {
           <Link to={namespacePath(id)}>
             <NamespaceName id={id} />
           </Link>
-          <span className="under mono only-phone">{id}</span>
+          <span className="under mono">{id}</span>
           {syntax.mode !== 'off' && (
             <span className="under only-phone">
               {t('Syntax check')}: {checked}
             </span>
           )}
         </th>
-        <td className="mono no-phone second">{id}</td>
         <td className="wide-only second clip">{namespace.namespaceDesc}</td>
         <td className={rules.length > 0 ? undefined : 'quiet'}>{setting('approvals', ruled, t('Approvals in {{name}}', { name }))}</td>
         <td className={syntax.mode === 'off' ? 'no-phone quiet' : 'no-phone'}>{setting('syntax', checked, t('Syntax check of {{name}}', { name }))}</td>
@@ -101,7 +100,7 @@ export function List() {
       <Loaded query={query} empty={() => found.length === 0 && <Empty title={t('No such namespace')} />}>
         {() => (
           <table>
-            <Columns names={[t('Name'), ['ID', 'no-phone'], [t('Description'), 'wide-only'], t('Approval rule'), [t('Syntax check'), 'no-phone'], [t('Configs'), 'n'], [isAdministrator ? t('Action') : '', 'n no-phone']]} />
+            <Columns names={[t('Name'), [t('Description'), 'wide-only'], t('Approval rule'), [t('Syntax check'), 'no-phone'], [t('Configs'), 'n'], [isAdministrator ? t('Action') : '', 'n no-phone']]} />
             <tbody>{found.map(row)}</tbody>
           </table>
         )}
