@@ -42,8 +42,6 @@ export function secretsIn(text: string, type = 'text'): Span[] {
   return spans;
 }
 
-export const hasSecrets = (text: string, type?: string): boolean => secretsIn(text, type).length > 0;
-
 /** The text with `cover` in place of each span. */
 export function withCovers(text: string, spans: Span[], cover = COVER): string {
   return spans.map(({ from }, at) => text.slice(spans[at - 1]?.to ?? 0, from) + cover).join('') + text.slice(spans.at(-1)?.to ?? 0);

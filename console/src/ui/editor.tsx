@@ -22,7 +22,7 @@ import type { Mistake } from '../lib/checker';
 import { HIDDEN, markOf } from '../lib/hidden';
 import { secretsIn } from '../lib/secrets';
 import { CoverBar, useShown } from './covered';
-import { cover, covers, coversOf, docOf, forOneColumn } from './editor/cover';
+import { cover, covers, coversOf, docOf, forOneColumn, marginOf } from './editor/cover';
 
 /** Puts what is in the editor into a text. Large ones take milliseconds, so this is not done for each key. */
 export type Read = () => string;
@@ -243,9 +243,8 @@ export function Difference({ before, after, edition = 0, type, labels, onChange 
     const { older, newer, covers } = compared;
     const parent = place.current!;
     const edited = [phrases, canChange ? writable(type, second, change) : readable(type, second)];
-    // The cover of a changed value of many lines could begin among the lines that are folded away.
-    const mayFold = [older, newer].every((doc, side) => covers[side]!.every(one => !one.isChanged || doc.lineAt(one.from).to >= one.to));
-    const collapseUnchanged = mayFold ? { margin: 3, minSize: 6 } : undefined;
+    const margin = marginOf(older, newer, covers);
+    const collapseUnchanged = margin === null ? undefined : { margin, minSize: 6 };
     const made = matchMedia('(max-width: 719px)').matches
       ? new EditorView({
           parent,

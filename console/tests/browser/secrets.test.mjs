@@ -9,11 +9,11 @@ const PHONE = { viewport: { width: 400, height: 800 }, colorScheme: 'dark' };
 
 /** Each password has the word `hush`. */
 const lines = (name, count) => Array.from({ length: count }, (_, number) => `  ${name}${number}\n`).join('');
-const TEXT = `url: mysql://ann:hush-url@db-1/shop\npassword: hush-one\nprivate-key: |\n${lines('hush-line', 12)}pool: 10`;
+const TEXT = `hosts:\n${lines('- db-', 9)}url: mysql://ann:hush-url@db-1/shop\npassword: hush-one\nprivate-key: |\n${lines('hush-line', 12)}pool: 10`;
 
-const isCovered = async page => {
-  await page.locator('.cm-cover').first().waitFor();
-  assert.doesNotMatch(await page.content(), /hush/);
+const isCovered = async (page, what = 'the text') => {
+  await until(`a cover in ${what}`, () => page.locator('.cm-cover').first().isVisible());
+  assert.doesNotMatch(await page.content(), /hush/, what);
 };
 
 releasing('an editor covers passwords until they are shown or the text is edited, and saves the real ones', async () => {
@@ -30,13 +30,8 @@ releasing('an editor covers passwords until they are shown or the text is edited
   await typeAtEnd(page, 'edited.yaml', '0');
   await page.getByText('hush-one').waitFor();
   await review(page);
-  // The folded lines end within the key.
-  const folded = page.getByText(/\d+ unchanged lines/).first();
-  await folded.waitFor();
-  assert.doesNotMatch(await page.content(), /hush/);
-  await shoot(page, 'secrets-review');
-  await folded.click();
   await isCovered(page);
+  await shoot(page, 'secrets-review');
   assert.equal(await page.getByText('value changed').count(), 0);
   await publish(page);
   await until('the real text is published', async () => (await at.server.read('edited.yaml')) === `${TEXT}0`);
@@ -47,7 +42,7 @@ test('a difference marks each covered value that has changed, and shows none', a
   const json = (one, other) => `{"a":{"password":"hush-${one}"},"b":{"password":"hush-${other}"}}`;
   const cases = [
     ['one line', TEXT, TEXT.replace('hush-one', 'hush-two'), 1],
-    ['the host beside a password', TEXT, TEXT.replace('db-1', 'db-2'), 0],
+    ['the host beside a password', TEXT, TEXT.replace('@db-1', '@db-2'), 0],
     ['the end of many lines', TEXT, TEXT.replace('hush-line11', 'hush-other'), 1],
     ['a line less', TEXT, TEXT.replace('  hush-line11\n', ''), 1],
     ['dots in place of a password', TEXT, TEXT.replace('hush-one', '••••••••'), 1],
@@ -63,7 +58,7 @@ test('a difference marks each covered value that has changed, and shows none', a
     for (const [number, [what, , , changed]] of cases.entries()) {
       await page.getByRole('button', { name: `case-${number}` }).click();
       await page.getByRole('button', { name: `case-${number}`, expanded: true }).waitFor();
-      await isCovered(page);
+      await isCovered(page, what);
       assert.equal(await page.locator('.cm-merge-b .cm-cover b').count(), changed, what);
       if (number === 2) await shoot(page, `secrets-difference-${options.colorScheme ?? 'light'}`);
     }

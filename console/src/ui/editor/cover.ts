@@ -84,6 +84,37 @@ export function coversOf(before: Text, after: Text, type: string): [Cover[], Cov
   return [a, b];
 }
 
+/** Unchanged lines that are shown around a change: at least, and at most. */
+const [MARGIN_MIN, MARGIN_MAX] = [3, 100];
+
+/**
+ * How many lines around each change stay unfolded, so that no fold ends within a cover of several lines: it would hide
+ * that cover with its mark. `null`: nothing is folded.
+ */
+export function marginOf(before: Text, after: Text, all: [Cover[], Cover[]]): number | null {
+  const docs = [before, after];
+  const within = docs.map((doc, side) => {
+    const lines = new Set<number>();
+    for (const { from, to } of all[side]!) {
+      const [first, last] = [doc.lineAt(from).number, doc.lineAt(to).number];
+      // Its key may stand in the line before.
+      for (let line = first - 1; first < last && line < last; line += 1) lines.add(line);
+    }
+    return lines;
+  });
+  if (within.every(lines => lines.size === 0)) return MARGIN_MIN;
+  const changes = Chunk.build(before, after, { scanLimit: 500 }).flatMap(chunk =>
+    docs.map((doc, side) => {
+      const lineAt = (place: number): number => doc.lineAt(Math.min(place, doc.length)).number;
+      return { side, first: lineAt(side ? chunk.fromB : chunk.fromA), next: lineAt(side ? chunk.toB : chunk.toA) };
+    }),
+  );
+  for (let margin = MARGIN_MIN; margin <= MARGIN_MAX; margin += 1) {
+    if (changes.every(({ side, first, next }) => !within[side]!.has(first - margin - 1) && !within[side]!.has(next + margin - 1))) return margin;
+  }
+  return null;
+}
+
 /** After so many tries, all passwords of the older text are replaced. */
 const TRIES = 3;
 
