@@ -72,7 +72,7 @@ releasing('a new text goes to one client, then to everybody', async () => {
   await page.getByRole('row').filter({ hasText: 'undone' }).getByText(/are up to date/).waitFor();
   await page.getByLabel('Name, address or reason').fill('SHOP-7');
   await page.getByRole('row').filter({ hasText: 'undone' }).first().waitFor({ state: 'detached' });
-  await page.getByRole('row').filter({ hasText: 'Tried on' }).filter({ hasText: 'Config published' }).getByRole('button', { name: 'Difference' }).click();
+  await page.getByRole('row').filter({ hasText: 'Tried on' }).filter({ hasNotText: /variant/i }).getByRole('button', { name: 'Difference' }).first().click();
   await page.getByRole('dialog').getByText('size: 100').waitFor();
   assert.equal(await page.getByText(/are up to date/).count(), 0);
   for (const one of all) one.end();

@@ -1,7 +1,7 @@
 // Writing a config: both halves of a difference can be read, nothing typed is lost, and nothing is published by accident.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PASSWORD, configPage, confirm, go, goOn, isAccessible, login, openPage, published, releaseAtOnce, releasing, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
+import { PASSWORD, configPage, confirm, go, goOn, isAccessible, login, makeNode, openPage, published, releaseAtOnce, releasing, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
 import { areHalves } from './sight.mjs';
 
 const at = setUp();
@@ -99,24 +99,26 @@ test('where the syntax check refuses, no button offers to publish a mistake', as
   assert.deepEqual(wrong, []);
 });
 
-test('a release without an id, as below feature level 4, is taken back by its earlier text', async () => {
-  await at.server.publish('older.txt', 'first', { desc: 'about' });
-  const { page, wrong } = await visit(at, configPage('older.txt'));
-  await page.route('**/v3/console/rnacos/releases*', async route => {
-    assert.equal(route.request().postDataJSON().undo, undefined);
-    const response = await route.fetch();
-    const json = await response.json();
-    await route.fulfill({ response, json: { ...json, data: { ...json.data, release: null } } });
+for (const level of ['3', '2']) {
+  test(`at feature level ${level}, a release has no id, and is taken back by its earlier text`, async t => {
+    const server = await makeNode(at.folder, { RNACOS_INIT_ADMIN_PASSWORD: PASSWORD, RNACOS_FEATURE_LEVEL_MAX: level });
+    t.after(() => server.end('SIGKILL'));
+    await server.start();
+    await until('the administrator can log in', async () => (await server.call('POST', '/nacos/v1/auth/login', { username: 'nacos', password: PASSWORD })).status === 200);
+    await server.publish('older.txt', 'first', { desc: 'about' });
+    const { page, context, wrong } = await visit({ browser: at.browser, server }, configPage('older.txt'));
+    await typeAtEnd(page, 'older.txt', ' and second');
+    await page.getByLabel('Description').fill('other');
+    await published(page);
+    assert.equal(await server.read('older.txt'), 'first and second');
+    await page.getByRole('button', { name: 'Undo' }).click();
+    await page.getByText('The previous text is published again.').waitFor();
+    const found = await server.ask('GET', '/v3/admin/cs/config', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'older.txt' });
+    assert.deepEqual([found.content, found.desc], ['first', 'about']);
+    assert.deepEqual(wrong, []);
+    await context.close();
   });
-  await typeAtEnd(page, 'older.txt', ' and second');
-  await page.getByLabel('Description').fill('other');
-  await published(page);
-  await page.getByRole('button', { name: 'Undo' }).click();
-  await page.getByText('The previous text is published again.').waitFor();
-  const found = await at.server.ask('GET', '/v3/admin/cs/config', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'older.txt' });
-  assert.deepEqual([found.content, found.desc], ['first', 'about']);
-  assert.deepEqual(wrong, []);
-});
+}
 
 test('Tab passes the editor until something is typed, and then indents', async () => {
   await at.server.publish('tab.yaml', 'a: 1', { type: 'yaml' });
