@@ -27,7 +27,7 @@ test('a proposal has what somebody else has published while it was written', asy
   await until('the newest text is there', async () => /a: 8[^]*c: 11/.test(await page.locator('.cm-merge-b').innerText()));
   await page.getByRole('button', { name: 'Propose, or publish later…' }).click();
   assert.equal(await page.getByRole('dialog').getByLabel('Why').inputValue(), 'for the sale');
-  assert.equal(await page.getByRole('dialog').getByLabel('Publish at: time').inputValue(), '09:30');
+  assert.equal(await page.getByRole('dialog').getByLabel('Publish at: time').inputValue(), '0930');
   await page.getByRole('dialog').getByLabel('Publish at').first().fill('');
   await page.getByRole('dialog').getByLabel('Publish at: time').fill('');
   await confirm(page, 'Propose');

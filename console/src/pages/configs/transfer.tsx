@@ -1,18 +1,20 @@
 // Configs into and out of files and namespaces: the dialogs for importing a zip file, and for copying.
 
-import { useRef, useState } from 'react';
+import { Suspense, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type ConfigHit, Refusal, postJson, upload } from '../../api';
 import { inOwnWords } from '../../i18n/server';
 import { AI_GROUPS } from '../../lib/ai';
 import { useNamespaceSettings } from '../../lib/namespaces';
+import { part } from '../../lib/part';
 import { type Released, isApprovalText } from '../../lib/release';
 import { useNamespaces, useRights } from '../../session';
 import { NamespaceOptions, useNamespaceName } from '../../ui/namespace';
 import { Field, FormDialog, useFilters } from '../../ui/parts';
 import { Release, type ReleaseProps } from '../../ui/release';
 import { FromNacos } from '../import/link';
-import { Bring } from '../stages/bring';
+
+const Bring = part(() => import('../stages/bring'), 'Bring');
 
 /** Namespaces into which this user may write something, or with `whole` everything, and the one to begin with. */
 function useWritable(whole = false) {
@@ -180,7 +182,13 @@ export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => 
   const ids = chosen.map(({ id }) => ({ configId: id }));
   // Overwriting shows the differences first, and keeps the keys that may differ. Only the server can copy what stores an AI entry.
   const overwrites = goal.policy === 'OVERWRITE' && !chosen.some(one => AI_GROUPS[one.groupName]);
-  if (brings) return <Bring names={chosen} to={goal.namespaceId} onClose={onClose} />;
+  if (brings) {
+    return (
+      <Suspense>
+        <Bring names={chosen} to={goal.namespaceId} onClose={onClose} />
+      </Suspense>
+    );
+  }
   return (
     <Transfer
       title={t('Copy {{count}} configs', { count: chosen.length })}
