@@ -18,6 +18,7 @@ import { Hour } from './overview/hour';
 import { type Found, LostServices } from './overview/lost';
 import { FailingWebhooks, WaitingProposals } from './overview/notices';
 import { TakenOut } from './overview/out';
+import { isFailing, useHooks } from './webhooks/hooks';
 
 /** Code of Nacos for a node that cannot do its work. */
 const NOT_READY = 30000;
@@ -79,6 +80,7 @@ export function Overview() {
     refetchInterval: 60_000,
     retry: false,
   });
+  const hooks = useHooks(30_000, session.isAdministrator);
   const { isReady, reason, lacksLeader } = useReadiness();
   const found: Partial<Found> = services.data ?? {};
   const troubled = found.pageItems?.slice(0, found.troubled ?? 0) ?? [];
@@ -87,8 +89,8 @@ export function Overview() {
   const isEmpty = services.data?.totalCount === 0 && configs.data?.totalCount === 0 && lost.length === 0;
   const [isUnused, hideConnect] = useIsUnused(services.data && services.data.totalCount + lostCount, configs.data?.pageItems);
   const isFine = (services.data || !seesServices) && isReady;
-  // While anyone may change everything, only the services are well.
-  const fine = !isFine ? t('Overview') : session.loginsRequired ? t('All is well') : isEmpty || !seesServices ? t('Overview') : t('No service has problems');
+  // While anyone may change everything, or a webhook fails, only the services are well.
+  const fine = !isFine ? t('Overview') : session.loginsRequired && !hooks.data?.some(isFailing) ? t('All is well') : isEmpty || !seesServices ? t('Overview') : t('No service has problems');
   const title = lacksLeader ? t('There is no leader: writes are rejected') : reason ? t('Node {{node}} is not ready', { node: session.node }) : worst || fine;
   const counts = [
     services.data && t('{{count}} services', { count: services.data.totalCount }),
@@ -119,7 +121,7 @@ export function Overview() {
       <Missing query={services}>{t('The state of the services is unknown.')}</Missing>
       {session.isAdministrator && (
         <>
-          <FailingWebhooks />
+          <FailingWebhooks query={hooks} />
           <NoticesOfNodes />
           {!session.loginsRequired && <Open />}
         </>

@@ -15,7 +15,7 @@ test('an address that is never contacted is refused when it is saved, and rows o
   assert.ok(button.y + button.height <= box.y + box.height, 'the button is in sight without scrolling');
   await dialog.getByRole('textbox', { name: 'Name' }).fill('Chat');
   // The server itself would be the receiver.
-  await dialog.getByLabel(/^Address/).fill(`${at.server.address}/hook`);
+  await dialog.getByRole('textbox', { name: /^Address/ }).fill(`${at.server.address}/hook`);
   await dialog.getByLabel('Only this namespace').selectOption({ label: 'The shop' });
   await dialog.getByRole('button', { name: 'Create' }).click();
   await dialog.getByText('127.0.0.1 must not be contacted').waitFor();
@@ -23,7 +23,7 @@ test('an address that is never contacted is refused when it is saved, and rows o
   await looksRight(page, 'webhook');
   await shoot(page, 'webhook');
   // The address of a name is looked up, and refused, when a message is sent.
-  await dialog.getByLabel(/^Address/).fill(`${at.server.address.replace('127.0.0.1', 'localhost')}/hook`);
+  await dialog.getByRole('textbox', { name: /^Address/ }).fill(`${at.server.address.replace('127.0.0.1', 'localhost')}/hook`);
   await dialog.getByRole('button', { name: 'Create' }).click();
   await page.getByRole('button', { name: 'Done' }).click();
   await page.getByRole('rowheader', { name: /^Chat/ }).getByText('The shop').waitFor();

@@ -1,5 +1,6 @@
 // What waits for this user, and webhooks that fail. Nobody would open their pages to find out.
 
+import type { UseQueryResult } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { inOwnWords } from '../../i18n/server';
@@ -7,7 +8,7 @@ import { useWaiting } from '../../lib/waiting';
 import { Missing } from '../../ui/loaded';
 import { Time } from '../../ui/parts';
 import { ProposalState, useTitleOf } from '../../ui/proposal';
-import { useHooks } from '../webhooks/hooks';
+import { type Hook, isFailing } from '../webhooks/hooks';
 
 /** So many proposals are named. */
 const NAMED_MAX = 3;
@@ -39,12 +40,11 @@ export function WaitingProposals() {
   );
 }
 
-export function FailingWebhooks() {
+export function FailingWebhooks({ query }: { query: UseQueryResult<Hook[]> }) {
   const { t } = useTranslation();
-  const query = useHooks(30_000);
   if (query.error) return <Missing query={query}>{t('The state of the webhooks is unknown.')}</Missing>;
   return query.data
-    ?.filter(hook => hook.isOn && hook.error)
+    ?.filter(isFailing)
     .map(hook => (
       <div key={hook.number} className="note warn" role="status">
         <p>

@@ -23,7 +23,9 @@ export interface Hook {
   isStopped: boolean;
 }
 
-export const useHooks = (everyMs: number) => useQuery({ queryKey: ['webhooks'], queryFn: () => get<Hook[]>(HOOKS), refetchInterval: everyMs });
+export const useHooks = (everyMs: number, enabled = true) => useQuery({ queryKey: ['webhooks'], enabled, queryFn: () => get<Hook[]>(HOOKS), refetchInterval: everyMs });
+
+export const isFailing = (hook: Hook): boolean => hook.isOn && !!hook.error;
 
 export const FORMS: Record<string, string> = { plain: 'JSON', dingtalk: 'DingTalk', feishu: 'Feishu', wecom: 'WeCom', slack: 'Slack' };
 
