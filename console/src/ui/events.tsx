@@ -93,7 +93,7 @@ function Act({ row, withEffect, isNewest, onAsk }: { row: AuditRow; withEffect: 
         )}
         {target.versions && (
           <Link className="button" to={target.versions}>
-            {t('Difference')}
+            {row.version ? t('Difference') : t('Versions')}
           </Link>
         )}
       </td>
