@@ -2,7 +2,7 @@
 //!
 //! They should not rise between 100,000 and a million configs. So a node is filled in steps, and after each step it
 //! gets the same requests. The measure is the CPU time of the server, since elapsed time says little on a machine
-//! with other load. Each value is the lowest of three, because other load can only increase them.
+//! with other load. Each value is the lowest of several, because other load can only increase them.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -41,8 +41,10 @@ const PAGE: u32 = 100;
 const READING: Duration = Duration::from_millis(100);
 const QUESTIONS_MAX: u32 = 2_000;
 
-/// Number of measurements, of which the lowest counts.
-const READINGS: u32 = 3;
+/// Number of measurements of a write, and of a read, of which the lowest counts. The reads take turns, so that a few busy
+/// seconds do not spoil all measurements of one.
+const WRITINGS: u32 = 3;
+const READINGS: u32 = 9;
 
 /// Path of a config's history on every Nacos-compatible server.
 const HISTORY: &str = "/nacos/v1/cs/history";
@@ -190,7 +192,7 @@ impl Grown {
         let rss_bytes = procfs::usage(&self.plan.pids)?.rss_bytes;
         let dice = RefCell::new(Dice::new(u64::from(configs)));
         let mut update_us = f64::INFINITY;
-        for version in 1..=READINGS {
+        for version in 1..=WRITINGS {
             let keys: Vec<u32> = (0..OVERWRITTEN)
                 .map(|_| self.any_key(&dice, Half::Overwritten))
                 .collect();
@@ -200,16 +202,28 @@ impl Grown {
         let total = configs + PROBE;
         let any = || [String::new(), String::new()];
         let one = || data_id(&self.plan, self.any_key(&dice, Half::Overwritten));
+        let mut lowest = [f64::INFINITY; 5];
+        for _ in 0..READINGS {
+            let read = [
+                self.page(any, 1, total).await?,
+                self.page(any, total / PAGE / 2, total).await?,
+                self.page(|| [one(), GROUP.to_owned()], 1, 1).await?,
+                self.page(|| [one(), String::new()], 1, 1).await?,
+                self.history(&dice).await?,
+            ];
+            lowest = std::array::from_fn(|at| lowest[at].min(read[at]));
+        }
+        let [first_page_us, middle_page_us, exact_us, data_id_us, history_us] = lowest;
         Ok(Step {
             name: self.name.clone(),
             configs,
             insert_us: 0.0,
             update_us,
-            first_page_us: self.page(any, 1, total).await?,
-            middle_page_us: self.page(any, total / PAGE / 2, total).await?,
-            exact_us: self.page(|| [one(), GROUP.to_owned()], 1, 1).await?,
-            data_id_us: self.page(|| [one(), String::new()], 1, 1).await?,
-            history_us: self.history(&dice).await?,
+            first_page_us,
+            middle_page_us,
+            exact_us,
+            data_id_us,
+            history_us,
             bytes_per_config: f64::from(u32::try_from(
                 rss_bytes.saturating_sub(self.empty_bytes) / u64::from(configs.max(1)),
             )?),
@@ -261,28 +275,25 @@ impl Grown {
     /// CPU time of the server for a page of a list with this total length.
     async fn ask(&self, target: impl Fn() -> String, total: u32) -> anyhow::Result<f64> {
         let mut connection = Connection::open(self.address).await?;
-        let (mut request, mut lowest) = (Vec::new(), f64::INFINITY);
-        for _ in 0..READINGS {
-            let before = procfs::usage(&self.plan.pids)?;
-            let (mut cpu, mut asked) = (Duration::ZERO, 0);
-            while cpu < READING && asked < QUESTIONS_MAX {
-                let target = target();
-                write_request(&mut request, "GET", &self.plan.addresses[0], &target);
-                let answer = timeout(PATIENCE, connection.exchange(&request)).await??;
-                let found: Value = serde_json::from_slice(answer.body)
-                    .with_context(|| format!("{target}: {} {}", answer.status, answer.text()))?;
-                let items = found["pageItems"].as_array().map_or(0, Vec::len);
-                anyhow::ensure!(
-                    found["totalCount"] == total && items == total.min(PAGE) as usize,
-                    "{target}: {items} items of {}, not of {total}",
-                    found["totalCount"]
-                );
-                asked += 1;
-                cpu = procfs::usage(&self.plan.pids)?.since(before).cpu;
-            }
-            lowest = lowest.min(cpu.as_secs_f64() * 1e6 / f64::from(asked));
+        let mut request = Vec::new();
+        let before = procfs::usage(&self.plan.pids)?;
+        let (mut cpu, mut asked) = (Duration::ZERO, 0);
+        while cpu < READING && asked < QUESTIONS_MAX {
+            let target = target();
+            write_request(&mut request, "GET", &self.plan.addresses[0], &target);
+            let answer = timeout(PATIENCE, connection.exchange(&request)).await??;
+            let found: Value = serde_json::from_slice(answer.body)
+                .with_context(|| format!("{target}: {} {}", answer.status, answer.text()))?;
+            let items = found["pageItems"].as_array().map_or(0, Vec::len);
+            anyhow::ensure!(
+                found["totalCount"] == total && items == total.min(PAGE) as usize,
+                "{target}: {items} items of {}, not of {total}",
+                found["totalCount"]
+            );
+            asked += 1;
+            cpu = procfs::usage(&self.plan.pids)?.since(before).cpu;
         }
-        Ok(lowest)
+        Ok(cpu.as_secs_f64() * 1e6 / f64::from(asked))
     }
 
     /// Waits until the server uses no CPU time without requests.
