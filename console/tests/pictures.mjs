@@ -1,12 +1,12 @@
 // Makes the pictures of docs/console.md from a running server with data and connected applications:
-//   node console/tests/pictures.mjs http://127.0.0.1:8848 PASSWORD NAMESPACE/GROUP/CONFIG NAMESPACE/GROUP/SERVICE [PICTURE…]
+//   node console/tests/pictures.mjs http://127.0.0.1:8848 PASSWORD NAMESPACE/GROUP/CONFIG NAMESPACE/GROUP/SERVICE NAMESPACE/PROMPT [PICTURE…]
 //
 // PASSWORD is that of the user `nacos`. At least two applications must listen to the config. One of them gets another
-// text for a moment. With `BUILT=1`, the page that `npx vite build` has made.
+// text for a moment, so no rule may cover it. Another user's proposal must be open. With `BUILT=1`, the page that `npx vite build` has made.
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { openPage, startBrowser } from './browser/server.mjs';
 
-const [address, password, config, service, ...wanted] = process.argv.slice(2);
+const [address, password, config, service, prompt, ...wanted] = process.argv.slice(2);
 const folder = new URL('../../docs/pictures/', import.meta.url).pathname;
 const size = { width: 1280, height: 760 };
 
@@ -19,7 +19,7 @@ const change = async page => {
 /** By name: the page, and what is done there before the picture. Each returns how to take that back. */
 const PICTURES = {
   overview: ['', async () => undefined],
-  happened: ['happened', async () => undefined],
+  activity: ['activity', async () => undefined],
   review: [
     `config/${config}`,
     async page => {
@@ -38,6 +38,14 @@ const PICTURES = {
       return () => page.getByRole('button', { name: 'Stop' }).click();
     },
   ],
+  proposal: [
+    'proposals',
+    async page => {
+      await page.locator('main a[href^="#/proposals/"]').first().click();
+      await page.locator('.cm-content').first().waitFor();
+    },
+  ],
+  prompt: [`ai/prompts/${prompt}`, async () => undefined],
   stages: ['configs/stages', async () => undefined],
   callers: [`service/${service}/callers`, async () => undefined],
 };

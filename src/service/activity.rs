@@ -324,7 +324,12 @@ impl ActivityFilter {
         let Change { row, name, .. } = change;
         let texts = [&row.target, &row.user, &row.address, &row.reason];
         let namespace = self.namespace.as_ref().map(NamespaceId::as_public_str);
-        self.audit.takes(&row.user, &row.action, &row.target, row.at_ms)
+        // The registry makes these services for MCP servers. The row of the server tells it all.
+        let subject = Subject::of_resource(change.kind, &row.target).and_then(|subject| subject.item);
+        let is_made =
+            change.kind == StoredKind::Service && subject.is_some_and(|(group, _)| group == mcp::ENDPOINTS);
+        (!is_made || !self.audit.target.is_blank())
+            && self.audit.takes(&row.user, &row.action, &row.target, row.at_ms)
             && texts.into_iter().chain(name).any(|text| self.part.finds(text))
             && namespace.is_none_or(|wanted| change.namespace_id.as_deref() == Some(wanted))
             && (self.kinds.is_empty() || self.kinds.contains(&change.kind))

@@ -79,6 +79,11 @@ async fn everybody_sees_the_changes_of_what_they_may_read() {
         activity(&site, &site.admin, "part=ABOUT").await,
         ["prod proposal.open about b"]
     );
+    assert_eq!(activity(&site, &site.admin, "kind=service").await, [""; 0]);
+    assert_ne!(
+        activity(&site, &site.admin, "target=mcp-endpoints").await,
+        [""; 0]
+    );
     assert_eq!(activity(&site, &site.admin, "kind=user").await.len(), 4);
     site.door.close().await;
 }
