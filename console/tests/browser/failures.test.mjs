@@ -11,7 +11,7 @@ const PAGES = ['', 'configs', 'configs/deleted', 'config/public/DEFAULT_GROUP/so
 const DATA = /\/v3\/(?!console\/rnacos\/session)/;
 
 const WAYS = {
-  'an error of the server': { answer: route => route.fulfill({ status: 500, json: { code: 500, message: 'the disk is gone' } }), told: /the disk is gone/ },
+  'an error of the server': { answer: route => route.fulfill({ status: 500, json: { code: 500, message: 'the disk is gone' } }), told: /The disk is gone/ },
   'a refusal': { answer: route => route.fulfill({ status: 403, json: { code: 403, message: 'authorization failed!' } }), told: /You cannot view this/ },
   'no connection': { answer: route => route.abort('connectionrefused'), told: /The server is not responding/ },
 };
