@@ -37,7 +37,7 @@ export const ACTS: Record<string, string> = {
   'token.revoke': say('Token revoked'),
   'switch.set': say('Switch changed'),
   'audit.lost': say('Row lost'),
-  'proposal.open': say('Proposed'),
+  'proposal.open': say('Change proposed'),
   'proposal.change': say('Proposal changed'),
   'proposal.schedule': say('Time of a proposal set'),
   'proposal.approve': say('Proposal approved'),

@@ -3,7 +3,7 @@
 import { type Config, type ConfigName, type HistoryRow, type Page, get } from '../api';
 import { attributesThen } from './attributes';
 import { type ConfigRights, nameOf, rightsTo } from './published';
-import { type Change, changeOf } from './release';
+import { type Change, changeOf, changedAttributes } from './release';
 import { replaced } from './rolled';
 import { version } from './versions';
 
@@ -19,6 +19,9 @@ export interface Way {
   target: HistoryRow | undefined;
   rights: ConfigRights;
 }
+
+/** The config is already what this way would make of it. */
+export const isBack = ({ change }: Way): boolean => change.before?.content === change.after?.content && changedAttributes(change).length === 0;
 
 /** The version before the published one. After a roll-back, that is the one before the text that was published again. */
 function before(formal: HistoryRow[], publishedMd5: string): HistoryRow | undefined {

@@ -56,6 +56,7 @@ export function Cluster() {
                       {one.id}{' '}
                       <span className="mono second" style={{ fontWeight: 400 }}>
                         <Colons text={one.httpAddress || one.address} />
+                        {!one.httpAddress && ' (gRPC)'}
                       </span>
                     </th>
                     <td className={one.isReachable ? 'second' : 'bad'}>

@@ -15,7 +15,7 @@ import { NamespaceName } from '../ui/namespace';
 import { Dialog, FormDialog, Head, Time } from '../ui/parts';
 import { Deliveries } from './webhooks/deliveries';
 import { HookForm } from './webhooks/form';
-import { FORMS, HOOKS, type Hook, useHooks, useKindNames } from './webhooks/hooks';
+import { HOOKS, type Hook, useFormNames, useHooks, useKindNames } from './webhooks/hooks';
 
 interface Answered {
   isAccepted: boolean;
@@ -26,6 +26,7 @@ interface Answered {
 
 export function Webhooks() {
   const { t } = useTranslation();
+  const formNames = useFormNames();
   const refresh = useRefresh();
   const attempt = useAttempt();
   const [edited, setEdited] = useState<Hook | 'new' | null>(null);
@@ -54,7 +55,7 @@ export function Webhooks() {
                     <Told hook={hook} />
                   </th>
                   <td className="no-phone second">
-                    {hook.host}, {FORMS[hook.form] ?? hook.form}
+                    {hook.host}, {formNames[hook.form] ?? hook.form}
                   </td>
                   <td className={hook.error ? 'bad' : 'second'}>
                     {!hook.isOn && t('off')}
@@ -67,6 +68,7 @@ export function Webhooks() {
                             {t('since')} <Time ms={hook.failingSinceMs} />
                           </span>
                         )}
+                        {!hook.isStopped && <span className="under">{t('It is tried again within 10 minutes. A test does not change this state.')}</span>}
                       </>
                     )}
                     {hook.isOn && hook.isStopped && (

@@ -3,10 +3,9 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import type { ConfigName } from '../api';
-import { wayBack } from '../lib/back';
+import { isBack, wayBack } from '../lib/back';
 import { exact } from '../lib/format';
 import { reasonInWords } from '../lib/reasons';
-import { changedAttributes } from '../lib/release';
 import { Empty, Loaded } from './loaded';
 import { useNamespaceName } from './namespace';
 import { Dialog } from './parts';
@@ -20,7 +19,7 @@ export function TakeBack({ name, atMs, onClose }: { name: ConfigName; atMs?: num
   const query = useQuery({ queryKey: ['way back', name, atMs], queryFn: () => wayBack(name, atMs), staleTime: 'static', gcTime: 0 });
   const way = query.data;
   const facts = { name: name.dataId, place };
-  const isSame = way && way.change.before?.content === way.change.after?.content && changedAttributes(way.change).length === 0;
+  const isSame = way && isBack(way);
   if (!way || isSame) {
     return (
       <Dialog title={t('Roll back {{name}} in {{place}}', facts)} open onClose={onClose} wide>

@@ -39,7 +39,7 @@ test('another node dies: the page says so, and goes on while most nodes live', a
   await shoot(page, 'node-dead');
   await page.getByRole('link', { name: 'Open the cluster' }).click();
   await page.getByText('2 of 3 nodes respond.').waitFor();
-  await page.getByText('not responding').waitFor();
+  await page.getByRole('row', { name: /\(gRPC\).*not responding/ }).waitFor();
 
   // The leader was killed; the two others have chosen another one, and take writes.
   await go(page, 'configs');

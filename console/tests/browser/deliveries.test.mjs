@@ -58,6 +58,7 @@ test('the overview names a webhook that fails, and its attempts are listed', asy
   await shoot(page, 'webhook-notice');
   await page.getByRole('link', { name: 'Open the webhooks' }).click();
   await page.getByRole('button', { name: 'Deliveries' }).waitFor();
+  await page.getByText('It is tried again within 10 minutes.').waitFor();
   await fits(page, 'webhooks');
   await shoot(page, 'webhooks-phone');
   await page.getByRole('button', { name: 'Deliveries' }).click();

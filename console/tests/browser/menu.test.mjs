@@ -107,6 +107,7 @@ test('an outage stands above the advice on logins, and a lost service names what
   const { page, wrong } = await visit(at, 'settings');
   // A real loss takes half a minute and a client over gRPC.
   const config = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'pool.yaml' };
+  await at.server.publish('pool.yaml', 'size: 9');
   await at.server.publish('pool.yaml', 'size: 0');
   await at.server.publish('unrelated.yaml', 'size: 1');
   const lost = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', name: 'checkout', atMs: Date.now(), subscribers: 0, lastAddress: '10.0.0.7:8080', configs: [config] };
@@ -119,6 +120,13 @@ test('an outage stands above the advice on logins, and a lost service names what
   assert.match(notes.at(-1), /without a login/);
   await isAccessible(page);
   await shoot(page, 'lost');
+  const cause = page.locator('.note').filter({ hasText: 'was changed just before' });
+  // Changes up to a second after the loss count as its cause.
+  await until('the loss is older than that', () => Date.now() > lost.atMs + 1_100);
+  await cause.getByRole('button', { name: 'Roll back…' }).click();
+  await page.getByRole('dialog').getByRole('button', { name: 'Roll back pool.yaml' }).click();
+  await cause.getByText('This change has been rolled back.').waitFor();
+  assert.equal(await cause.getByRole('button', { name: 'Roll back…' }).count(), 0);
   assert.deepEqual(wrong, []);
 });
 
@@ -141,6 +149,8 @@ test('a proposal that waits is counted in the menu, named on the overview, and f
   await page.getByRole('main').getByText('1 proposal waits for you.').waitFor();
   assert.deepEqual((await entries(page)).map(text => text.replace(/\s+/, ' ')), ['Overview', 'Configs', 'Proposals 1', 'Activity', 'Namespaces']);
   await page.getByRole('link', { name: 'More room for the sale' }).waitFor();
+  await page.locator('.note').getByText('limits.yaml, nacos').waitFor();
+  await page.getByRole('row', { name: /limits\.yaml.*Change proposed/ }).waitFor();
   await isAccessible(page);
   await shoot(page, 'waiting');
   await page.setViewportSize({ width: 400, height: 800 });

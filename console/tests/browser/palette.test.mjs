@@ -116,14 +116,14 @@ test('a search for passwords shows none, and offers to change the own one', asyn
   assert.deepEqual(wrong, []);
 });
 
-test('who may not write gets no actions', async () => {
+test('who may only read configs gets no actions, and no lists of services', async () => {
   await at.server.publish('closed.yaml', 'a: 1');
   await at.server.publish('closed.yaml', 'a: 2');
   const { page, wrong } = await visit(at, 'settings');
   await page.route('**/v3/console/rnacos/session?*', async route => {
     const response = await route.fetch();
     const json = await response.json();
-    Object.assign(json.data, { isAdministrator: false, permissions: [{ resource: 'public:*:*', action: 'r' }] });
+    Object.assign(json.data, { isAdministrator: false, permissions: [{ resource: 'public:*:config/*', action: 'r' }] });
     await route.fulfill({ response, json });
   });
   await page.reload();
@@ -132,5 +132,7 @@ test('who may not write gets no actions', async () => {
   await page.keyboard.type('closed');
   await option(page, /^closed\.yaml/).first().waitFor();
   assert.equal(await option(page, /Roll back/).count(), 0);
+  await option(page, /^Configs named/).waitFor();
+  assert.equal(await option(page, /^(Services named|Machines with)/).count(), 0);
   assert.deepEqual(wrong, []);
 });

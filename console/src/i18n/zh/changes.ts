@@ -18,6 +18,7 @@ export const changes: Record<string, string> = {
   Proposals: '变更申请',
   Propose: '提交审批',
   'Propose…': '提交审批…',
+  'Change proposed': '提交变更申请',
   Proposed: '申请的内容',
   'Publish at': '发布时间',
   'Enter a time with 24 hours, such as 22:30.': '请输入 24 小时制的时间，例如 22:30。',

@@ -80,6 +80,7 @@ export const pages: Record<string, string> = {
   'Which configs': '哪些配置',
   'Who calls it': '谁在调用',
   'Who calls whom': '调用关系',
+  'This change has been rolled back.': '该变更已回滚。',
   'Whole lists': '完整列表',
   '{{address}} gets the text: {{reached}} of {{all}} clients. Then you see the difference, and go on or stop.': '{{address}} 会先得到新内容，即 {{all}} 个客户端中的 {{reached}} 个。随后你可以查看差异，并决定继续或停止。',
   'Try it on {{reached}} clients first': '先灰度 {{reached}} 个客户端',

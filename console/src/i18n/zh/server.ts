@@ -168,7 +168,7 @@ export const server: Record<string, string> = {
   'no leader is known: writes are refused, reads may be old': '没有已知的领导者：拒绝写入，读取的数据可能已过时',
   'this node is catching up with its leader': '此节点正在与领导者同步',
   'the present contents of {} cannot be used, and what was read before stays in use: {}. When they are corrected, they are read within 10 s': '{1} 的当前内容无法使用，仍沿用之前读取的内容：{2}。修正后 10 秒内会重新读取',
-  'the API token {} {}: if it is needed, create another one; then revoke it (docs/operations.md, "Tokens")': 'API 令牌 {1} {2}：如仍需要，请新建一个，然后吊销它',
+  'the API token {} {}: if it is needed, create another one; then revoke it (docs/operations.md, "Tokens")': 'API 令牌 {1} {2}：如仍需要，请新建一个，然后撤销它',
   'connections with node {} use clear text, although both nodes have a certificate ({}): when all nodes have one and run the same version, set RNACOS_PEER_TLS=require on each': '与节点 {1} 的连接使用明文，尽管两个节点都有证书（{2}）：当所有节点都有证书且版本相同时，请在每个节点上设置 RNACOS_PEER_TLS=require',
   'node {} still uses the old cluster token: set RNACOS_CLUSTER_TOKEN=NEW,OLD on it and restart it (docs/operations.md, "Replace the cluster token")': '节点 {1} 仍使用旧的集群令牌：请在其上设置 RNACOS_CLUSTER_TOKEN=新令牌,旧令牌 并重启',
   'this node accepts the old cluster token too, because RNACOS_CLUSTER_TOKEN has a comma: when all nodes use the new one, set that alone and restart the node (docs/operations.md, "Replace the cluster token")': '此节点也接受旧的集群令牌，因为 RNACOS_CLUSTER_TOKEN 含有逗号：当所有节点都使用新令牌后，请只保留新令牌并重启节点',

@@ -74,7 +74,7 @@ export const services: Record<string, string> = {
   'Services appear when their first instance registers. Create one here only for settings or persistent instances.': '第一个实例注册后，服务会自动出现。只有需要设置或持久化实例时才在这里创建。',
   'Services that it calls': '它调用的服务',
   'Share of the traffic. 0 means no traffic.': '承接流量的份额。0 表示不承接。',
-  since: '自',
+  since: '始于',
   Subscribers: '订阅者',
   'Take out': '摘除',
   'Take out…': '摘除…',

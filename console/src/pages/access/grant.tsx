@@ -115,7 +115,7 @@ function RoleWithUser({ known = '' }: { known?: string }) {
       <RoleField role={known} autoFocus onType={setRole} />
       {role !== '' && query.data?.totalCount === 0 && (
         <Field name={t('First user with this role')} help={t('Nobody has this role yet. It is created when a user gets it.')}>
-          <input name="user" list="known-users" autoComplete="off" />
+          <input name="user" required list="known-users" autoComplete="off" />
           <Offered id="known-users" path="v3/auth/user/list" field="username" />
         </Field>
       )}

@@ -1,11 +1,12 @@
 // What was changed just before a service began to fail, with the way back.
 
-import { useQuery } from '@tanstack/react-query';
+import { skipToken, useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type AuditRow, type ConfigName, get } from '../../api';
 import { targetOf } from '../../lib/acts';
+import { isBack, wayBack } from '../../lib/back';
 import { ACTIVITY } from '../../lib/happened';
 import type { ServiceName } from '../../lib/instances';
 import { useNeighbours } from '../../lib/neighbours';
@@ -55,7 +56,14 @@ export function Cause({ service, sinceMs, read: remembered, isNamed }: Failing) 
   const row = latest(one => read.has(configPath(one))) ?? latest(one => one.namespaceId === service.namespaceId && one.dataId.startsWith(service.serviceName));
   const config = row && targetOf(row).config;
   const canTakeBack = useCanTakeBack(config);
+  const way = useQuery({
+    queryKey: ['way back from the cause', config, row?.atMs],
+    queryFn: config ? () => wayBack(config, row?.atMs) : skipToken,
+    refetchInterval: 30_000,
+    retry: false,
+  });
   if (!row || !config) return null;
+  const isRolledBack = !!way.data && way.data.later > 0 && isBack(way.data);
   const user = row.user || row.address;
   const minutes = Math.max(0, Math.round((sinceMs - row.atMs) / MINUTE_MS));
   return (
@@ -68,11 +76,17 @@ export function Cause({ service, sinceMs, read: remembered, isNamed }: Failing) 
         <Time ms={row.atMs} />
         {row.reason && `: ${reasonInWords(row.reason)}`}
         <EmergencyMark row={row} />
+        {isRolledBack && (
+          <>
+            <br />
+            <strong>{t('This change has been rolled back.')}</strong>
+          </>
+        )}
       </p>
       <button type="button" className="button" onClick={() => setAsked('difference')}>
         {t('Difference')}
       </button>
-      {canTakeBack && (
+      {canTakeBack && !isRolledBack && (
         <button type="button" className="button" onClick={() => setAsked('back')}>
           {t('Roll back…')}
         </button>

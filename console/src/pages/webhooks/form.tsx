@@ -8,7 +8,7 @@ import { field } from '../../lib/together';
 import { useNamespaces, useRefresh } from '../../session';
 import { NamespaceOptions } from '../../ui/namespace';
 import { Field, FormDialog } from '../../ui/parts';
-import { FORMS, HOOKS, type Hook, useKindNames } from './hooks';
+import { HOOKS, type Hook, useFormNames, useKindNames } from './hooks';
 
 type Filter = Pick<Hook, 'kinds' | 'namespaceId' | 'groupName' | 'dataId'>;
 
@@ -24,6 +24,7 @@ async function filterAfter(shown: Hook, typed: Filter): Promise<Filter> {
 /** `hook`: as it was when the form was opened; `null` for a new one, whose secret `onSecret` gets. */
 export function HookForm({ hook, onSecret, onClose }: { hook: Hook | null; onSecret: (secret: string) => void; onClose: () => void }) {
   const { t, i18n } = useTranslation();
+  const formNames = useFormNames();
   const refresh = useRefresh();
   const [format, setFormat] = useState(hook?.form ?? 'plain');
   /** `null`: no box is ticked, which the server would take for all kinds. */
@@ -50,7 +51,7 @@ export function HookForm({ hook, onSecret, onClose }: { hook: Hook | null; onSec
       </Field>
       <Field name={t('Message format')}>
         <select value={format} onChange={event => setFormat(event.target.value)}>
-          {Object.entries(FORMS).map(([value, name]) => (
+          {Object.entries(formNames).map(([value, name]) => (
             <option key={value} value={value}>
               {name}
             </option>

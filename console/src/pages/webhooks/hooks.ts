@@ -27,7 +27,10 @@ export const useHooks = (everyMs: number, enabled = true) => useQuery({ queryKey
 
 export const isFailing = (hook: Hook): boolean => hook.isOn && !!hook.error;
 
-export const FORMS: Record<string, string> = { plain: 'JSON', dingtalk: 'DingTalk', feishu: 'Feishu', wecom: 'WeCom', slack: 'Slack' };
+export function useFormNames(): Record<string, string> {
+  const { t } = useTranslation();
+  return { plain: 'JSON', dingtalk: t('DingTalk'), feishu: t('Feishu'), wecom: t('WeCom'), slack: 'Slack' };
+}
 
 export function useKindNames(): Record<string, string> {
   const { t } = useTranslation();

@@ -106,6 +106,7 @@ export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
   const { t } = useTranslation();
   const { user } = useSession();
   const place = useNamespaceName();
+  const rights = useRights();
   const actions = useActions();
   const pages = usePages();
   const proposals = useFoundProposals(text);
@@ -131,6 +132,14 @@ export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
   const matching = pages.all.filter(page => beginsWords(text, wordsOf(page)));
   const machines = [...new Set(finds.machines.map(one => one.ip))];
   const query = encodeURIComponent(text);
+  const configLists = [
+    { id: 'all names', title: t('Configs named “{{text}}”', { text }), hint: '', to: `/configs?name=${query}` },
+    { id: 'all contents', title: t('Configs that contain “{{text}}”', { text }), hint: '', to: `/configs?content=${query}` },
+  ];
+  const serviceLists = [
+    { id: 'all services', title: t('Services named “{{text}}”', { text }), hint: '', to: `/services?name=${query}` },
+    { id: 'all machines', title: t('Machines with the address “{{text}}”', { text }), hint: '', to: `/machines?address=${query}` },
+  ];
   return [
     ...(isLikeAddress(text) ? [machinesOf(machines), { name: t('Actions'), items: actions.out(finds.machines).slice(0, ACTIONS) }] : []),
     { name: t('Configs'), items: configs.slice(0, SHOWN) },
@@ -144,12 +153,7 @@ export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
     { name: t('Actions'), items: isLikeAddress(text) ? [] : finds.configs.slice(0, ACTIONS).flatMap(actions.back) },
     {
       name: t('Whole lists'),
-      items: [
-        { id: 'all names', title: t('Configs named “{{text}}”', { text }), hint: '', to: `/configs?name=${query}` },
-        { id: 'all contents', title: t('Configs that contain “{{text}}”', { text }), hint: '', to: `/configs?content=${query}` },
-        { id: 'all services', title: t('Services named “{{text}}”', { text }), hint: '', to: `/services?name=${query}` },
-        { id: 'all machines', title: t('Machines with the address “{{text}}”', { text }), hint: '', to: `/machines?address=${query}` },
-      ],
+      items: [...(rights.any('r', 'config') ? configLists : []), ...(rights.any('r', 'naming') ? serviceLists : [])],
     },
   ];
 
