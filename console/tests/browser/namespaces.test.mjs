@@ -83,7 +83,7 @@ test('all settings of a namespace are made on a phone, and a reader sees them wi
   await page.getByRole('button', { name: 'Set a rule…' }).click();
   const dialog = page.getByRole('dialog');
   await dialog.getByText('Could approve (2): nacos, writer').waitFor();
-  await dialog.getByText(/^Lowering the rule takes 2 administrators/).waitFor();
+  await dialog.getByText(/^Lowering the rule takes 2 administrators.*give an administrator the role/).waitFor();
   await dialog.getByLabel('Others who must approve').selectOption('2');
   await dialog.getByText(/^Too few: with the author it takes 3 users/).waitFor();
   await looksGood(page, 'rule-phone');
@@ -151,5 +151,17 @@ test('a namespace with a rule is deleted in an emergency', async () => {
   await page.waitForURL(/#\/namespaces$/);
   await looksGood(page, 'namespaces-zh');
   assert.equal((await at.server.ask('GET', '/v3/admin/core/namespace/list')).some(one => one.namespace === 'doomed'), false);
+  assert.deepEqual(wrong, []);
+});
+
+test('while a rule is lowered, the dialog does not count administrators by the lower one', async () => {
+  await make('strict', 'Strict');
+  await at.server.guard('strict', [{ groupName: '', dataId: '', approvals: 2 }]);
+  const { page, wrong } = await visit(at, 'namespaces/id/strict');
+  const dialog = page.getByRole('dialog');
+  await page.getByRole('button', { name: 'Change the rule…' }).click();
+  await dialog.getByText(/^Lowering the rule takes 3/).waitFor();
+  await dialog.getByLabel('Others who must approve').selectOption('1');
+  await dialog.getByText(/^Lowering the rule takes/).waitFor({ state: 'detached' });
   assert.deepEqual(wrong, []);
 });

@@ -78,6 +78,19 @@ releasing('ticked configs are one release, with the keys that a colleague has ch
   assert.deepEqual(wrong, []);
 });
 
+test('a key that may differ only in the source keeps its value in the target', async () => {
+  await stages();
+  await put('test', 'source', 'queue.yaml', 'queue: of-test\nsize: 2\n');
+  await put('prod', 'source', 'queue.yaml', 'queue: of-prod\nsize: 1\n');
+  await at.server.ask('PUT', SETTINGS, { namespaceId: 'test', allow: '["queue"]' });
+  const { page, wrong } = await visit(at, 'configs/stages?stages=test,prod&name=queue');
+  await page.getByRole('button', { name: 'queue.yaml' }).click();
+  await page.getByLabel('Production after publishing').getByText('of-prod').waitFor();
+  await page.getByRole('button', { name: 'Bring Test to Production…' }).click();
+  await page.getByRole('dialog').getByLabel('Afterwards').getByText('of-prod').waitFor();
+  assert.deepEqual(wrong, []);
+});
+
 test('a config that differs and is missing counts under both, and the choice stands in the address', async () => {
   await stages();
   await put('test', 'both', 'both.yaml', TEST);

@@ -124,7 +124,7 @@ function Rules({ namespaceId, title, present, first, onLower, onClose }: RulesPr
         </button>
       </p>
       <Missing query={outlook}>{t('It is not known who could approve.')}</Missing>
-      {outlook.data && <Consequences outlook={outlook.data} onCoverAi={() => !lines.some(one => one.isAi) && setLines(withAi(lines))} />}
+      {outlook.data && <Consequences outlook={outlook.data} saysLocked={!lowers(present, wanted)} onCoverAi={() => !lines.some(one => one.isAi) && setLines(withAi(lines))} />}
     </FormDialog>
   );
 }

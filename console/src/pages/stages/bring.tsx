@@ -1,4 +1,5 @@
-// Publishes configs in another namespace, as one release. The keys that may differ there keep their values.
+// Publishes configs in another namespace, as one release. The keys that may differ in either of the two keep
+// their values: whoever only proposes to production can choose them in test alone.
 
 import { useQuery } from '@tanstack/react-query';
 import { useId, useMemo, useState } from 'react';
@@ -32,13 +33,13 @@ const AT_ONCE = 10;
 /** Configs that were deleted meanwhile are left out. */
 async function plan(names: readonly ConfigName[], to: string, signal: AbortSignal, onRead: (count: number) => void): Promise<Plan[]> {
   // Not those that the page knows: a colleague may just have added a key.
-  const { mayDiffer } = settingsIn(await readSettings(), to);
+  const settings = await readSettings();
   const plans: Plan[] = [];
   for (let at = 0; at < names.length; at += AT_ONCE) {
     signal.throwIfAborted();
     onRead(at);
     for (const { source, target } of await Promise.all(names.slice(at, at + AT_ONCE).map(name => bothOf(name, to)))) {
-      if (source) plans.push({ source, target, ...broughtText(source, target, mayDiffer) });
+      if (source) plans.push({ source, target, ...broughtText(source, target, [source.namespaceId, to].flatMap(id => settingsIn(settings, id).mayDiffer)) });
     }
   }
   return plans;

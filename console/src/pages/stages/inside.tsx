@@ -60,11 +60,12 @@ export function Inside({ row, stages, from, to, keys, differing, onBring }: Prop
 function Texts({ row, from, to }: { row: Row; from: string; to: string }) {
   const { t } = useTranslation();
   const place = useNamespaceName();
-  const { mayDiffer } = useNamespaceSettings()(to);
+  const settings = useNamespaceSettings();
+  const [ofSource, ofTarget] = [settings(from).mayDiffer, settings(to).mayDiffer];
   const { groupName, dataId, cells } = row;
   const query = useQuery({ queryKey: ['texts', groupName, dataId, from, to, cells.map(one => one?.md5)], queryFn: () => bothOf({ namespaceId: from, groupName, dataId }, to) });
   const { source, target } = query.data ?? {};
-  const after = useMemo(() => source && (broughtText(source, target ?? null, mayDiffer).text ?? source.content), [source, target, mayDiffer]);
+  const after = useMemo(() => source && (broughtText(source, target ?? null, [...ofSource, ...ofTarget]).text ?? source.content), [source, target, ofSource, ofTarget]);
   const type = formatOf(source?.type ?? null, dataId);
   const facts = { place: place(to), from: place(from) };
   return (

@@ -90,7 +90,7 @@ export function ByKey({ row, stages, keys, differing }: Props) {
         </table>
       </div>
       {differing.length > KEYS_MAX && <p className="second">{t('The first {{shown}} of {{all}} keys are listed.', { shown: KEYS_MAX, all: differing.length })}</p>}
-      <p className="help">{t('A key that may differ keeps its value when a text comes to the namespace. This holds for all its configs, and for everybody.')}</p>
+      <p className="help">{t('A key that may differ in one of two namespaces keeps its value when a text goes from one to the other. This holds for all their configs, and for everybody.')}</p>
     </div>
   );
 }
