@@ -203,6 +203,20 @@ test('a reader proposes, learns of the rejection, proposes again, and the publis
   assert.deepEqual([...wrong, ...lena.wrong], []);
 });
 
+test('a new variant is compared with the config, whose open page shows it once it is published', async () => {
+  await at.server.publish('trial.yaml', 'retries: 3', { type: 'yaml' });
+  const id = await proposer(at.server.token)({ reason: 'on one client', changes: [guarded('trial.yaml', { content: 'retries: 5', grayName: 'beta', grayType: 'beta', grayRuleExp: '10.0.0.8' })] });
+  const config = await visit(at, configPage('trial.yaml'));
+  await config.page.getByRole('link', { name: 'on one client' }).waitFor();
+  const { page, wrong } = await visit(at, `proposals/${id}`);
+  await page.locator('.cm-merge-a').getByText('retries: 3').waitFor();
+  await page.getByRole('button', { name: 'Publish…' }).click();
+  await confirm(page, 'Publish');
+  // The page asks for proposals every 30 seconds.
+  await config.page.getByText('Everyone else').waitFor({ timeout: 45_000 });
+  assert.deepEqual([...wrong, ...config.wrong], []);
+});
+
 test('a time is told with its day and zone, and publishing before it says so', async () => {
   const atMs = Date.now() + 14 * 86_400_000;
   const id = await proposer(at.server.token)({ reason: 'later', atMs, changes: [guarded('later.yaml', { content: 'a: 1' })] });

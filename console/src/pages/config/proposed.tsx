@@ -1,5 +1,7 @@
 // The open proposals of a config, above its page: whoever changes it now makes them outdated.
 
+import { useQueryClient } from '@tanstack/react-query';
+import { useEffect, useRef } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { ConfigName } from '../../api';
@@ -15,6 +17,13 @@ export function OpenProposals({ name: { namespaceId, groupName, dataId } }: { na
   const titleOf = useTitleOf();
   const { data = [] } = useProposals();
   const open = data.filter(({ phase, configs }) => phase === 'open' && configs.some(one => one.resourceRevision === undefined && one.namespaceId === namespaceId && one.groupName === groupName && one.dataId === dataId));
+  const client = useQueryClient();
+  const wereOpen = useRef<number[]>([]);
+  // The note of a published proposal goes, so its text or variant must come.
+  useEffect(() => {
+    if (data.some(({ id, phase }) => phase === 'published' && wereOpen.current.includes(id))) void client.invalidateQueries({ queryKey: ['config', { namespaceId, groupName, dataId }] });
+    wereOpen.current = open.map(one => one.id);
+  });
   if (open.length === 0) return null;
   return (
     <div className="note" role="status">

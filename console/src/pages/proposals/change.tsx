@@ -4,6 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
+import { type Config, get } from '../../api';
 import { inOwnWords } from '../../i18n/server';
 import { AI_GROUPS, type AiName, aiKindName, aiPath } from '../../lib/ai';
 import { sentence } from '../../lib/format';
@@ -70,7 +71,10 @@ export function Change({ proposal, name, text, isShown }: { proposal: Proposal; 
   const { content, type, isOutdated, syntaxError, earlier } = text;
   const isOpen = proposal.phase === 'open';
   const entry = entryOf(name);
-  const before = madeFrom(text, name, proposal);
+  // The clients of a new variant have the text of the config so far.
+  const isNewVariant = isOpen && !entry && Boolean(name.grayName) && !isOutdated && !earlier && text.live === null && content !== null;
+  const general = useQuery({ queryKey: ['config of a new variant', proposal.id, nameOf(name)], queryFn: () => get<Config | null>('v3/console/cs/config', { ...nameOf(name) }), enabled: isNewVariant && shows });
+  const before = (isNewVariant ? general.data?.content : undefined) ?? madeFrom(text, name, proposal);
   const readable = (one: string): string => withReturnsMarked(entry?.kind === 'prompt' ? withTemplates(one) : AI_GROUPS[name.groupName] ? indented(one) : one);
   const changed = entry ? [] : attributesIn(text, name, proposal.phase === 'published');
   const ending = proposal.configs.filter(one => one.namespaceId === name.namespaceId && one.groupName === name.groupName && one.dataId === name.dataId).map(one => one.grayName);
@@ -79,7 +83,7 @@ export function Change({ proposal, name, text, isShown }: { proposal: Proposal; 
     <section className="proposal-change">
       <div className="section">
         <Title name={name} />
-        {shows && isOpen && !entry && <Reached name={name} />}
+        {shows && isOpen && !entry && !name.grayName && <Reached name={name} />}
       </div>
       <div className="bar stack">
         {content === null && <p className="bad">{removal}</p>}
@@ -104,7 +108,7 @@ export function Change({ proposal, name, text, isShown }: { proposal: Proposal; 
           </p>
         )}
       </div>
-      {shows && (before || content) && (
+      {shows && !general.isLoading && (before || content) && (
         <Suspense fallback={<div className="editor" />}>
           <Difference before={readable(before ?? '')} after={readable(content ?? '')} type={type ?? 'text'} labels={[isOpen && !isOutdated && !earlier ? t('Published') : t('Made from'), t('Proposed')]} />
         </Suspense>
