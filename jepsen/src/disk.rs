@@ -65,6 +65,8 @@ impl Disk {
     }
 
     /// Cuts the power. Processes may still have open files, but every write fails with EIO.
+    ///
+    /// No sync may be under way: ext4 can report its success although the data is lost, which no real power cut does.
     pub fn cut(&self) -> anyhow::Result<()> {
         let root = File::open(&self.mount_point)?;
         shutdown(&root).with_context(|| format!("FS_IOC_SHUTDOWN on {}", self.mount_point.display()))

@@ -14,6 +14,9 @@ use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, Outcome, RaftStatus};
 
+/// Time limit for a paused process to finish its syncs.
+const STOP_WITHIN: Duration = Duration::from_secs(60);
+
 /// Interval at which a condition is checked again while waiting for it.
 pub const POLL: Duration = Duration::from_millis(20);
 
@@ -225,6 +228,19 @@ impl Node {
         Ok(())
     }
 
+    /// Calls `work` while no thread of the process is in a system call.
+    pub async fn hold_for(&mut self, work: impl FnOnce() -> anyhow::Result<()>) -> anyhow::Result<()> {
+        let was_paused = self.paused;
+        self.pause()?;
+        let deadline = tokio::time::Instant::now() + STOP_WITHIN;
+        while self.pid().is_some_and(has_running_thread) {
+            anyhow::ensure!(tokio::time::Instant::now() < deadline, "a thread does not stop");
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+        work()?;
+        if was_paused { Ok(()) } else { self.resume() }
+    }
+
     /// Continues the process with SIGCONT.
     pub fn resume(&mut self) -> anyhow::Result<()> {
         if let Some(child) = &mut self.child
@@ -297,6 +313,19 @@ pub fn tail(text: &str) -> String {
     const LINES: usize = 15;
     let lines: Vec<&str> = text.lines().collect();
     lines[lines.len().saturating_sub(LINES)..].join("\n")
+}
+
+/// Whether a thread of a process is neither stopped nor gone.
+fn has_running_thread(pid: u32) -> bool {
+    let tasks = std::fs::read_dir(format!("/proc/{pid}/task"))
+        .into_iter()
+        .flatten()
+        .flatten();
+    let mut stats = tasks.filter_map(|task| std::fs::read_to_string(task.path().join("stat")).ok());
+    stats.any(|stat| {
+        stat.rsplit_once(") ")
+            .is_some_and(|(_, rest)| !rest.starts_with(['T', 't', 'Z', 'X']))
+    })
 }
 
 #[cfg(test)]

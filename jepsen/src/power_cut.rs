@@ -88,8 +88,8 @@ async fn cut(cluster: &mut Cluster, disks: &mut [Disk], processes_first: bool) -
             node.kill()?;
         }
     }
-    for disk in disks.iter() {
-        disk.cut()?;
+    for (node, disk) in cluster.nodes.iter_mut().zip(disks.iter()) {
+        node.hold_for(|| disk.cut()).await?;
     }
     if !processes_first {
         // This is long enough for a server that ignores failed syncs to acknowledge a write.

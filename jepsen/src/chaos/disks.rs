@@ -55,7 +55,9 @@ impl Disks {
         }
         for place in places {
             if self.off.insert(*place) {
-                self.disks[*place].cut()?;
+                cluster.nodes[*place]
+                    .hold_for(|| self.disks[*place].cut())
+                    .await?;
             }
         }
         if !processes_first {
