@@ -232,10 +232,10 @@ impl Node {
     pub async fn hold_for(&mut self, work: impl FnOnce() -> anyhow::Result<()>) -> anyhow::Result<()> {
         let was_paused = self.paused;
         self.pause()?;
-        let deadline = tokio::time::Instant::now() + STOP_WITHIN;
+        let deadline = Instant::now() + STOP_WITHIN;
         while self.pid().is_some_and(has_running_thread) {
-            anyhow::ensure!(tokio::time::Instant::now() < deadline, "a thread does not stop");
-            tokio::time::sleep(Duration::from_millis(1)).await;
+            anyhow::ensure!(Instant::now() < deadline, "a thread does not stop");
+            sleep(Duration::from_millis(1)).await;
         }
         work()?;
         if was_paused { Ok(()) } else { self.resume() }

@@ -78,3 +78,24 @@ async fn the_permission_for_an_mcp_server_is_enough_for_the_way_back() {
     assert_eq!(site.latest("mcpServer").await, "2.0.0");
     site.door.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_proposed_version_has_the_time_of_its_publishing() {
+    let site = Site::open().await;
+    let proposed = ai_target("prompt", "prod", "1.0.0", "text") + "&propose=true";
+    let id = site.send(&site.admin, "POST", &proposed, "").await.1["proposal"].take();
+    let publish = format!("action=publish&id={id}&revision={id}");
+    site.ask("PUT", "/v3/console/rnacos/proposals", &publish).await;
+    let rows = site
+        .ask("GET", "/v3/console/rnacos/activity", "kind=prompt")
+        .await;
+    let versions = site
+        .ask(
+            "GET",
+            "/v3/console/ai/prompt/versions",
+            "namespaceId=prod&promptKey=pay&pageNo=1&pageSize=9",
+        )
+        .await;
+    assert_eq!(versions["pageItems"][0]["gmtModified"], rows["items"][0]["atMs"]);
+    site.door.close().await;
+}

@@ -358,7 +358,8 @@ impl State {
                     reason: proposal.reason.clone(),
                     ..Author::default()
                 };
-                let put = Command::Resource(Box::new(rows::read_resource(texts)?));
+                let put = super::resource::dated(pending, rows::read_resource(texts)?, who.now_ms)?;
+                let put = Command::Resource(Box::new(put));
                 self.execute_audited(pending, put, Some(author), Approval::Needless, index)?
             }
             None => self.publish_steps(pending, proposal, rows::read_texts(texts)?, who, index)?,

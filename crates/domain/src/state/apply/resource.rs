@@ -62,3 +62,17 @@ impl State {
         Ok(Outcome::ResourceDone)
     }
 }
+
+/// A proposed change whose versions have the time at which it is published, and not that of the proposal.
+pub(super) fn dated(pending: &mut Pending, mut put: Put, now_ms: i64) -> Result<Put, ApplyFault> {
+    let before = pending.read(rows::RESOURCES, rows::key(&put.key))?;
+    let before = before.map(rows::read_resource).transpose()?.unwrap_or_default();
+    for stored in put.resource.iter_mut().flat_map(|after| &mut after.versions) {
+        match before.version(&stored.version) {
+            None => (stored.created_ms, stored.modified_ms) = (now_ms, now_ms),
+            Some(known) if known != stored => stored.modified_ms = now_ms,
+            Some(_) => {}
+        }
+    }
+    Ok(put)
+}
