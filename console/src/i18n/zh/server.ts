@@ -22,6 +22,8 @@ export const server: Record<string, string> = {
   '{} is not a JSON list: {}': '{1} 不是 JSON 列表：{2}',
   'a key must have 1 to {} bytes': '键的长度须为 1 到 {1} 字节',
   'at most {} keys may differ in a namespace': '每个命名空间最多允许 {1} 个键不同',
+  'too few administrators can approve this proposal: add one, and propose it again. An administrator with the role ROLE_EMERGENCY can lower the rule in an emergency':
+    '能审批该申请的管理员不足：请添加一名管理员后重新提交。紧急情况下，拥有 ROLE_EMERGENCY 角色的管理员可直接降低规则',
   'there is no such proposal': '没有该变更申请',
   'the proposal has ended': '该变更申请已结束',
   'the proposal was changed meanwhile: look at it again': '该变更申请已被修改：请重新查看',

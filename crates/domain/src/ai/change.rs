@@ -93,7 +93,7 @@ mod tests {
     fn only_a_change_of_one_version_is_told() {
         use State::{Draft, Offline, Online};
         let before = resource(&[("1.0.0", Online), ("1.0.1", Draft)]);
-        let cases: [(&[(&str, State)], Option<&str>); 6] = [
+        let cases: [(&[_], _); 6] = [
             (&[("1.0.0", Online), ("1.0.1", Online)], Some("1.0.1 online")),
             (&[("1.0.0", Offline), ("1.0.1", Draft)], Some("1.0.0 offline")),
             (&[("1.0.0", Online), ("2.0.0", Online)], Some("2.0.0 online")),

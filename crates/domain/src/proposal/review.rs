@@ -47,6 +47,12 @@ pub enum Warning {
          change in an emergency"
     )]
     Nobody,
+    /// As [`Warning::Nobody`], for a proposal of rules.
+    #[error(
+        "too few administrators can approve this proposal: add one, and propose it again. An administrator with the role \
+         ROLE_EMERGENCY can lower the rule in an emergency"
+    )]
+    NoAdministrator,
     /// The rights that it needs at its time end before.
     #[error(
         "whoever has set the time or has approved will lack the rights then: API tokens expire, and roles from the company \

@@ -253,7 +253,10 @@ impl Reader {
             warnings.push(Warning::Outdated);
         }
         if self.waits_for_nobody(shown, now_ms)? {
-            warnings.push(Warning::Nobody);
+            warnings.push(match proposal.rules {
+                Some(_) => Warning::NoAdministrator,
+                None => Warning::Nobody,
+            });
         }
         if let Some(due_ms) = proposal.due_ms() {
             let then = self.people(&directory, due_ms);
