@@ -4,6 +4,7 @@ import type { AuditRow, ConfigName } from '../api';
 import { AI_GROUPS, aiListPath, aiPath, aiVersionsPath, isAiKind } from './ai';
 import { namespacePath } from './namespaces';
 import { pathOf } from './paths';
+import { inList } from './punctuation';
 
 /** Marks a text that is shown later: a test looks for its translation. */
 const say = (text: string): string => text;
@@ -244,7 +245,7 @@ function notesOfSetting(value: string): Note[] {
   const notes: Note[] = [MODES[mode], COLOURS[colour ?? '']].flatMap(text => (text ? [[text, {}]] : []));
   if (patterns?.length) notes.push([say('{{count}} exceptions'), { count: patterns.length }]);
   if (quota !== undefined) notes.push([say('at most {{count}} configs'), { count: quota }]);
-  if (mayDiffer?.length) notes.push([say('keys that may differ: {{keys}}'), { keys: mayDiffer.join(', ') }]);
+  if (mayDiffer?.length) notes.push([say('keys that may differ: {{keys}}'), { keys: inList(mayDiffer) }]);
   return notes;
 }
 

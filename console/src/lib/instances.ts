@@ -2,6 +2,7 @@
 
 import i18next from 'i18next';
 import { type Instance, put } from '../api';
+import { inList, punct } from './punctuation';
 
 export interface ServiceName {
   namespaceId: string;
@@ -34,5 +35,5 @@ export const idOf = (service: ServiceName, { ip, port, clusterName }: Instance):
 export function named(addresses: string[]): string {
   const all = [...new Set(addresses)].sort();
   const most = 12;
-  return all.slice(0, most).join(', ') + (all.length > most ? `, … (${all.length})` : '');
+  return inList(all.slice(0, most)) + (all.length > most ? `${punct(', ')}… (${all.length})` : '');
 }

@@ -3,6 +3,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { type ConfigName, get } from '../api';
 import type { ServiceName } from './instances';
+import { inList } from './punctuation';
 
 export interface NamedService {
   namespaceId: string;
@@ -43,4 +44,4 @@ export const useNeighbours = (service: ServiceName, isWanted = true) =>
 
 /** What people call these clients: by what they offer, else by their application, else by their address. */
 export const callerName = ({ services, application, addresses }: Callers): string =>
-  [...new Set(services.map(one => one.name))].join(', ') || application || addresses[0] || '–';
+  inList([...new Set(services.map(one => one.name))]) || application || addresses[0] || '–';

@@ -4,6 +4,7 @@ import { useTranslation } from 'react-i18next';
 import { download, get } from '../api';
 import { inOwnWords } from '../i18n/server';
 import { bytes } from '../lib/format';
+import { punct } from '../lib/punctuation';
 import { useAttempt } from '../ui/attempt';
 import { Loaded } from '../ui/loaded';
 import { Head, Time } from '../ui/parts';
@@ -58,7 +59,7 @@ export function Backups() {
                 <p>
                   {last.goodMs ? (
                     <>
-                      {t('Latest complete backup:')} <Time ms={last.goodMs} />, {bytes(last.bytes)}
+                      {t('Latest complete backup:')} <Time ms={last.goodMs} />{punct(', ')}{bytes(last.bytes)}
                     </>
                   ) : (
                     t('No backup yet.')

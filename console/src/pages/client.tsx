@@ -3,6 +3,7 @@ import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
 import { type ConfigName, get } from '../api';
 import { type Process, labelsOf, moduleOf } from '../lib/processes';
+import { punct } from '../lib/punctuation';
 import { type Registered, useListened, useRegistered } from '../lib/registered';
 import { Columns } from '../ui/columns';
 import { Empty, Loaded } from '../ui/loaded';
@@ -47,8 +48,8 @@ function Details({ one }: { one: Process }) {
         path={<Link to="/clients">{t('Clients')}</Link>}
         about={
           <>
-            {one.sdk}, <Link to={`/machines?address=${encodeURIComponent(one.ip)}`}>{one.ip}</Link>
-            {one.count > 1 && `, ${t('{{count}} processes', { count: one.count })}`} {labelsOf(one).map(label => <span key={label} className="tag">{label}</span>)}
+            {one.sdk}{punct(', ')}<Link to={`/machines?address=${encodeURIComponent(one.ip)}`}>{one.ip}</Link>
+            {one.count > 1 && `${punct(', ')}${t('{{count}} processes', { count: one.count })}`} {labelsOf(one).map(label => <span key={label} className="tag">{label}</span>)}
           </>
         }
       />
@@ -112,7 +113,7 @@ function Services({ all, none }: { all: Registered[] | undefined; none: string }
             </code>
           )}
           <span className="under">
-            <NamespaceName id={one.namespaceId} />, {one.groupName}
+            <NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}
           </span>
         </li>
       ))}
@@ -127,7 +128,7 @@ function Configs({ all }: { all: ConfigName[] }) {
         <li key={configPath(one)}>
           <Link to={configPath(one)}>{one.dataId}</Link>
           <span className="under">
-            <NamespaceName id={one.namespaceId} />, {one.groupName}
+            <NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}
           </span>
         </li>
       ))}

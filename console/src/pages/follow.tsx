@@ -7,6 +7,7 @@ import { put } from '../api';
 import { inOwnWords } from '../i18n/server';
 import { type Status, removalsOf } from '../lib/following';
 import { configPath } from '../lib/paths';
+import { inList, punct } from '../lib/punctuation';
 import { useRefresh } from '../session';
 import { useAttempt } from '../ui/attempt';
 import { Loaded } from '../ui/loaded';
@@ -112,7 +113,7 @@ function Facts({ status }: { status: Status }) {
       [t('If a config was changed on both sides'), status.decides === 'ours' ? t('this cluster wins') : t('the other registry wins')],
     );
   }
-  if (status.namespaces.length > 0) facts.push([t('Namespaces'), status.namespaces.map(nameOf).join(', ')]);
+  if (status.namespaces.length > 0) facts.push([t('Namespaces'), inList(status.namespaces.map(nameOf))]);
   return (
     <dl className="facts pad" style={{ paddingTop: 4 }}>
       {facts.map(([name, value]) => (
@@ -229,7 +230,7 @@ function Lost({ status }: { status: Status }) {
             <span>
               <Link to={`${configPath({ namespaceId: namespaceId || 'public', groupName, dataId })}/history`}>{dataId}</Link>
               <span className="under">
-                <NamespaceName id={namespaceId || 'public'} />, {groupName}
+                <NamespaceName id={namespaceId || 'public'} />{punct(', ')}{groupName}
               </span>
             </span>
           </li>

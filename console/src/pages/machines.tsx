@@ -4,6 +4,7 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type MachineInstance, get } from '../api';
 import { enable, idOf } from '../lib/instances';
+import { punct } from '../lib/punctuation';
 import { useRefresh, useRights } from '../session';
 import { useAttempt } from '../ui/attempt';
 import { Columns } from '../ui/columns';
@@ -86,7 +87,7 @@ export function Machines() {
                       <th scope="row">
                         <Link to={servicePath(one.namespaceId, one.groupName, one.serviceName)}>{one.serviceName}</Link>
                         <span className="under">
-                          <NamespaceName id={one.namespaceId} />, {one.groupName}
+                          <NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}
                         </span>
                       </th>
                       <td className="mono">

@@ -1,5 +1,6 @@
 import { useTranslation } from 'react-i18next';
 import type { Session } from '../api';
+import { inList } from '../lib/punctuation';
 import { Head } from '../ui/parts';
 
 /** What a user without any role sees in place of pages that would all be empty. */
@@ -8,7 +9,7 @@ export function Outsider({ user, outsider }: { user: string; outsider: NonNullab
   return (
     <>
       <Head title={t('{{name}} has no permissions yet', { name: user })} />
-      <p>{t('Ask an administrator for a role: {{names}}.', { names: outsider.administrators.join(', ') })}</p>
+      <p>{t('Ask an administrator for a role: {{names}}.', { names: inList(outsider.administrators) })}</p>
       {outsider.lacksGroups && <p className="second">{t('The identity provider has not sent the claim “{{claim}}” with your groups.', { claim: outsider.missingClaim ?? '' })}</p>}
     </>
   );

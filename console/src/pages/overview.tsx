@@ -6,6 +6,7 @@ import { Link } from 'react-router';
 import { type AuditRow, type ConfigHit, type Page, Refusal, type ServiceHit, get } from '../api';
 import { ACTIVITY } from '../lib/happened';
 import { configPath, servicePath } from '../lib/paths';
+import { inList, punct } from '../lib/punctuation';
 import { useRights, useSession } from '../session';
 import { Acts } from '../ui/acts';
 import { Empty, Loaded, Missing } from '../ui/loaded';
@@ -99,10 +100,10 @@ export function Overview() {
   const only = found.troubled === 1 && lostCount === 0 ? troubled[0] : undefined;
   const place = only && (
     <>
-      <NamespaceName id={only.namespaceId} />, {only.groupName}
+      <NamespaceName id={only.namespaceId} />{punct(', ')}{only.groupName}
     </>
   );
-  const totals = session.permissions && counts.length > 0 ? t('Only what you may read: {{counts}}', { counts: counts.join(', ') }) : counts.join(', ');
+  const totals = session.permissions && counts.length > 0 ? t('Only what you may read: {{counts}}', { counts: counts.join(punct(', ')) }) : counts.join(punct(', '));
   const about = lacksLeader ? t('More than half of the nodes must respond. Start the missing ones.') : reason || place || totals;
   if (!seesServices && !seesConfigs && !rights.any('r', 'ai')) return <NoRights />;
   return (
@@ -192,7 +193,7 @@ function Troubled({ services }: { services: ServiceHit[] }) {
           <span className="grow">
             <Link to={servicePath(one.namespaceId, one.groupName, one.name)}>{one.name}</Link>
             <span className="under">
-              <NamespaceName id={one.namespaceId} />, {one.groupName}, {t('{{healthy}} of {{all}} in service', { healthy: one.healthy, all: one.instances })}
+              <NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}{punct(', ')}{t('{{healthy}} of {{all}} in service', { healthy: one.healthy, all: one.instances })}
             </span>
           </span>
         </li>
@@ -225,7 +226,7 @@ function Newest({ configs }: { configs: UseQueryResult<Page<ConfigHit>> }) {
                   <th scope="row">
                     <Link to={configPath(hit)}>{hit.dataId}</Link>
                     <span className="under">
-                      <NamespaceName id={hit.namespaceId} />, {hit.groupName}
+                      <NamespaceName id={hit.namespaceId} />{punct(', ')}{hit.groupName}
                     </span>
                   </th>
                   <td className="second no-phone">{hit.user}</td>
@@ -251,8 +252,8 @@ function FailingNodes() {
   return (
     <div className="note bad" role="alert">
       <p>
-        {silent.length > 0 && <strong>{t('These nodes are not responding: {{nodes}}.', { nodes: silent.map(one => one.id).join(', ') })} </strong>}
-        {full.length > 0 && <strong>{t('The disks of these nodes are almost full: {{nodes}}.', { nodes: full.map(one => one.id).join(', ') })}</strong>}
+        {silent.length > 0 && <strong>{t('These nodes are not responding: {{nodes}}.', { nodes: inList(silent.map(one => one.id)) })} </strong>}
+        {full.length > 0 && <strong>{t('The disks of these nodes are almost full: {{nodes}}.', { nodes: inList(full.map(one => one.id)) })}</strong>}
       </p>
       <Link className="button" to="/cluster">
         {t('Open the cluster')}

@@ -4,6 +4,7 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { ahead } from '../lib/format';
 import { type Proposal, namesOf, namespacesOf } from '../lib/proposals';
+import { inList, punct } from '../lib/punctuation';
 import { useProposals, useWaiting } from '../lib/waiting';
 import { Columns } from '../ui/columns';
 import { Empty, Loaded } from '../ui/loaded';
@@ -86,7 +87,7 @@ function Row({ one }: { one: Proposal }) {
   const names = namesOf(one);
   const places = namespacesOf(one).map((id, at) => (
     <span key={id}>
-      {at > 0 && ', '}
+      {at > 0 && punct(', ')}
       <NamespaceName id={id} />
     </span>
   ));
@@ -96,7 +97,7 @@ function Row({ one }: { one: Proposal }) {
         <Link to={`/proposals/${one.id}`}>{titleOf(one)}</Link>
         {one.reason && (
           <span className="under second">
-            {names.slice(0, 3).join(', ')} {names.length > 3 && t('and {{count}} more', { count: names.length - 3 })}
+            {inList(names.slice(0, 3))} {names.length > 3 && t('and {{count}} more', { count: names.length - 3 })}
           </span>
         )}
         <span className="under only-phone">{places}</span>

@@ -3,6 +3,7 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useNavigate } from 'react-router';
 import { type Params, get, post } from '../api';
+import { punct } from '../lib/punctuation';
 import { useNamespaces, useRefresh, useRights } from '../session';
 import { Columns } from '../ui/columns';
 import { Empty, Loaded } from '../ui/loaded';
@@ -106,7 +107,7 @@ export function Services() {
                       <th scope="row" className="clip">
                         <Link to={servicePath(one.namespaceId, one.groupName, one.name)}>{one.name}</Link>
                         <span className="under only-phone">
-                          <NamespaceName id={one.namespaceId} />, {one.groupName}
+                          <NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}
                         </span>
                       </th>
                       <td className="no-phone second">{one.groupName}</td>
@@ -117,7 +118,7 @@ export function Services() {
                         <Cells fine={one.healthy} bad={one.failing} out={one.out} label={healthy} /> {healthy}
                         {notes.length > 0 && (
                           <span className="under">
-                            {notes.join(', ')}
+                            {notes.join(punct(', '))}
                             {one.failing > 0 && told?.[at]?.failingSinceMs && (
                               <>
                                 {' '}

@@ -4,6 +4,7 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { post, remove } from '../api';
 import { inOwnWords } from '../i18n/server';
+import { punct } from '../lib/punctuation';
 import { useRefresh } from '../session';
 import { Listed } from '../ui/about';
 import { useAttempt } from '../ui/attempt';
@@ -55,7 +56,7 @@ export function Webhooks() {
                     <Told hook={hook} />
                   </th>
                   <td className="no-phone second">
-                    {hook.host}, {formNames[hook.form] ?? hook.form}
+                    {hook.host}{punct(', ')}{formNames[hook.form] ?? hook.form}
                   </td>
                   <td className={hook.error ? 'bad' : 'second'}>
                     {!hook.isOn && t('off')}

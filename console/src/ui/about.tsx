@@ -6,6 +6,7 @@ import { Link } from 'react-router';
 import type { AuditRow } from '../api';
 import { type Target, notesOf, targetOf } from '../lib/acts';
 import { moment } from '../lib/format';
+import { punct } from '../lib/punctuation';
 import { NamespaceName } from './namespace';
 import { Colons, Time } from './parts';
 
@@ -49,7 +50,7 @@ export function EmergencyMark({ row }: { row: AuditRow }) {
 export const Listed = ({ parts }: { parts: ReactNode[] }) =>
   parts.map((part, at) => (
     <Fragment key={at}>
-      {at > 0 && ', '}
+      {at > 0 && punct(', ')}
       {part}
     </Fragment>
   ));

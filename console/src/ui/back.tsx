@@ -5,6 +5,7 @@ import { useTranslation } from 'react-i18next';
 import type { ConfigName } from '../api';
 import { isBack, wayBack } from '../lib/back';
 import { exact } from '../lib/format';
+import { punct } from '../lib/punctuation';
 import { reasonInWords } from '../lib/reasons';
 import { Empty, Loaded } from './loaded';
 import { useNamespaceName } from './namespace';
@@ -50,7 +51,7 @@ export function TakeBack({ name, atMs, onClose }: { name: ConfigName; atMs?: num
       onConflict={() => query.refetch()}
       onClose={onClose}
     >
-      <p>{change.after ? [goal, reasonInWords(target?.changeMessage)].filter(Boolean).join(': ') : t('The change has created this config, so it is deleted.')}</p>
+      <p>{change.after ? [goal, reasonInWords(target?.changeMessage)].filter(Boolean).join(punct(': ')) : t('The change has created this config, so it is deleted.')}</p>
       {later > 0 && <p className="warn">{t('It was changed {{count}} times since then. These changes are taken back, too.', { count: later })}</p>}
     </Release>
   );

@@ -2,6 +2,7 @@ import { useEffect, useRef, useState } from 'react';
 import uPlot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
 import { clock, short } from '../lib/format';
+import { punct } from '../lib/punctuation';
 import { useShownTheme } from '../lib/theme';
 
 export interface Series {
@@ -62,13 +63,13 @@ export function Chart({ title, times, series, format = short }: { title: string;
           {series.length > 1 &&
             series.map((one, line) => (
               <span key={one.name} className="second nowrap">
-                <i className="line" style={{ background: `var(${strokeOf(line)})` }} /> {one.name}: {values[line] === null || values[line] === undefined ? '–' : format(values[line])}
+                <i className="line" style={{ background: `var(${strokeOf(line)})` }} /> {one.name}{punct(': ')}{values[line] === null || values[line] === undefined ? '–' : format(values[line])}
               </span>
             ))}
           {series.length === 1 && <b>{sum}</b>}
         </span>
       </figcaption>
-      <div ref={place} className="chart" role="img" aria-label={`${title}: ${sum}`} />
+      <div ref={place} className="chart" role="img" aria-label={`${title}${punct(': ')}${sum}`} />
     </figure>
   );
 }

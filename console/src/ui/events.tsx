@@ -8,6 +8,7 @@ import { type AuditRow, type ConfigName, type HistoryRow, type Page, get } from 
 import { actOf, targetOf } from '../lib/acts';
 import type { Happening, Login, Loss } from '../lib/happened';
 import { configPath, servicePath } from '../lib/paths';
+import { punct } from '../lib/punctuation';
 import { reasonInWords } from '../lib/reasons';
 import { PAGE_SIZE } from '../lib/versions';
 import { EmergencyMark, Listed, TargetName, WhenCell, WhoCell, useAbout } from './about';
@@ -151,8 +152,8 @@ function OfLoss({ loss, isBack, atMs }: { loss: Loss; isBack: boolean; atMs: num
           <Colons text={loss.name} dots />
         </Link>
         <span className={isBack ? 'under' : 'under bad'}>
-          {isBack ? t('Has an instance again') : t('Lost its last instance')}, <NamespaceName id={loss.namespaceId} />, {loss.groupName}
-          {!isBack && loss.lastAddress && `, ${loss.lastAddress}`}
+          {isBack ? t('Has an instance again') : t('Lost its last instance')}{punct(', ')}<NamespaceName id={loss.namespaceId} />{punct(', ')}{loss.groupName}
+          {!isBack && loss.lastAddress && `${punct(', ')}${loss.lastAddress}`}
         </span>
       </th>
       <td className="no-phone second">–</td>

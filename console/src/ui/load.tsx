@@ -8,6 +8,7 @@ import { clock } from '../lib/format';
 import { type Happened, type Happening, type Wanted, happened as whatHappened } from '../lib/happened';
 import { sums } from '../lib/load';
 import { type Pin, numbered, pins } from '../lib/pins';
+import { inList, punct } from '../lib/punctuation';
 import { type Range, type Span, spanOf } from '../lib/span';
 import type { OfNode } from '../pages/cluster';
 import { useRights, useSession } from '../session';
@@ -52,7 +53,7 @@ export function Load({ span, nodes, happened, to }: { span: Span; nodes: OfNode[
   const tell = (one: Happening): string => {
     if (one.act) {
       const { name, isText } = targetOf(one.act);
-      return `${t(actOf(one.act))}, ${isText ? t(name) : name}`;
+      return `${t(actOf(one.act))}${punct(', ')}${isText ? t(name) : name}`;
     }
     if (one.login) return one.login.user;
     return one.isBack ? t('{{name}} has an instance again', { name: one.loss.name }) : t('{{name}} has lost its last instance', { name: one.loss.name });
@@ -64,9 +65,9 @@ export function Load({ span, nodes, happened, to }: { span: Span; nodes: OfNode[
     const count = pin.hasMore ? t('{{many}} changes', { many: numbered(changes, true) }) : t('{{count}} changes', { count: changes });
     const ofServices = (lost ? losses : pin.rows.filter(one => one.loss)).map(tell);
     const named = [...ofServices.slice(0, NAMED_MAX), ...(ofServices.length > NAMED_MAX ? [t('and {{count}} more', { count: ofServices.length - NAMED_MAX })] : [])];
-    const ofChanges = changes === 1 && pin.rows.length === 1 ? `${count}: ${tell(pin.rows[0]!)}` : count;
+    const ofChanges = changes === 1 && pin.rows.length === 1 ? `${count}${punct(': ')}${tell(pin.rows[0]!)}` : count;
     const hasChanges = changes > 0 || pin.hasMore;
-    const told = [named.length > 0 && `${t('{{count}} services', { count: ofServices.length })}: ${named.join(', ')}`, hasChanges && ofChanges].filter(Boolean).join('; ');
+    const told = [named.length > 0 && `${t('{{count}} services', { count: ofServices.length })}${punct(': ')}${inList(named)}`, hasChanges && ofChanges].filter(Boolean).join(punct('; '));
     // A red mark counts lost services, not the changes around them.
     const many = lost || !hasChanges ? String(ofServices.length) : numbered(changes, pin.hasMore);
     return { atMs: pin.toMs, many, text: `${clock(new Date(lost?.atMs ?? pin.fromMs))} ${told}`, to: to({ fromMs: pin.fromMs, toMs: pin.toMs + 1 }), isBad: lost !== undefined };

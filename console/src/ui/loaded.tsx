@@ -3,6 +3,7 @@ import type { ReactNode } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Refusal } from '../api';
 import { clock } from '../lib/format';
+import { punct } from '../lib/punctuation';
 
 /** What a page shows while its data come, when they do not come, and when there are none. */
 export function Loaded<T>({ query, empty, children }: { query: UseQueryResult<T>; empty?: (data: T) => ReactNode; children: (data: T) => ReactNode }) {
@@ -75,7 +76,7 @@ export function Failed({ error, again }: { error: Error; again?: () => void }) {
       )}
       {refusal && refusal.status > 0 && (
         <p className="help">
-          {clock(refusal.at)}, {refusal.status}
+          {clock(refusal.at)}{punct(', ')}{refusal.status}
         </p>
       )}
     </div>

@@ -7,6 +7,7 @@ import { remove } from '../api';
 import { PROMPT_DRAFTS, aiPath } from '../lib/ai';
 import { draftsOf, forgetDrafts } from '../lib/drafts';
 import { configPath } from '../lib/paths';
+import { punct } from '../lib/punctuation';
 import { useAttempt } from './attempt';
 import { NamespaceName } from './namespace';
 import { FormDialog } from './parts';
@@ -44,7 +45,7 @@ export function LogOut({ user }: { user: string }) {
                   {one.dataId}
                 </Link>
                 <span className="under">
-                  <NamespaceName id={one.namespaceId} />, {one.groupName === PROMPT_DRAFTS ? t('Prompt') : one.groupName}
+                  <NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName === PROMPT_DRAFTS ? t('Prompt') : one.groupName}
                 </span>
               </li>
             ))}

@@ -2,6 +2,7 @@
 
 import { useTranslation } from 'react-i18next';
 import { type WhichVariant, addressesOf, ruleOf } from '../lib/published';
+import { inList } from '../lib/punctuation';
 
 /** Who sees a variant: the first addresses, a tag, or labels. */
 export function useVariantName(): (variant: WhichVariant) => string {
@@ -11,6 +12,6 @@ export function useVariantName(): (variant: WhichVariant) => string {
     if (type === 'tag') return t('Tag {{tag}}', { tag: expr });
     if (type !== 'beta') return expr;
     const all = addressesOf(variant);
-    return `${all.slice(0, 2).join(', ')}${all.length > 2 ? ` +${all.length - 2}` : ''}`;
+    return `${inList(all.slice(0, 2))}${all.length > 2 ? ` +${all.length - 2}` : ''}`;
   };
 }

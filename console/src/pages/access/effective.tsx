@@ -1,6 +1,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { get } from '../../api';
+import { inList, punct } from '../../lib/punctuation';
 import { useNamespaces } from '../../session';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
@@ -39,7 +40,7 @@ export function Effective() {
   };
   const query = useQuery({ queryKey: ['effective', params], enabled: params.username !== '', queryFn: () => get<Found>('v3/console/rnacos/access/effective', params) });
   const actions = useAllowed();
-  const told = (rule: Rule | null, may: string, mayNot: string): string => (rule ? `${may} (${rule.role}: ${rule.resource})` : mayNot);
+  const told = (rule: Rule | null, may: string, mayNot: string): string => (rule ? `${may} (${rule.role}${punct(': ')}${rule.resource})` : mayNot);
   return (
     <>
       <form
@@ -97,7 +98,7 @@ export function Effective() {
               )}
               <div className="section">
                 <h2>{t('Permissions of {{name}}', { name: found.username })}</h2>
-                <p>{found.roles.join(', ')}</p>
+                <p>{inList(found.roles)}</p>
               </div>
               {found.isAdministrator ? (
                 <Empty title={t('Administrator: all permissions')} />

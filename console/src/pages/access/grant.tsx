@@ -5,6 +5,7 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type Page, get, post } from '../../api';
 import { text } from '../../lib/form';
+import { punct } from '../../lib/punctuation';
 import { useNamespaces, useRefresh } from '../../session';
 import { NamespaceOptions } from '../../ui/namespace';
 import { Field, FormDialog, STAY } from '../../ui/parts';
@@ -46,7 +47,7 @@ export function AssignRole({ role, user, onClose }: { role?: string; user?: stri
         <ul role="alert">
           {results.map(one => (
             <li key={one.user} className={one.error ? 'bad' : 'good'}>
-              <strong>{one.user}</strong>: {one.error || t('assigned')}
+              <strong>{one.user}</strong>{punct(': ')}{one.error || t('assigned')}
             </li>
           ))}
         </ul>

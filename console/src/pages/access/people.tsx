@@ -5,6 +5,7 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type Page, get, put } from '../../api';
 import { text } from '../../lib/form';
+import { inList, punct } from '../../lib/punctuation';
 import { useRefresh } from '../../session';
 import { useAttempt } from '../../ui/attempt';
 import { Field, FormDialog, Time } from '../../ui/parts';
@@ -47,7 +48,7 @@ export function Name({ person }: { person: Person }) {
       {person.source && (
         <span className="under">
           {placeOf(person.source)}
-          {person.companyName && `: ${person.companyName}`}
+          {person.companyName && `${punct(': ')}${person.companyName}`}
         </span>
       )}
     </>
@@ -58,8 +59,8 @@ export function RolesOf({ person }: { person: Person }) {
   const { t } = useTranslation();
   return (
     <>
-      <span className="roles">{person.roles.join(', ')}</span>
-      {person.mappedRoles.length > 0 && <span className="under">{t('From groups: {{roles}}', { roles: person.mappedRoles.join(', ') })}</span>}
+      <span className="roles">{inList(person.roles)}</span>
+      {person.mappedRoles.length > 0 && <span className="under">{t('From groups: {{roles}}', { roles: inList(person.mappedRoles) })}</span>}
       {person.lacksGroups && <span className="under warn">{t('The identity provider has not sent the claim “{{claim}}”.', { claim: person.missingClaim ?? '' })}</span>}
     </>
   );
@@ -126,7 +127,7 @@ export function Strangers() {
         {strangers.map(one => (
           <li key={`${one.source} ${one.id}`} className="row">
             <span className="grow">
-              <strong>{one.user}</strong> <span className="second">{placeOf(one.source)}: {one.name}</span> <Time ms={one.atMs} />
+              <strong>{one.user}</strong> <span className="second">{placeOf(one.source)}{punct(': ')}{one.name}</span> <Time ms={one.atMs} />
             </span>
             <button type="button" className="button" onClick={() => setLinked(one)}>
               {t('Link…')}

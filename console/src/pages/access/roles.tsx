@@ -5,6 +5,7 @@ import { type ReactNode, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type Page, get, post, remove } from '../../api';
+import { punct } from '../../lib/punctuation';
 import { useRefresh } from '../../session';
 import { useAttempt } from '../../ui/attempt';
 import { Columns } from '../../ui/columns';
@@ -218,7 +219,7 @@ function RevokePermission({ grant, onClose }: { grant: Grant; onClose: () => voi
   return (
     <FormDialog title={t('Remove this permission?')} action={t('Remove')} danger onClose={onClose} onDo={() => remove('v3/auth/permission', grant).then(refresh)}>
       <p>
-        <strong>{grant.role}</strong>: {allowed[grant.action] ?? grant.action}, <code>{grant.resource}</code>
+        <strong>{grant.role}</strong>{punct(': ')}{allowed[grant.action] ?? grant.action}{punct(', ')}<code>{grant.resource}</code>
       </p>
       <p className="second">{loss(t('All users with this role lose it at once, also running applications.'))}</p>
     </FormDialog>

@@ -4,6 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { get } from '../../api';
 import type { AiName } from '../../lib/ai';
+import { inList } from '../../lib/punctuation';
 import { covered } from '../../lib/secrets';
 import { CoveredText, CoveredValue } from '../../ui/covered';
 import { Loaded } from '../../ui/loaded';
@@ -21,9 +22,9 @@ export function Agent({ name, card }: { name: AiName; card: Row }) {
         facts={[
           [t('Protocol'), `A2A ${textOf(card.protocolVersion)}`],
           [t('Provider'), textOf(rowOf(card.provider).organization)],
-          [t('Capabilities'), able.map(([one]) => one).join(', ')],
-          [t('Input'), textsOf(card.defaultInputModes).join(', ')],
-          [t('Output'), textsOf(card.defaultOutputModes).join(', ')],
+          [t('Capabilities'), inList(able.map(([one]) => one))],
+          [t('Input'), inList(textsOf(card.defaultInputModes))],
+          [t('Output'), inList(textsOf(card.defaultOutputModes))],
           [t('Website'), covered(textOf(card.documentationUrl))],
         ]}
       />

@@ -3,6 +3,7 @@
 import type { ReactNode } from 'react';
 import { useTranslation } from 'react-i18next';
 import { download } from '../../api';
+import { inList, punct } from '../../lib/punctuation';
 import { useAttempt } from '../../ui/attempt';
 import { Columns } from '../../ui/columns';
 import { CoveredText, CoveredValue } from '../../ui/covered';
@@ -41,14 +42,14 @@ export function Shown({ entry, children }: { entry: Entry; children?: ReactNode 
           </select>
           <Marks entry={entry} version={shown} />
           <span className="second">
-            {shown.author && `${shown.author}, `}
+            {shown.author && `${shown.author}${punct(', ')}`}
             <Time ms={shown.atMs} />
-            {shown.message && `: ${shown.message}`}
+            {shown.message && `${punct(': ')}${shown.message}`}
           </span>
         </span>
         <span className="row">
           {entry.isPublic && <span className="tag">{t('scope: public')}</span>}
-          {entry.tags.length > 0 && <span className="second">{`${t('Tags')}: ${entry.tags.join(', ')}`}</span>}
+          {entry.tags.length > 0 && <span className="second">{`${t('Tags')}${punct(': ')}${inList(entry.tags)}`}</span>}
           {isResource(entry) && (
             <button type="button" className="button" onClick={() => void attempt(save)}>
               {t('Download')}

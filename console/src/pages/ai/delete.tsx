@@ -6,6 +6,7 @@ import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
 import { type Params, post, remove, upload } from '../../api';
 import { type AiName, aiListPath } from '../../lib/ai';
+import { inList } from '../../lib/punctuation';
 import { FormDialog, STAY } from '../../ui/parts';
 import { Change, WithEntry, useNamed } from './change';
 import { Differences } from './differences';
@@ -32,7 +33,7 @@ function Chosen({ entry, version, onClose }: Props & { entry: Entry }) {
   const { t } = useTranslation();
   // The entry goes with its last version.
   const [one] = useState(entry.versions.every(other => other.version === version) ? undefined : version);
-  const [labels] = useState(one === undefined ? '' : labelsOf(entry, one).join(', '));
+  const [labels] = useState(one === undefined ? '' : inList(labelsOf(entry, one)));
   const [setsLabels, setSetsLabels] = useState(false);
   if (setsLabels) return <Labels name={entry} onClose={onClose} />;
   if (!labels) return <Asking entry={entry} version={one} onClose={onClose} />;

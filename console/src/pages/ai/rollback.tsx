@@ -4,6 +4,7 @@
 import { useTranslation } from 'react-i18next';
 import { type Params, post, put } from '../../api';
 import type { AiName } from '../../lib/ai';
+import { punct } from '../../lib/punctuation';
 import { Change, ReplacesDraft, WithEntry, asVersion, useNamed } from './change';
 import { Compared } from './differences';
 import { textOf, without } from './json';
@@ -73,7 +74,7 @@ export function AboutChanges({ before, after }: { before: About; after: About })
     .filter(one => before[one] !== after[one])
     .map(one => (
       <p key={one} className="attributes">
-        {`${names[one]}: “${before[one]}” → “${after[one]}”`}
+        {`${names[one]}${punct(': ')}“${before[one]}” → “${after[one]}”`}
       </p>
     ));
 }

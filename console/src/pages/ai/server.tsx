@@ -4,6 +4,7 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { servicePath } from '../../lib/paths';
+import { inList, punct } from '../../lib/punctuation';
 import { covered } from '../../lib/secrets';
 import { useRights } from '../../session';
 import { Columns } from '../../ui/columns';
@@ -22,7 +23,7 @@ export function Server({ server }: { server: Row }) {
       <Facts
         facts={[
           [t('Protocol'), [...new Set([server.frontProtocol, server.protocol].map(textOf).filter(Boolean))].join(' → ')],
-          [t('Packages'), packages.join(', ')],
+          [t('Packages'), inList(packages)],
           [t('Source code'), covered(textOf(rowOf(server.repository).url))],
           [t('Website'), covered(textOf(server.websiteUrl))],
           ['ID', <code key="id">{textOf(server.id)}</code>],
@@ -152,14 +153,14 @@ function Tool({ tool, isOff }: { tool: Row; isOff: boolean }) {
               <tr key={at}>
                 <th scope="row">
                   <code>{one.name}</code>
-                  <span className="under">{[one.type, one.isRequired && t('required')].filter(Boolean).join(', ')}</span>
+                  <span className="under">{[one.type, one.isRequired && t('required')].filter(Boolean).join(punct(', '))}</span>
                 </th>
                 <td className="second">
                   {one.description}
-                  {one.choices.length > 0 && <span className="under">{t('One of: {{values}}', { values: one.choices.join(', ') })}</span>}
+                  {one.choices.length > 0 && <span className="under">{t('One of: {{values}}', { values: inList(one.choices) })}</span>}
                   {one.defaultValue && (
                     <span className="under">
-                      {t('Default value')}: <CoveredValue name={one.name} value={one.defaultValue} />
+                      {t('Default value')}{punct(': ')}<CoveredValue name={one.name} value={one.defaultValue} />
                     </span>
                   )}
                 </td>

@@ -3,6 +3,7 @@
 import { useTranslation } from 'react-i18next';
 import { post, put } from '../../api';
 import type { AiName } from '../../lib/ai';
+import { inList } from '../../lib/punctuation';
 import { Change, WithEntry, useNamed } from './change';
 import { Compared } from './differences';
 import { type Entry, routeOf } from './kinds';
@@ -27,7 +28,7 @@ function Turning({ entry, version, isOn, onClose }: Props & { entry: Entry; vers
   const { t } = useTranslation();
   const facts = { ...useNamed(entry), version };
   const isDraft = entry.versions.some(one => one.version === version && one.state === 'draft');
-  const labels = labelsOf(entry, version).join(', ');
+  const labels = inList(labelsOf(entry, version));
   const [title, action] = !isOn
     ? [t('Take version {{version}} of {{name}} in {{place}} offline?', facts), t('Take {{version}} offline', facts)]
     : isDraft

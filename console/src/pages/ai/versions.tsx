@@ -4,6 +4,7 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { aiPath } from '../../lib/ai';
+import { punct } from '../../lib/punctuation';
 import { useRights } from '../../session';
 import { Pager, Time, useFilters } from '../../ui/parts';
 import { Delete } from './delete';
@@ -53,7 +54,7 @@ export function Versions({ entry }: { entry: Entry }) {
                     {one.version}
                   </Link>
                   <Marks entry={entry} version={one} />
-                  <span className="under">{[one.author, one.message].filter(Boolean).join(': ')}</span>
+                  <span className="under">{[one.author, one.message].filter(Boolean).join(punct(': '))}</span>
                 </th>
                 <td className="n">
                   <Time ms={one.atMs} />

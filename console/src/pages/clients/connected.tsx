@@ -3,6 +3,7 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { get } from '../../api';
 import { type Process, idOf, labelsOf } from '../../lib/processes';
+import { inList, punct } from '../../lib/punctuation';
 import { type Registered, useRegistered } from '../../lib/registered';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
@@ -22,7 +23,7 @@ const NAMED_BY = 3;
 
 /** What the process is called: by its services, else by its application. */
 export const titleOf = (one: Process, registered: Registered[] | undefined): string =>
-  [...new Set(registered?.map(found => found.serviceName))].join(', ') || one.application;
+  inList([...new Set(registered?.map(found => found.serviceName))]) || one.application;
 
 /** Applications that are connected over gRPC, on all nodes. */
 export function Connected() {
@@ -84,7 +85,7 @@ function Processes({ shown, total }: { shown: Process[]; total: number }) {
                 <td className="no-phone wide-only second">
                   {(namespaces.length > 0 ? namespaces : ['public']).map((id, index) => (
                     <span key={id}>
-                      {index > 0 && ', '}
+                      {index > 0 && punct(', ')}
                       <NamespaceName id={id} />
                     </span>
                   ))}

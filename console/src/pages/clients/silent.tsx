@@ -1,4 +1,5 @@
 import { useTranslation } from 'react-i18next';
+import { inList } from '../../lib/punctuation';
 
 /** Says which nodes did not answer, so that nobody takes the list for complete. */
 export function SilentNodes({ ids }: { ids: number[] }) {
@@ -6,7 +7,7 @@ export function SilentNodes({ ids }: { ids: number[] }) {
   if (ids.length === 0) return null;
   return (
     <div className="note warn" role="status">
-      <p>{t('The clients of these nodes are missing because the nodes did not respond: {{nodes}}', { nodes: ids.join(', ') })}</p>
+      <p>{t('The clients of these nodes are missing because the nodes did not respond: {{nodes}}', { nodes: inList(ids) })}</p>
     </div>
   );
 }

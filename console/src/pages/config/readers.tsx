@@ -6,6 +6,7 @@ import { Link } from 'react-router';
 import { type ConfigName, put } from '../../api';
 import { applicationNamed } from '../../lib/processes';
 import { type Reader, type Readers as Found, readersOf, ruleOf, spreadOf } from '../../lib/published';
+import { inList, punct } from '../../lib/punctuation';
 import { useRefresh } from '../../session';
 import { useAttempt } from '../../ui/attempt';
 import { Columns } from '../../ui/columns';
@@ -59,7 +60,7 @@ function All({ name, published, found, atMs }: { name: ConfigName; published: Pu
       <div className="section">
         <h2>{counted}</h2>
         {apart.count > 0 && <p>{t('With the text for everyone else: {{have}}. With a variant: {{apart}}.', { have, apart: apart.count })}</p>}
-        {silent.length > 0 && <p className="warn">{t('Clients of these nodes are missing, since they did not answer: {{nodes}}', { nodes: silent.join(', ') })}</p>}
+        {silent.length > 0 && <p className="warn">{t('Clients of these nodes are missing, since they did not answer: {{nodes}}', { nodes: inList(silent) })}</p>}
       </div>
       <Marks found={found} label={counted} />
       {late.length > 0 && <Late name={name} published={published} late={late} count={listening - current} atMs={atMs} />}
@@ -112,7 +113,7 @@ function Marks({ found: { clients, listening, current }, label }: { found: Found
 }
 
 function Who({ one }: { one: Reader }) {
-  const facts = [applicationNamed(one.app), one.agent].filter(Boolean).join(', ');
+  const facts = [applicationNamed(one.app), one.agent].filter(Boolean).join(punct(', '));
   return (
     <th scope="row" className="mono">
       <Link to={`/machines?address=${encodeURIComponent(one.ip)}`}>{one.ip}</Link>

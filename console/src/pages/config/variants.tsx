@@ -6,6 +6,7 @@ import { useTranslation } from 'react-i18next';
 import type { ConfigName, Variant } from '../../api';
 import { isAddress, partsOf } from '../../lib/addresses';
 import { addressesOf, reach, ruleOf, variantFor } from '../../lib/published';
+import { inList } from '../../lib/punctuation';
 import { type Change, asVariant, changeOf } from '../../lib/release';
 import { Field } from '../../ui/parts';
 import { Release } from '../../ui/release';
@@ -58,7 +59,7 @@ function Reach({ name, kind, expression }: { name: ConfigName; kind: string; exp
   const { listening, reached, addresses } = query.data;
   return (
     <p role="status" className={reached === 0 ? 'warn' : 'second'}>
-      {t('{{reached}} of {{listening}} clients that listen now would get it.', { reached, listening })} {addresses.slice(0, 5).join(', ')}
+      {t('{{reached}} of {{listening}} clients that listen now would get it.', { reached, listening })} {inList(addresses.slice(0, 5))}
       {reached > 5 && ' …'}
     </p>
   );
@@ -108,7 +109,7 @@ export function AddVariant({ name, published, onClose, onDone }: { name: ConfigN
       <Reach name={name} kind={kind} expression={expression.trim()} />
       <p className="second">
         {ofAddresses
-          ? t('{{addresses}} have a text of their own already. These addresses get the same one.', { addresses: addressesOf(ofAddresses).join(', ') })
+          ? t('{{addresses}} have a text of their own already. These addresses get the same one.', { addresses: inList(addressesOf(ofAddresses)) })
           : t('They begin with the text that is published now.')}
       </p>
     </Release>

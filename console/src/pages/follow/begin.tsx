@@ -4,6 +4,7 @@ import { type FormEvent, useEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Refusal, post } from '../../api';
 import type { Status } from '../../lib/following';
+import { punct } from '../../lib/punctuation';
 import { idsOf } from '../../lib/registry';
 import { useRefresh } from '../../session';
 import { Field, FormDialog } from '../../ui/parts';
@@ -91,7 +92,7 @@ export function Begin({ now, onDone }: { now?: Status; onDone?: () => void }) {
         <FormDialog title={t('Follow {{url}}?', { url: typed.url.trim() })} action={t('Begin')} onClose={() => setAsks(false)} onDo={begin}>
           <p>{t('Configs and instances that only one side has are copied to the other one at once, also into the other registry.')}</p>
           <p>
-            {t('If a config differs:')} {typed.configs === 'ours' ? t('this cluster wins') : t('the other registry wins')}.{' '}
+            {t('If a config differs:')} {typed.configs === 'ours' ? t('this cluster wins') : t('the other registry wins')}{punct('.')}{' '}
             <span className="second">{t('The text that has lost is in the history of the config.')}</span>
           </p>
         </FormDialog>

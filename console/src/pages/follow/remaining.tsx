@@ -4,6 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { get } from '../../api';
 import { type Status, type User, byService, movedOf } from '../../lib/following';
+import { punct } from '../../lib/punctuation';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
 import { NamespaceName } from '../../ui/namespace';
@@ -45,7 +46,7 @@ function ServiceName({ text }: { text: string }) {
       <span className="under">
         {text ? (
           <>
-            <NamespaceName id={namespaceId || 'public'} />, {groupName}
+            <NamespaceName id={namespaceId || 'public'} />{punct(', ')}{groupName}
           </>
         ) : (
           t('Only connected, for example to read configs')

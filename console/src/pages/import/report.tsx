@@ -5,6 +5,7 @@ import { Link } from 'react-router';
 import { remove } from '../../api';
 import { inOwnWords } from '../../i18n/server';
 import { type ItemKind, type Job, type Outcome, type Row, byKind, pathOfItem, percentOf } from '../../lib/imports';
+import { punct } from '../../lib/punctuation';
 import { useRefresh } from '../../session';
 import { useAttempt } from '../../ui/attempt';
 import { Time } from '../../ui/parts';
@@ -109,19 +110,19 @@ function List({ title, count, rows, isOpen = false }: { title: string; count: nu
   if (rows.length === 0) {
     return (
       <p>
-        {title}: {count}
+        {title}{punct(': ')}{count}
       </p>
     );
   }
   return (
     <details className="outcome" open={isOpen}>
       <summary>
-        {title}: {count}
+        {title}{punct(': ')}{count}
       </summary>
       {byKind(rows).map(({ kind, count: many, reasons }) => (
         <details key={kind} open={many <= OPEN_MAX}>
           <summary>
-            {names[kind]}: {many}
+            {names[kind]}{punct(': ')}{many}
           </summary>
           {reasons.map(([why, items]) => (
             <div key={why}>

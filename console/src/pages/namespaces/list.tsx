@@ -5,6 +5,7 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { Namespace } from '../../api';
 import { namespacePath, settingsIn, useSettingsQuery } from '../../lib/namespaces';
+import { punct } from '../../lib/punctuation';
 import { useNamespaces, useReadable, useRights, useSession } from '../../session';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded, Missing } from '../../ui/loaded';
@@ -33,7 +34,7 @@ export function List() {
     const [ruled, checked] = settings.data ? [rulesInShort(rules), syntaxInShort(syntax)] : ['', ''];
     const setting = (what: Asked, text: string, label: string) =>
       isAdministrator && text ? (
-        <button type="button" className="edit" aria-label={`${label}: ${text}`} onClick={() => ask({ namespace, what })}>
+        <button type="button" className="edit" aria-label={`${label}${punct(': ')}${text}`} onClick={() => ask({ namespace, what })}>
           {text}
         </button>
       ) : (
@@ -48,7 +49,7 @@ export function List() {
           <span className="under mono">{id}</span>
           {syntax.mode !== 'off' && (
             <span className="under only-phone">
-              {t('Syntax check')}: {checked}
+              {t('Syntax check')}{punct(': ')}{checked}
             </span>
           )}
         </th>

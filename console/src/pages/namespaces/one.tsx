@@ -8,6 +8,7 @@ import { type Namespace, put } from '../../api';
 import { inOwnWords } from '../../i18n/server';
 import { sentence } from '../../lib/format';
 import { COLOURS, type Colour, type NamespaceSettings, SETTINGS, letDiffer, settingsIn, useSettingsQuery } from '../../lib/namespaces';
+import { punct } from '../../lib/punctuation';
 import { strictest } from '../../lib/rules';
 import { useProposals } from '../../lib/waiting';
 import { useNamespaces, useReadable, useRefresh, useRights, useSession } from '../../session';
@@ -88,11 +89,11 @@ function One({ namespace }: { namespace: Namespace }) {
               <ul className="rules">
                 {settings.syntax.patterns.map(({ dataId, mode }, at) => (
                   <li key={at}>
-                    <code>{dataId}</code>: <b>{modes[mode]}</b>
+                    <code>{dataId}</code>{punct(': ')}<b>{modes[mode]}</b>
                   </li>
                 ))}
                 <li>
-                  {settings.syntax.patterns.length > 0 ? t('Any other config with a syntax error') : t('A config with a syntax error')}: <b>{modes[settings.syntax.mode]}</b>
+                  {settings.syntax.patterns.length > 0 ? t('Any other config with a syntax error') : t('A config with a syntax error')}{punct(': ')}<b>{modes[settings.syntax.mode]}</b>
                 </li>
               </ul>
             </Part>

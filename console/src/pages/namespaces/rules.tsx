@@ -10,6 +10,7 @@ import { sentence } from '../../lib/format';
 import { revealed } from '../../lib/hidden';
 import type { Rule } from '../../lib/proposals';
 import { rightsTo } from '../../lib/published';
+import { inList, punct } from '../../lib/punctuation';
 import { AI_RULE_GROUPS, APPROVALS, type Line, type Outlook, approversOf, isForAll, linesOf, strictest } from '../../lib/rules';
 import '../../styles/namespaces.css';
 
@@ -58,7 +59,7 @@ export function RuleList({ rules, below }: { rules: readonly Rule[]; below?: (li
     <ul className="rules">
       {lines.map((line, at) => (
         <li key={at}>
-          {covered(line)}: <b>{approvals(line.approvals)}</b>
+          {covered(line)}{punct(': ')}<b>{approvals(line.approvals)}</b>
           {below?.(line)}
         </li>
       ))}
@@ -70,7 +71,7 @@ export function RuleList({ rules, below }: { rules: readonly Rule[]; below?: (li
 const NAMED = 12;
 const LISTED_MAX = 100;
 
-export const someOf = (names: readonly string[]): string => names.slice(0, NAMED).join(', ') + (names.length > NAMED ? ', …' : '');
+export const someOf = (names: readonly string[]): string => inList(names.length > NAMED ? [...names.slice(0, NAMED), '…'] : names);
 
 type Known = Outlook & { about: readonly Rule[] };
 
@@ -119,7 +120,7 @@ export function Consequences({ outlook, saysLocked = true, onCoverAi }: { outloo
       ))}
       {Object.keys(programs).length > 0 && (
         <p className="warn">
-          {t('These programs have published within 30 days, and would be refused:')} {Object.keys(programs).slice(0, 20).join(', ')}
+          {t('These programs have published within 30 days, and would be refused:')} {inList(Object.keys(programs).slice(0, 20))}
         </p>
       )}
       {(leftOpen.length > 0 || !rules.some(isForAll)) && (
@@ -129,7 +130,7 @@ export function Consequences({ outlook, saysLocked = true, onCoverAi }: { outloo
             {!rules.some(isForAll) && <li>{t('Configs that no rule names')}</li>}
             {openOfAi.length > 0 && (
               <li>
-                {openOfAi.length === AI_RULE_GROUPS.length ? t('MCP servers, agents, prompts and skills') : t('AI entries in the groups {{groups}}', { groups: openOfAi.join(', ') })}{' '}
+                {openOfAi.length === AI_RULE_GROUPS.length ? t('MCP servers, agents, prompts and skills') : t('AI entries in the groups {{groups}}', { groups: inList(openOfAi) })}{' '}
                 <button type="button" className="button" onClick={onCoverAi}>
                   {t('Cover them too')}
                 </button>

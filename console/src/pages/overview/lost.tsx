@@ -6,6 +6,7 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type Lost, type Page, type ServiceHit, get, remove } from '../../api';
 import { configPath, servicePath } from '../../lib/paths';
+import { punct } from '../../lib/punctuation';
 import { useRefresh, useRights } from '../../session';
 import { Listed } from '../../ui/about';
 import { useAttempt } from '../../ui/attempt';
@@ -124,7 +125,7 @@ function Facts({ one }: { one: Lost }) {
   const { t } = useTranslation();
   return (
     <>
-      <Time ms={one.atMs} />, <NamespaceName id={one.namespaceId} />, {one.groupName}. {one.subscribers > 0 && t('{{count}} clients subscribed to it at that time.', { count: one.subscribers })}{' '}
+      <Time ms={one.atMs} />{punct(', ')}<NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}{punct('. ')}{one.subscribers > 0 && t('{{count}} clients subscribed to it at that time.', { count: one.subscribers })}{' '}
       <LastInstance of={one} />
     </>
   );

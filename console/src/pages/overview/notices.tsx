@@ -5,6 +5,7 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { inOwnWords } from '../../i18n/server';
 import { namesOf } from '../../lib/proposals';
+import { punct } from '../../lib/punctuation';
 import { useWaiting } from '../../lib/waiting';
 import { Missing } from '../../ui/loaded';
 import { Time } from '../../ui/parts';
@@ -28,7 +29,7 @@ export function WaitingProposals() {
             <Link className="in-text" to={`/proposals/${one.id}`}>
               {titleOf(one)}
             </Link>{' '}
-            <span className="second">{[...namesOf(one).slice(0, NAMED_MAX).filter(name => !titleOf(one).includes(name)), one.author].join(', ')}</span> <ProposalState proposal={one} />
+            <span className="second">{[...namesOf(one).slice(0, NAMED_MAX).filter(name => !titleOf(one).includes(name)), one.author].join(punct(', '))}</span> <ProposalState proposal={one} />
           </p>
         ))}
       </div>

@@ -6,6 +6,7 @@ import type { ConfigName, Instance } from '../../api';
 import type { ServiceName } from '../../lib/instances';
 import { type Callers, type Neighbours, callerName, useNeighbours } from '../../lib/neighbours';
 import { configPath, servicePath } from '../../lib/paths';
+import { inList, punct } from '../../lib/punctuation';
 import { Loaded } from '../../ui/loaded';
 import { NamespaceName } from '../../ui/namespace';
 import { Cells } from '../../ui/parts';
@@ -25,7 +26,7 @@ export function WhoCalls({ service, instances }: { service: ServiceName; instanc
         <>
           {found.silent.length > 0 && (
             <div className="note warn" role="status">
-              <p>{t('The clients of these nodes are missing because the nodes did not respond: {{nodes}}', { nodes: found.silent.join(', ') })}</p>
+              <p>{t('The clients of these nodes are missing because the nodes did not respond: {{nodes}}', { nodes: inList(found.silent) })}</p>
             </div>
           )}
           <div className="columns flow">
@@ -77,13 +78,13 @@ function Caller({ one }: { one: Callers }) {
     <>
       {first ? <Link to={`${servicePath(first.namespaceId, first.groupName, first.name)}/callers`}>{name}</Link> : <strong>{name}</strong>}{' '}
       <span className="quiet">{t('{{count}} clients', { count: one.count })}</span>
-      {one.addresses[0] !== name && <span className="under mono">{one.addresses.join(', ') + (one.count > one.addresses.length ? ' …' : '')}</span>}
+      {one.addresses[0] !== name && <span className="under mono">{inList(one.addresses) + (one.count > one.addresses.length ? ' …' : '')}</span>}
       {one.configs.length > 0 && (
         <span className="under">
           {t('reads')}{' '}
           {one.configs.slice(0, CONFIGS_MAX).map((config, at) => (
             <span key={configPath(config)}>
-              {at > 0 && ', '}
+              {at > 0 && punct(', ')}
               <Link to={configPath(config)}>{config.dataId}</Link>
             </span>
           ))}
@@ -130,7 +131,7 @@ function Configs({ all }: { all: ConfigName[] }) {
           <li key={configPath(one)}>
             <Link to={configPath(one)}>{one.dataId}</Link>{' '}
             <span className="quiet">
-              <NamespaceName id={one.namespaceId} />, {one.groupName}
+              <NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}
             </span>
           </li>
         ))}
@@ -150,7 +151,7 @@ function Calls({ found }: { found: Neighbours }) {
             <Link to={`${servicePath(one.namespaceId, one.groupName, one.name)}/callers`}>{one.name}</Link>{' '}
             <span className={one.healthy === 0 ? 'bad' : one.healthy < one.instances ? 'warn' : 'quiet'}>{t('{{healthy}} of {{all}} in service', { healthy: one.healthy, all: one.instances })}</span>
             <span className="under">
-              <NamespaceName id={one.namespaceId} />, {one.groupName}
+              <NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}
             </span>
           </li>
         ))}
@@ -165,6 +166,6 @@ export function Noticed({ service }: { service: ServiceName }) {
   const { t } = useTranslation();
   const { data } = useNeighbours(service);
   if (!data || data.callerCount === 0) return null;
-  const names = data.callers.slice(0, CONFIGS_MAX).map(callerName).join(', ');
+  const names = inList(data.callers.slice(0, CONFIGS_MAX).map(callerName));
   return <p className="bad">{t('{{count}} clients call it: {{names}}', { count: data.callerCount, names })}</p>;
 }

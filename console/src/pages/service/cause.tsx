@@ -11,6 +11,7 @@ import { ACTIVITY } from '../../lib/happened';
 import type { ServiceName } from '../../lib/instances';
 import { useNeighbours } from '../../lib/neighbours';
 import { configPath } from '../../lib/paths';
+import { punct } from '../../lib/punctuation';
 import { reasonInWords } from '../../lib/reasons';
 import { useRights } from '../../session';
 import { EmergencyMark } from '../../ui/about';
@@ -69,12 +70,12 @@ export function Cause({ service, sinceMs, read: remembered, isNamed }: Failing) 
   return (
     <div className="note warn" role="status">
       <p>
-        {isNamed && `${service.serviceName}: `}
+        {isNamed && `${service.serviceName}${punct(': ')}`}
         <strong>
           <Link to={configPath(config)}>{config.dataId}</Link> {minutes === 0 ? t('was changed just before, by {{user}}.', { user }) : t('was changed {{count}} minutes before, by {{user}}.', { count: minutes, user })}
         </strong>{' '}
         <Time ms={row.atMs} />
-        {row.reason && `: ${reasonInWords(row.reason)}`}
+        {row.reason && `${punct(': ')}${reasonInWords(row.reason)}`}
         <EmergencyMark row={row} />
         {isRolledBack && (
           <>

@@ -5,6 +5,7 @@ import { useTranslation } from 'react-i18next';
 import { type Lost, get } from '../../api';
 import type { Loss } from '../../lib/happened';
 import type { ServiceName } from '../../lib/instances';
+import { punct } from '../../lib/punctuation';
 import { Missing } from '../../ui/loaded';
 import { Time } from '../../ui/parts';
 import { LastInstance, LostLine, idOf } from '../overview/lost';
@@ -37,7 +38,7 @@ export function WhenLost({ service }: { service: ServiceName }) {
       <div className="note bad" role="status">
         <p>
           <strong>
-            {t('Lost its last instance')}, <Time ms={last.atMs} />.
+            {t('Lost its last instance')}{punct(', ')}<Time ms={last.atMs} />{punct('.')}
           </strong>{' '}
           {t('It was not deregistered: the application has died, or cannot reach the cluster.')} <LastInstance of={last} />
         </p>

@@ -4,6 +4,7 @@ import { useQueryClient } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { letDiffer, useNamespaceSettings } from '../../lib/namespaces';
+import { inList } from '../../lib/punctuation';
 import { forgetKeysOfBrowser, keysOfBrowser } from '../../lib/stages';
 import { useRights, useSession } from '../../session';
 import { useAttempt } from '../../ui/attempt';
@@ -49,7 +50,7 @@ export function MayDiffer({ name, stages }: { name: string; stages: string[] }) 
       ) : (
         (keeping.length === 0 || keeping.length === stages.length) && <span className="second">{isKept ? t('yes') : t('no')}</span>
       )}
-      {keeping.length > 0 && keeping.length < stages.length && wanted === null && <span className="under">{t('only for {{names}}', { names: keeping.map(place).join(', ') })}</span>}
+      {keeping.length > 0 && keeping.length < stages.length && wanted === null && <span className="under">{t('only for {{names}}', { names: inList(keeping.map(place)) })}</span>}
     </>
   );
 }
@@ -75,7 +76,7 @@ export function KeysOfBrowser({ stages }: { stages: string[] }) {
       </p>
       {writable.length > 0 && (
         <button type="button" className="button wraps" onClick={() => void attempt(() => set(keys, true).then(forget))}>
-          {t('Save them for {{names}}', { names: writable.map(place).join(', ') })}
+          {t('Save them for {{names}}', { names: inList(writable.map(place)) })}
         </button>
       )}
       <button type="button" className="button" onClick={forget}>

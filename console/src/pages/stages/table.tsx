@@ -6,6 +6,7 @@ import { Link } from 'react-router';
 import { differingKeys, formatOf, keysOf, plainKey } from '../../lib/keys';
 import { useNamespaceSettings } from '../../lib/namespaces';
 import { configPath } from '../../lib/paths';
+import { punct } from '../../lib/punctuation';
 import { type Row, canBring, nameOf } from '../../lib/stages';
 import { NamespaceName } from '../../ui/namespace';
 import { Time, useFilters } from '../../ui/parts';
@@ -106,7 +107,7 @@ function OneConfig({ row, isBringable, stages, from, to, chosen, onChoose, onBri
         <td className="no-phone second">
           {open.slice(0, NAMED).map((key, at) => (
             <span key={key}>
-              {at > 0 && ', '}
+              {at > 0 && punct(', ')}
               <Key name={key} />
             </span>
           ))}{' '}

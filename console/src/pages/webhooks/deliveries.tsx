@@ -4,6 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { get } from '../../api';
 import { inOwnWords } from '../../i18n/server';
+import { punct } from '../../lib/punctuation';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
 import { Dialog, Time } from '../../ui/parts';
@@ -25,7 +26,7 @@ export function Deliveries({ hook, onClose }: { hook: Hook; onClose: () => void 
   const { t } = useTranslation();
   const query = useQuery({ queryKey: ['deliveries', hook.number], queryFn: () => get<Delivery[]>(`${HOOKS}/deliveries`, { number: hook.number }), refetchInterval: 5_000, gcTime: 0 });
   const contentOf = ({ changes, troubles }: Delivery): string =>
-    [changes > 0 && t('{{count}} changes', { count: changes }), troubles > 0 && t('{{count}} alarms', { count: troubles })].filter(Boolean).join(', ') || t('Test');
+    [changes > 0 && t('{{count}} changes', { count: changes }), troubles > 0 && t('{{count}} alarms', { count: troubles })].filter(Boolean).join(punct(', ')) || t('Test');
   return (
     <Dialog title={t('Deliveries of {{name}}', { name: hook.name || hook.host })} open wide onClose={onClose}>
       <p className="second">{t('The latest attempts. A node forgets its attempts when it is restarted.')}</p>

@@ -6,6 +6,7 @@ import type { ConfigName, MachineInstance } from '../../api';
 import { aiKindName, aiPath } from '../../lib/ai';
 import { namespacePath } from '../../lib/namespaces';
 import { type Place, configPath, pathOfPlace, placeOf, servicePath } from '../../lib/paths';
+import { inList, punct } from '../../lib/punctuation';
 import { recent } from '../../lib/recent';
 import { coveredLine } from '../../lib/secrets';
 import { useProposals } from '../../lib/waiting';
@@ -73,7 +74,7 @@ function useActions() {
 
 const where = (namespaceId: string, more: string): ReactNode => (
   <>
-    <NamespaceName id={namespaceId} />, {more}
+    <NamespaceName id={namespaceId} />{punct(', ')}{more}
   </>
 );
 
@@ -148,7 +149,7 @@ export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
     { name: t('Pages'), items: matching.slice(0, SHOWN).map(ofPage) },
     { name: t('Namespaces'), items: namespaces.slice(0, SHOWN).map(one => ({ id: `namespace ${one.namespace}`, title: one.namespaceShowName, hint: one.namespace, to: namespacePath(one.namespace) })) },
     { name: t('Proposals'), items: proposals },
-    { name: t('In the text of configs'), items: finds.contents.map(one => ({ id: `content ${one.id}`, title: one.dataId, hint: `${place(one.namespaceId)}: ${one.line ? coveredLine(one.line, one.type) : ''}`, to: configPath(one) })) },
+    { name: t('In the text of configs'), items: finds.contents.map(one => ({ id: `content ${one.id}`, title: one.dataId, hint: `${place(one.namespaceId)}${punct(': ')}${one.line ? coveredLine(one.line, one.type) : ''}`, to: configPath(one) })) },
     { name: t('Users'), items: finds.users.slice(0, SHOWN).map(one => ({ id: `user ${one}`, title: one, hint: '', to: `/access/effective?user=${encodeURIComponent(one)}` })) },
     { name: t('Actions'), items: isLikeAddress(text) ? [] : finds.configs.slice(0, ACTIONS).flatMap(actions.back) },
     {
@@ -161,7 +162,7 @@ export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
     const items = addresses.slice(0, SHOWN).map(ip => ({
       id: `machine ${ip}`,
       title: ip,
-      hint: [...new Set(finds.machines.filter(one => one.ip === ip).map(one => one.serviceName))].slice(0, 4).join(', '),
+      hint: inList([...new Set(finds.machines.filter(one => one.ip === ip).map(one => one.serviceName))].slice(0, 4)),
       to: `/machines?address=${encodeURIComponent(ip)}`,
     }));
     return { name: t('Machines'), items };

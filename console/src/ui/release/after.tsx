@@ -8,6 +8,7 @@ import type { ConfigName } from '../../api';
 import { AI_GROUPS, aiKindName } from '../../lib/ai';
 import { configPath } from '../../lib/paths';
 import { type Spread, nameOf, readersOf, spreadOf } from '../../lib/published';
+import { inList } from '../../lib/punctuation';
 import { type Made, type Undone, inverse, stays, undo } from '../../lib/release';
 import { NamespaceName } from '../namespace';
 import { Cells } from '../parts';
@@ -24,7 +25,7 @@ const LISTED_MAX = 50;
 
 const isComplete = ({ have, all, apart }: Spread): boolean => have + apart.count >= all;
 
-const some = (addresses: string[]): string => addresses.slice(0, 3).join(', ') + (addresses.length > 3 ? ' …' : '');
+const some = (addresses: string[]): string => inList(addresses.slice(0, 3)) + (addresses.length > 3 ? ' …' : '');
 
 /** How far the texts have come, as a part of a paragraph. */
 export function Arrival({ targets }: { targets: readonly Target[] }) {
