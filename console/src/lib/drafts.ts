@@ -159,8 +159,12 @@ export function kept(name: DraftName): Draft | null {
 
 const ofUser = (storage: Storage, user: string | null): string[] => Object.keys(storage).filter(one => one.startsWith(`draft:[${JSON.stringify(user)},`));
 
-/** The configs of which this user has a draft in this browser. */
+/** The event on which open editors write their drafts without waiting for a pause. */
+export const KEEP_NOW = 'keepdrafts';
+
+/** The configs of which this user has a draft in this browser, also one that was begun just now. */
 export function draftsOf(user: string | null): DraftName[] {
+  dispatchEvent(new Event(KEEP_NOW));
   dropOutlived(user);
   const keys = attempt(() => [localStorage, sessionStorage].flatMap(storage => ofUser(storage, user).filter(one => storage.getItem(one) !== 'null'))) ?? [];
   const names = keys.map(one => JSON.parse(one.slice('draft:'.length, one.lastIndexOf(']') + 1)) as [string | null, string, string, string, string]);

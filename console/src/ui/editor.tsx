@@ -1,4 +1,4 @@
-// The editor and the view of differences. Both cover passwords until the text is edited. In a chunk of their own:
+// The editor and the view of differences. Both cover passwords, except the one that is being typed. In a chunk of their own:
 // most pages do not need them.
 
 import { defaultKeymap, history, historyKeymap, indentLess, indentMore } from '@codemirror/commands';
@@ -15,7 +15,7 @@ import { highlightSelectionMatches, search, searchKeymap } from '@codemirror/sea
 import { Annotation, ChangeSet, Compartment, EditorState, type Extension } from '@codemirror/state';
 import { EditorView, highlightActiveLine, highlightSpecialChars, keymap, lineNumbers } from '@codemirror/view';
 import { tags } from '@lezer/highlight';
-import { type RefObject, useEffect, useMemo, useRef } from 'react';
+import { type RefObject, useEffect, useEffectEvent, useMemo, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { inOwnWords } from '../i18n/server';
 import type { Mistake } from '../lib/checker';
@@ -137,15 +137,23 @@ function mark(view: EditorView, mistake: Mistake | null | undefined): void {
   view.dispatch(setDiagnostics(view.state, found.map(({ from, to }) => ({ from, to, severity: 'error', message: inOwnWords(mistake!.message) }))));
 }
 
-/** What is called for each key. The first one uncovers the passwords. */
-function useChange(onChange: ((read: Read) => void) | undefined, isShown: boolean, show: (isShown: boolean) => void): RefObject<((read: Read) => void) | undefined> {
+/** The whole text is searched for passwords after such a pause in typing, ms. */
+const PAUSE_MS = 800;
+
+/** Returns what is called for each key. `onPause` follows the last one. */
+function useChange(onChange: ((read: Read) => void) | undefined, onPause: () => void): RefObject<((read: Read) => void) | undefined> {
   const change = useRef(onChange);
+  const paused = useRef(onPause);
+  const timer = useRef<number>(undefined);
   useEffect(() => {
+    paused.current = onPause;
     change.current = read => {
-      if (!isShown) show(true);
+      clearTimeout(timer.current);
+      timer.current = window.setTimeout(() => paused.current(), PAUSE_MS);
       onChange?.(read);
     };
   });
+  useEffect(() => () => clearTimeout(timer.current), []);
   return change;
 }
 
@@ -153,6 +161,8 @@ export interface EditorProps {
   text: string;
   /** Grows when the page changes the text, for example to format it. What is typed is here already. */
   edition?: number;
+  /** Grows when a draft is published or discarded, which covers all passwords again. */
+  round?: number;
   type: string;
   label: string;
   mistake?: Mistake | null;
@@ -162,7 +172,7 @@ export interface EditorProps {
   onChange?: (read: Read) => void;
 }
 
-export function Editor({ text, edition = 0, type, label, mistake, autoFocus, onChange }: EditorProps) {
+export function Editor({ text, edition = 0, round = 0, type, label, mistake, autoFocus, onChange }: EditorProps) {
   const place = useRef<HTMLDivElement>(null);
   const view = useRef<EditorView | null>(null);
   const phrases = usePhrases();
@@ -170,8 +180,17 @@ export function Editor({ text, edition = 0, type, label, mistake, autoFocus, onC
   // Not for each typed text: the line above the editor would come and go, and move what one is typing.
   // eslint-disable-next-line react-hooks/exhaustive-deps
   const scanned = useMemo(() => ({ text, spans: secretsIn(text, type) }), [edition, type]);
-  const [isShown, show] = useShown(label);
-  const change = useChange(onChange, isShown, show);
+  const [isShown, show] = useShown(`${round} ${label}`);
+  /** Whether a password was typed into this edition. It needs the button, too. */
+  const [hasTyped, setHasTyped] = useShown(scanned);
+  const coverAll = (staysOpen: boolean): boolean => {
+    const now = view.current!;
+    const held = isShown ? '' : now.state.doc.toString();
+    const spans = held === scanned.text ? scanned.spans : secretsIn(held, type);
+    cover(now, spans, isShown ? null : type, { staysOpen });
+    return spans.length > 0;
+  };
+  const change = useChange(onChange, () => coverAll(true) && scanned.spans.length === 0 && setHasTyped(true));
   useEffect(() => {
     const made = new EditorView({
       parent: place.current!,
@@ -196,16 +215,12 @@ export function Editor({ text, edition = 0, type, label, mistake, autoFocus, onC
     }
     // eslint-disable-next-line react-hooks/exhaustive-deps
   }, [edition]);
-  useEffect(() => {
-    const now = view.current!;
-    if (isShown) return cover(now, []);
-    const held = now.state.doc.toString();
-    cover(now, held === scanned.text ? scanned.spans : secretsIn(held, type));
-  }, [isShown, scanned, type, label, phrases, canChange]);
+  const coverAnew = useEffectEvent(() => void coverAll(false));
+  useEffect(() => coverAnew(), [isShown, scanned, round, type, label, phrases, canChange]);
   useEffect(() => mark(view.current!, mistake), [mistake]);
   return (
     <>
-      {scanned.spans.length > 0 && <CoverBar isShown={isShown} onChange={show} />}
+      {(scanned.spans.length > 0 || hasTyped) && <CoverBar isShown={isShown} onChange={show} />}
       <div className="editor" ref={place} />
     </>
   );
@@ -238,7 +253,30 @@ export function Difference({ before, after, edition = 0, type, labels, onChange 
     // eslint-disable-next-line react-hooks/exhaustive-deps
   }, [before, fixed, type, edition, phrases, first, second]);
   const [isShown, show] = useShown(compared);
-  const change = useChange(onChange, isShown, show);
+  /** The covers as they were at the last pause in typing. */
+  const [typed, setTyped] = useState<{ of: typeof compared; covers: typeof compared.covers } | null>(null);
+  const coverAll = (staysOpen: boolean): typeof compared.covers => {
+    const { older, newer, covers } = compared;
+    const made = view.current!;
+    const edited = made instanceof MergeView ? made.b : made;
+    const { doc } = edited.state;
+    const [ofOlder, ofNewer] = isShown ? [[], []] : doc === newer ? covers : coversOf(older, doc, type);
+    const kind = isShown ? null : type;
+    cover(edited, ofNewer, kind, { note: older.length > 0 ? t('value changed') : t('new value'), staysOpen });
+    if (made instanceof MergeView) cover(made.a, ofOlder, kind, { note: doc.length > 0 ? t('value changed') : '' });
+    else {
+      const [now, wanted] = [getOriginalDoc(made.state), ofOlder.length > 0 ? forOneColumn(older, doc, ofOlder) : older];
+      if (!now.eq(wanted)) made.dispatch({ effects: originalDocChangeEffect(made.state, ChangeSet.of({ from: 0, to: now.length, insert: wanted }, now.length)) });
+    }
+    place.current!.classList.remove('is-typing');
+    return [ofOlder, ofNewer];
+  };
+  const onKey = (read: Read): void => {
+    // In one column, a key can bring up a removed line whose password is not replaced yet.
+    if (!isShown && compared.covers[0].length > 0) place.current!.classList.add('is-typing');
+    onChange?.(read);
+  };
+  const change = useChange(onKey, () => !isShown && setTyped({ of: compared, covers: coverAll(true) }));
   useEffect(() => {
     const { older, newer, covers } = compared;
     const parent = place.current!;
@@ -260,21 +298,13 @@ export function Difference({ before, after, edition = 0, type, labels, onChange 
     view.current = made;
     return () => made.destroy();
   }, [compared, type, first, second, canChange, phrases, change]);
-  useEffect(() => {
-    const { older, newer, covers } = compared;
-    const made = view.current!;
-    const edited = made instanceof MergeView ? made.b : made;
-    const { doc } = edited.state;
-    const [ofOlder, ofNewer] = isShown ? [[], []] : doc === newer ? covers : coversOf(older, doc, type);
-    cover(edited, ofNewer, older.length > 0 ? t('value changed') : t('new value'));
-    if (made instanceof MergeView) return cover(made.a, ofOlder, doc.length > 0 ? t('value changed') : '');
-    const [now, wanted] = [getOriginalDoc(made.state), ofOlder.length > 0 ? forOneColumn(older, doc, ofOlder) : older];
-    if (!now.eq(wanted)) made.dispatch({ effects: originalDocChangeEffect(made.state, ChangeSet.of({ from: 0, to: now.length, insert: wanted }, now.length)) });
-  }, [compared, isShown, type, canChange, t]);
-  const changed = Math.max(...compared.covers.map(side => side.filter(one => one.isChanged).length));
+  const coverAnew = useEffectEvent(() => void coverAll(false));
+  useEffect(() => coverAnew(), [compared, isShown, type, canChange, t]);
+  const sides = typed?.of === compared ? typed.covers : compared.covers;
+  const changed = Math.max(...sides.map(side => side.filter(one => one.isChanged).length));
   return (
     <>
-      {compared.covers.some(side => side.length > 0) && (
+      {[...compared.covers, ...sides].some(side => side.length > 0) && (
         <CoverBar isShown={isShown} onChange={show}>
           {changed > 0 && !isShown && before !== '' && after !== '' && (
             <strong className="warn">{t('{{count}} covered values have changed.', { count: changed, defaultValue_one: '1 covered value has changed.' })}</strong>

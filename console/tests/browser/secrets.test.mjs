@@ -16,7 +16,7 @@ const isCovered = async (page, what = 'the text') => {
   assert.doesNotMatch(await page.content(), /hush/, what);
 };
 
-releasing('an editor covers passwords until they are shown or the text is edited, and saves the real ones', async () => {
+releasing('an editor covers passwords until they are shown, and saves the real ones', async () => {
   await at.server.publish('edited.yaml', TEXT, { type: 'yaml' });
   const { page, wrong } = await visit(at, configPage('edited.yaml'));
   await isCovered(page);
@@ -28,7 +28,7 @@ releasing('an editor covers passwords until they are shown or the text is edited
   await page.getByRole('button', { name: 'Hide passwords' }).click();
   await isCovered(page);
   await typeAtEnd(page, 'edited.yaml', '0');
-  await page.getByText('hush-one').waitFor();
+  await isCovered(page);
   await review(page);
   await isCovered(page);
   await shoot(page, 'secrets-review');
@@ -70,7 +70,7 @@ test('a difference marks each covered value that has changed, and shows none', a
   }
 });
 
-test('on a phone, editing in a difference uncovers both texts, and changes only what is typed', async () => {
+test('on a phone, editing in a difference uncovers only the typed value, and changes only what is typed', async () => {
   await at.server.publish('phone.yaml', 'password: hush-one', { type: 'yaml' });
   const { page, wrong } = await visit(at, configPage('phone.yaml'), PHONE);
   await isCovered(page);
@@ -81,7 +81,9 @@ test('on a phone, editing in a difference uncovers both texts, and changes only 
   await page.getByRole('textbox', { name: 'Your draft' }).focus();
   await page.keyboard.press('Control+End');
   await page.keyboard.type('3');
-  await page.locator('.cm-deletedChunk').getByText('hush-one').waitFor();
+  await page.getByText('hush-one23').waitFor();
+  await page.locator('.cm-deletedChunk').getByText('••••••••').waitFor();
+  assert.doesNotMatch(await page.locator('.cm-deletedChunk').innerText(), /hush/);
   await publish(page);
   await until('the typed text is published', async () => (await at.server.read('phone.yaml')) === 'password: hush-one23');
   assert.deepEqual(wrong, []);
@@ -138,5 +140,32 @@ test('logging out removes the drafts of all tabs, after a warning; an expired se
   await login(other);
   await typeAtEnd(other, 'draft.yaml', '2');
   await until('drafts are kept again', async () => (await stored(other)).includes('hush'));
+  assert.deepEqual(wrong, []);
+});
+
+test('typing uncovers the value at the cursor alone, and discarding covers all again', async () => {
+  await at.server.publish('typed.yaml', 'token: hush-one\npassword: hush-two', { type: 'yaml' });
+  const { page, wrong } = await visit(at, configPage('typed.yaml'));
+  const shown = () => page.getByLabel('Content of typed.yaml').locator('.cm-line').allInnerTexts().then(all => all.map(one => one.trim()));
+  await isCovered(page);
+  await typeAtEnd(page, 'typed.yaml', '22');
+  assert.deepEqual(await shown(), ['token: ••••••••', 'password: hush-two22']);
+  await page.keyboard.type('\nsecret: hush-new');
+  assert.deepEqual(await shown(), ['token: ••••••••', 'password: ••••••••', 'secret: hush-new']);
+  await page.keyboard.press('ArrowUp');
+  await until('the new one is covered', async () => !(await shown()).join().includes('hush'));
+  await page.getByRole('button', { name: 'Show passwords' }).click();
+  await page.getByText('hush-one').waitFor();
+  await page.getByRole('button', { name: 'Discard draft' }).click();
+  await isCovered(page);
+  assert.deepEqual(wrong, []);
+});
+
+test('logging out just after the first key asks about the draft', async () => {
+  await at.server.publish('quick.txt', 'a');
+  const { page, wrong } = await visit(at, configPage('quick.txt'));
+  await typeAtEnd(page, 'quick.txt', 'b');
+  await page.getByRole('button', { name: 'Log out' }).dispatchEvent('click');
+  await page.getByRole('dialog').getByRole('link', { name: 'quick.txt' }).waitFor();
   assert.deepEqual(wrong, []);
 });

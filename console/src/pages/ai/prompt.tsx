@@ -161,7 +161,7 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
             </button>
           </div>
           <Suspense fallback={<div className="editor" />}>
-            <Editor text={writing.text} edition={writing.edition} type="text" label={t('Content of {{name}}', { name: name.name })} autoFocus={opened === FOUND} onChange={writing.typed} />
+            <Editor text={writing.text} edition={writing.edition} round={writing.round} type="text" label={t('Content of {{name}}', { name: name.name })} autoFocus={opened === FOUND} onChange={writing.typed} />
           </Suspense>
         </div>
         <Side name={name} draft={draft} reason={reason} onGoOn={goOn} />

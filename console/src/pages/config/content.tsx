@@ -11,6 +11,7 @@ import { choose, hasMarks } from '../../lib/merge';
 import { syntaxModeOf, useNamespaceSettings } from '../../lib/namespaces';
 import { FOUND } from '../../lib/paths';
 import { part } from '../../lib/part';
+import { punct } from '../../lib/punctuation';
 import { intoSight } from '../../lib/sight';
 import { useSession } from '../../session';
 import { useAttempt } from '../../ui/attempt';
@@ -261,7 +262,7 @@ function Draft({ name, published, variant, addition }: DraftProps) {
                 onChange={writing.typed}
               />
             ) : (
-              <Editor text={text} edition={edition} type={fields.type} label={t('Content of {{name}}', { name: name.dataId })} mistake={checked.mistake} autoFocus={opened === FOUND || !source} onChange={writing.typed} />
+              <Editor text={text} edition={edition} round={writing.round} type={fields.type} label={t('Content of {{name}}', { name: name.dataId })} mistake={checked.mistake} autoFocus={opened === FOUND || !source} onChange={writing.typed} />
             )}
           </Suspense>
         </div>
@@ -356,7 +357,7 @@ function Side({ name, published, variant, writing, publishing, checked, isFormat
         <h2>{needsOthers ? t('Propose for {{place}}', { place }) : t('Publish to {{place}}', { place })}</h2>
         {published.rights.approvals > 0 && <p className="second">{t('{{count}} others must approve it', { count: published.rights.approvals })}</p>}
         {variant && <p className="second">{t('Only for {{who}}', { who: who(variant) })}</p>}
-        {!variant && published.variants.length > 0 && <p className="warn">{t('These clients keep the text of their variant: {{who}}', { who: published.variants.map(who).join('; ') })}</p>}
+        {!variant && published.variants.length > 0 && <p className="warn">{t('These clients keep the text of their variant: {{who}}', { who: published.variants.map(who).join(punct('; ')) })}</p>}
         <Field name={t('Why')} help={t('Shown in the history.')}>
           <textarea rows={2} maxLength={512} value={fields.why} onChange={event => setField('why', event.target.value)} />
         </Field>

@@ -1,7 +1,7 @@
 // What somebody writes: the text as it is in the editor, and the fields beside it. All of it is kept as a draft.
 
 import { useEffect, useEffectEvent, useMemo, useRef, useState } from 'react';
-import { type Draft, type DraftName, type Fields, keep, kept } from '../../lib/drafts';
+import { type Draft, type DraftName, type Fields, KEEP_NOW, keep, kept } from '../../lib/drafts';
 import { plain } from '../../lib/ends';
 import type { Read } from '../../ui/editor';
 
@@ -38,6 +38,8 @@ export interface Writing {
   isChanged: boolean;
   /** Grows when the page changes the text; the editor then takes it. */
   edition: number;
+  /** Grows when the draft is published or discarded. */
+  round: number;
   /** For the editor: something was typed. */
   typed: (read: Read) => void;
   /** The text with the last key, also when it was typed just now. */
@@ -72,6 +74,7 @@ export function useWriting(name: DraftName, source: Base, published: Fields): Wr
     return Object.fromEntries(Object.entries({ type, why, description, tags }).filter(([, value]) => value !== undefined));
   });
   const [edition, setEdition] = useState(0);
+  const [round, setRound] = useState(0);
   const unread = useRef<{ read: Read; timer: number; sinceMs: number } | null>(null);
   const original = useMemo(() => plain(base.text), [base]);
   const fields = { ...published, ...given };
@@ -117,9 +120,11 @@ export function useWriting(name: DraftName, source: Base, published: Fields): Wr
   useEffect(() => {
     const leave = (): void => save();
     addEventListener('pagehide', leave);
+    addEventListener(KEEP_NOW, leave);
     document.addEventListener('visibilitychange', leave);
     return () => {
       removeEventListener('pagehide', leave);
+      removeEventListener(KEEP_NOW, leave);
       document.removeEventListener('visibilitychange', leave);
       leave();
     };
@@ -137,6 +142,7 @@ export function useWriting(name: DraftName, source: Base, published: Fields): Wr
     fields,
     isChanged,
     edition,
+    round,
     typed,
     now,
     write,
@@ -144,10 +150,12 @@ export function useWriting(name: DraftName, source: Base, published: Fields): Wr
     rebase: setBase,
     published: base => {
       setBase(base);
+      setRound(before => before + 1);
       setGiven({});
     },
     discard: () => {
       write(original);
+      setRound(before => before + 1);
       setGiven({});
     },
   };

@@ -1,7 +1,7 @@
 // Covers over the passwords in an editor or a difference. They are decorations: the text below them stays as it is.
 
 import { Chunk } from '@codemirror/merge';
-import { type Extension, StateEffect, StateField, Text } from '@codemirror/state';
+import { type Extension, StateEffect, StateField, Text, Transaction } from '@codemirror/state';
 import { Decoration, type DecorationSet, EditorView, WidgetType } from '@codemirror/view';
 import { COVER, type Span, secretsIn, withCovers } from '../../lib/secrets';
 
@@ -31,19 +31,73 @@ class Dots extends WidgetType {
   }
 }
 
-const setCovers = StateEffect.define<DecorationSet>();
+interface Covers {
+  all: DecorationSet;
+  /** Type of the config; `null` while its passwords are shown. */
+  type: string | null;
+  /** Somebody has typed in the value at the cursor, and has not left it since. */
+  isOpen: boolean;
+  /** Without that value. */
+  drawn: DecorationSet;
+}
 
-/** Any change of the text takes all covers away, so typing costs nothing here, and nobody types blindly. */
-export const covers: Extension = StateField.define<DecorationSet>({
-  create: () => Decoration.none,
-  update: (now, change) => change.effects.find(one => one.is(setCovers))?.value ?? (change.docChanged ? Decoration.none : now),
-  provide: field => [EditorView.decorations.from(field), EditorView.atomicRanges.of(view => view.state.field(field))],
+const setCovers = StateEffect.define<Pick<Covers, 'all' | 'type'> & { staysOpen: boolean }>();
+
+const dots = (note = ''): Decoration => Decoration.replace({ widget: new Dots(note) });
+
+function touching(all: DecorationSet, start: number, end = start): Span[] {
+  const found: Span[] = [];
+  all.between(start, end, (from, to) => void found.push({ from, to }));
+  return found;
+}
+
+const without = (all: DecorationSet, from: number, to = from): DecorationSet => all.update({ filter: () => false, filterFrom: from, filterTo: to });
+
+/** One cover for a span and all that it touches. */
+function widened(all: DecorationSet, span: Span): DecorationSet {
+  const found = touching(all, span.from, span.to);
+  if (found.some(one => one.from <= span.from && one.to >= span.to)) return all;
+  const spans = [span, ...found];
+  return without(all, span.from, span.to).update({ add: [dots().range(Math.min(...spans.map(one => one.from)), Math.max(...spans.map(one => one.to)))] });
+}
+
+/** A key makes the editor search so many characters around it for passwords. */
+const SEARCHED_MAX = 2_000;
+
+/** The covers after a change: a value grows with what is typed at it, and the changed lines may have new ones. */
+function moved(covers: DecorationSet, change: Transaction, type: string): DecorationSet {
+  let all = covers.map(change.changes);
+  let room = SEARCHED_MAX;
+  change.changes.iterChanges((_from, _to, from, to, inserted) => {
+    if (from < to && inserted.lines === 1 && touching(all, from, to).length > 0) all = widened(all, { from, to });
+    const [start, end] = [change.newDoc.lineAt(from).from, change.newDoc.lineAt(to).to];
+    room -= end - start;
+    if (room < 0) return;
+    for (const span of secretsIn(change.newDoc.sliceString(start, end), type)) all = widened(all, { from: start + span.from, to: start + span.to });
+  });
+  return all;
+}
+
+/** Typing uncovers the value at the cursor, so that nobody types blindly. The others move with the text. */
+export const covers: Extension = StateField.define<Covers>({
+  create: () => ({ all: Decoration.none, type: null, isOpen: false, drawn: Decoration.none }),
+  update: (now, change) => {
+    const given = change.effects.find(one => one.is(setCovers))?.value;
+    if (!given && (now.type === null || !(change.docChanged || (change.selection && now.isOpen)))) return now;
+    const { head } = change.newSelection.main;
+    const { type } = given ?? now;
+    const all = given?.all ?? (change.docChanged ? moved(now.all, change, type!) : now.all);
+    const stays = (): boolean => touching(all, change.startState.selection.main.head).some(one => one.from <= head && head <= one.to);
+    const isOpen = given ? given.staysOpen && now.isOpen : change.docChanged ? change.annotation(Transaction.userEvent) !== undefined : stays();
+    return { all, type, isOpen, drawn: isOpen ? without(all, head) : all };
+  },
+  provide: field => [EditorView.decorations.from(field, one => one.drawn), EditorView.atomicRanges.of(view => view.state.field(field).drawn)],
 });
 
-/** `note` stands beside each changed value. */
-export function cover(view: EditorView, all: Cover[], note = ''): void {
-  const ranges = all.map(({ from, to, isChanged }) => Decoration.replace({ widget: new Dots(isChanged ? note : '') }).range(from, to));
-  view.dispatch({ effects: setCovers.of(Decoration.set(ranges)) });
+/** `type`: `null` shows all passwords. `note` stands beside each changed value. `staysOpen`: the value that is being typed is left out. */
+export function cover(view: EditorView, all: Cover[], type: string | null, { note = '', staysOpen = false } = {}): void {
+  const ranges = all.map(({ from, to, isChanged }) => dots(isChanged ? note : '').range(from, to));
+  view.dispatch({ effects: setCovers.of({ all: Decoration.set(ranges), type, staysOpen }) });
 }
 
 /** A text as an editor has it. */
