@@ -79,6 +79,15 @@ export interface ProposedText {
   earlier?: { id: number; content: string | null };
 }
 
+/** The comment with which the console closes a proposal whose texts it has published in an emergency. */
+export const HURRIED = 'Its texts were published in an emergency.';
+
+/** The last comment of the user who has ended a proposal. */
+export const lastWords = ({ comments, endedBy, endedMs }: Proposal): Proposal['comments'][number] | undefined => comments.findLast(one => one.user === endedBy && one.atMs <= endedMs);
+
+/** Whether it was published in an emergency. To the server, it is rejected or withdrawn. */
+export const isHurried = (one: Proposal): boolean => (one.phase === 'rejected' || one.phase === 'withdrawn') && lastWords(one)?.text === HURRIED;
+
 export const canApprove = (one: Proposal, user: string | null): boolean =>
   one.phase === 'open' && one.canPublish && user !== null && !one.editors.includes(user) && !one.approvals.includes(user);
 
@@ -95,7 +104,7 @@ const TOLD_MS = 14 * 86_400_000;
 
 /** The proposals that wait for a user, with own ones that were rejected, unless their ids are among those `read`. */
 export const waitingFor = (all: readonly Proposal[], user: string | null, read: readonly number[], nowMs: number): Proposal[] =>
-  all.filter(one => (one.phase === 'rejected' ? one.author === user && one.endedBy !== user && nowMs - one.endedMs < TOLD_MS && !read.includes(one.id) : waitsFor(one, user)));
+  all.filter(one => (one.phase === 'rejected' ? one.author === user && one.endedBy !== user && !isHurried(one) && nowMs - one.endedMs < TOLD_MS && !read.includes(one.id) : waitsFor(one, user)));
 
 /** What a proposal changes, each once. The configs of an MCP server or agent go by its name. */
 export const namesOf = ({ configs }: Proposal): string[] => [...new Set(configs.map(one => one.subject ?? one.dataId))];

@@ -12,6 +12,9 @@ export type WhichVariant = Pick<Variant, 'grayName' | 'grayRule'>;
 /** Of variants by addresses, tags and labels, as Nacos has them. */
 const PRIORITIES: Record<string, number> = { beta: 2 ** 31 - 1, tag: 2 ** 31 - 2, label: 2 ** 31 - 3 };
 
+/** Whether a variant has this priority unless somebody gives it another. */
+export const isUsualPriority = (priority: string): boolean => Object.values(PRIORITIES).includes(Number(priority));
+
 /** The variant for addresses (`beta`), a `tag` or a `label`. There is one text for addresses, as in Nacos. */
 export const variantFor = (type: string, expr: string): WhichVariant => ({
   grayName: type === 'beta' ? type : `${type}_${expr}`,

@@ -1,14 +1,15 @@
 // A proposal wherever it is named: its title, and a label for its state.
 
 import { useTranslation } from 'react-i18next';
-import { type Proposal, namesOf } from '../lib/proposals';
+import { type Proposal, isHurried, namesOf } from '../lib/proposals';
+import { inList } from '../lib/punctuation';
 import { reasonInWords } from '../lib/reasons';
 import '../styles/release.css';
 
 /** What a proposal is called: its reason, or else what it changes. */
 export function useTitleOf(): (one: Proposal) => string {
   const { t } = useTranslation();
-  return one => reasonInWords(one.reason) || (one.rules ? t('Rules for approvals') : namesOf(one).slice(0, 3).join(', '));
+  return one => reasonInWords(one.reason) || (one.rules ? t('Rules for approvals') : inList(namesOf(one).slice(0, 3)));
 }
 
 export function ProposalState({ proposal }: { proposal: Proposal }) {
@@ -16,6 +17,7 @@ export function ProposalState({ proposal }: { proposal: Proposal }) {
   const { phase, isOutdated, isApproved, error, given, needed, schedule } = proposal;
   const stateOf = (): [text: string, tone: string] => {
     if (phase === 'published') return [t('Published'), 'is-good'];
+    if (isHurried(proposal)) return [t('Published in an emergency'), 'is-good'];
     if (phase === 'rejected') return [t('Rejected'), 'is-bad'];
     if (phase === 'withdrawn') return [t('Withdrawn'), ''];
     if (isOutdated) return [t('Outdated'), 'is-bad'];

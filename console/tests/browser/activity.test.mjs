@@ -214,3 +214,26 @@ test('older events are on further pages, each once', async () => {
   await names(100);
   assert.deepEqual(wrong, []);
 });
+
+test('an AI row without a version leads to the versions, and an undo names no stored config', async () => {
+  await at.server.ask('POST', '/v3/admin/ai/prompt', { promptKey: 'tagged', version: '1.0.0', template: 'Hello' });
+  await at.server.ask('PUT', '/v3/console/ai/prompt/description', { promptKey: 'tagged', description: 'Greets' });
+  const { page, wrong } = await visit(at, 'activity?part=tagged');
+  await page.getByRole('row', { name: /tagged 1\.0\.0/ }).getByRole('link', { name: 'Difference' }).waitFor();
+  await page.getByRole('row').filter({ hasNotText: '1.0.0' }).getByRole('link', { name: 'Versions' }).waitFor();
+
+  const server = version => ({ namespaceId: 'public', serverSpecification: JSON.stringify({ name: 'tides', protocol: 'stdio', versionDetail: { version, is_latest: true } }) });
+  for (const version of ['1.0.0', '1.1.0']) await at.server.ask('POST', '/v3/admin/ai/mcp/version', server(version));
+  await go(page, 'ai/mcp/public/tides/versions');
+  await page.getByRole('button', { name: 'Delete version 1.1.0…' }).click();
+  await page.getByRole('dialog').getByRole('button', { name: 'Delete version 1.1.0' }).click();
+  const undo = page.getByRole('button', { name: 'Undo', exact: true });
+  await undo.waitFor();
+  // A rule makes Undo ask first.
+  await at.server.addUser('approver-of-tides');
+  await at.server.guard('public');
+  await undo.click();
+  await page.getByRole('dialog').getByText('will be as it was before').waitFor();
+  assert.doesNotMatch(await page.getByRole('dialog').innerText(), /[\da-f]{8}-[\da-f]{4}/);
+  assert.deepEqual(wrong, []);
+});

@@ -113,3 +113,12 @@ test('versions of a variant are told from those for everyone else', async () => 
   }
   assert.deepEqual(wrong, []);
 });
+
+test('the only version is shown, and compared with nothing', async () => {
+  await at.server.publish('single.txt', 'all there is');
+  const { page, wrong } = await visit(at, path('single.txt'));
+  await page.getByText('all there is').waitFor();
+  await page.getByText('This is the only version.').waitFor();
+  assert.equal(await page.getByText('Both texts are the same').count(), 0);
+  assert.deepEqual(wrong, []);
+});

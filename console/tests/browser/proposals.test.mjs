@@ -212,6 +212,10 @@ test('a new variant is compared with the config, whose open page shows it once i
   await page.locator('.cm-merge-a').getByText('retries: 3').waitFor();
   await page.getByRole('button', { name: 'Publish…' }).click();
   await confirm(page, 'Publish');
+  await at.server.publish('trial.yaml', 'retries: 9', { type: 'yaml' });
+  await page.reload();
+  await page.getByLabel('Made from').getByText('retries: 3').waitFor();
+  assert.equal(await page.getByText('Priority').count(), 0);
   // The page asks for proposals every 30 seconds.
   await config.page.getByText('Everyone else').waitFor({ timeout: 45_000 });
   assert.deepEqual([...wrong, ...config.wrong], []);
@@ -263,7 +267,12 @@ test('a rule that was set meanwhile brings its buttons, and only the role brings
   await shoot(night.page, 'night-dialog');
   await confirm(night.page, '立即发布');
   assert.equal(await at.server.read('night.yaml', 'DEFAULT_GROUP', 'prod'), 'size: 1');
-  await night.page.getByText('已驳回').waitFor();
+  await night.page.locator('.phase').getByText('紧急发布').waitFor();
+  assert.match(await night.page.locator('.proposal-change h2').innerText(), /Production，DEFAULT_GROUP/);
+  await page.reload();
+  await page.getByText('noor published it in an emergency').waitFor();
+  await page.locator('.cm-merge-b').waitFor();
+  assert.equal(await page.getByText(/Propose again|[Rr]ejected/).count(), 0);
   await go(night.page, path);
   await night.page.getByText('紧急发布：shop is down').waitFor();
   assert.deepEqual([...wrong, ...night.wrong], []);
@@ -282,5 +291,33 @@ test('proposals of a prompt and of an MCP server can be read', async () => {
   await page.getByRole('heading', { name: 'weather', level: 1 }).waitFor();
   await page.locator('.cm-merge-b .cm-line').filter({ hasText: /^\s+"description": "Tells the weather",?$/ }).first().waitFor();
   await shoot(page, 'mcp-proposal');
+  assert.deepEqual(wrong, []);
+});
+
+test('an own proposal that was published in an emergency is not called withdrawn', async () => {
+  await at.server.addUser('ravi');
+  await at.server.allowEmergencies('ravi');
+  await at.server.guard('public', GUARDED);
+  await at.server.addUser('second');
+  const { accessToken } = JSON.parse((await at.server.call('POST', '/nacos/v1/auth/login', { username: 'ravi', password: PASSWORD })).text);
+  const id = await proposer(accessToken)({ reason: 'at once', changes: [guarded('guarded-own.yaml', { content: 'a: 1' })] });
+  const { page, wrong } = await visit(at, `proposals/${id}`, { user: 'ravi' });
+  await page.getByRole('button', { name: 'Publish in an emergency…' }).click();
+  await page.getByLabel('Why nobody else can approve it').fill('night');
+  await confirm(page, 'Publish now');
+  await page.getByText('Published in an emergency by ravi').waitFor();
+  await go(page, 'proposals?show=all');
+  await page.getByRole('row', { name: /at once.*Published in an emergency/ }).waitFor();
+  assert.deepEqual(wrong, []);
+});
+
+test('a published proposal of a prompt is compared with the version before', async () => {
+  await at.server.ask('POST', '/v3/admin/ai/prompt', { promptKey: 'farewell', version: '1.0.0', template: 'Dear guest,\ngoodbye.' });
+  const { proposal } = await at.server.ask('POST', '/v3/console/ai/prompt/draft', { namespaceId: 'public', promptKey: 'farewell', template: 'Dear guest,\nsee you.', publish: true, propose: true });
+  const { page, wrong } = await visit(at, `proposals/${proposal}`);
+  await page.getByRole('button', { name: 'Publish…' }).click();
+  await confirm(page, 'Publish');
+  await page.getByLabel('Version 1.0.0').getByText('goodbye.').waitFor();
+  assert.equal(await page.getByText('is not kept').count(), 0);
   assert.deepEqual(wrong, []);
 });

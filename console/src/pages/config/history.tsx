@@ -5,6 +5,7 @@ import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type ConfigName, type HistoryRow, type Page, get } from '../../api';
 import { attributesThen } from '../../lib/attributes';
+import { plain } from '../../lib/ends';
 import { exact } from '../../lib/format';
 import { replaced, sameBefore } from '../../lib/rolled';
 import { PAGE_SIZE, version } from '../../lib/versions';
@@ -21,6 +22,7 @@ import type { Published } from '../config';
 import { NOW, Versions } from './versions';
 
 const Difference = part(() => import('../../ui/editor'), 'Difference');
+const Editor = part(() => import('../../ui/editor'), 'Editor');
 
 /** Above all numbers of rows; later rows have higher ones. */
 const NEWEST = 2n ** 64n;
@@ -33,7 +35,7 @@ export function History({ name, published }: { name: ConfigName; published: Publ
   const [one, setOne] = useState(linked[0]);
   const [other, setOther] = useState(linked[1]);
   const [back, setBack] = useState<HistoryRow | null>(null);
-  const pageNo = filter('page') || 1;
+  const pageNo = Number(filter('page')) || 1;
   const query = useQuery({
     queryKey: ['history', name, pageNo],
     queryFn: () => get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo, pageSize: PAGE_SIZE, withMd5: true }),
@@ -67,6 +69,8 @@ export function History({ name, published }: { name: ConfigName; published: Publ
                   published={published}
                   older={older}
                   newer={newer === now?.id ? NOW : newer}
+                  isAlone={older === newer}
+                  isOnly={found.totalCount === 1}
                   isOfMistake={mistakes.has(older)}
                   isOneChange={older === linked[0] && newer === linked[1]}
                   onBack={setBack}
@@ -109,6 +113,10 @@ interface ComparedProps {
   published: Published;
   older: string;
   newer: string;
+  /** Both sides are the same version, so there is nothing to compare. */
+  isAlone: boolean;
+  /** The history has one row. */
+  isOnly: boolean;
   /** An earlier text has replaced the older one: going to it is possible, but not what the page proposes. */
   isOfMistake: boolean;
   /** Somebody looks at the change from one to the other, and may want to undo it. */
@@ -116,7 +124,7 @@ interface ComparedProps {
   onBack: (row: HistoryRow) => void;
 }
 
-function Compared({ name, published, older, newer, isOfMistake, isOneChange, onBack }: ComparedProps) {
+function Compared({ name, published, older, newer, isAlone, isOnly, isOfMistake, isOneChange, onBack }: ComparedProps) {
   const { t, i18n } = useTranslation();
   const who = useVariantName();
   const [before, after] = [useVersion(name, older), useVersion(name, newer)];
@@ -132,6 +140,7 @@ function Compared({ name, published, older, newer, isOfMistake, isOneChange, onB
     if (!published.config) return t('Now: deleted');
     return first.grayName ? t('Published now') : t('Newer: published now');
   };
+  const typeOf = (row: HistoryRow): string => String(row.attributes?.['type'] ?? published.config?.type ?? 'text');
   const isEqual = before.data !== undefined && before.data.content === second;
   // Each text that is not the published one can be published again.
   const versions = isEqual && newer === NOW ? [] : [before.data, newer === NOW ? undefined : after.data].filter(one => one !== undefined);
@@ -146,7 +155,7 @@ function Compared({ name, published, older, newer, isOfMistake, isOneChange, onB
     <>
       <div className="bar row between">
         <span className="second">
-          {isEqual && older !== newer && t('Both texts are the same.')}{' '}
+          {isAlone ? isOnly && t('This is the only version.') : isEqual && t('Both texts are the same.')}{' '}
           {isOfMistake && t('The older version was rolled back.')}
         </span>
         {published.canWrite && (
@@ -165,7 +174,11 @@ function Compared({ name, published, older, newer, isOfMistake, isOneChange, onB
         {row =>
           second !== undefined && (
             <Suspense fallback={null}>
-              <Difference before={row.content ?? ''} after={second} type={String(row.attributes?.['type'] ?? published.config?.type ?? 'text')} labels={[label(row, true), ofNewer(row)]} />
+              {isAlone && isOnly ? (
+                <Editor key={row.id} text={plain(row.content ?? '')} type={typeOf(row)} label={t('Published now')} />
+              ) : (
+                <Difference before={row.content ?? ''} after={second} type={typeOf(row)} labels={[label(row, true), ofNewer(row)]} />
+              )}
             </Suspense>
           )
         }

@@ -4,21 +4,26 @@ import { useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type Config, get } from '../../api';
 import { inOwnWords } from '../../i18n/server';
 import { AI_GROUPS, type AiName, aiKindName, aiPath } from '../../lib/ai';
 import { sentence } from '../../lib/format';
 import { revealed, withReturnsMarked } from '../../lib/hidden';
 import { part } from '../../lib/part';
 import { configPath } from '../../lib/paths';
-import type { Proposal, Proposed, ProposedText } from '../../lib/proposals';
+import { type Proposal, type Proposed, type ProposedText, isHurried } from '../../lib/proposals';
 import { nameOf, readersOf } from '../../lib/published';
+import { punct } from '../../lib/punctuation';
 import { indented, withTemplates } from '../../lib/readable';
 import type { AttributeChange } from '../../lib/release';
+import '../../styles/ai.css';
+import { Loaded } from '../../ui/loaded';
 import { NamespaceName } from '../../ui/namespace';
 import { Apart, Attributes } from '../../ui/release/preview';
+import { Compared } from '../ai/differences';
+import { generalText, versionsAt } from './before';
 
 const Difference = part(() => import('../../ui/editor'), 'Difference');
+const Editor = part(() => import('../../ui/editor'), 'Editor');
 
 /** The AI entry that a change belongs to; `null` for a config. */
 export function entryOf({ namespaceId, groupName, dataId, resourceRevision, subject }: Proposed): AiName | null {
@@ -43,7 +48,7 @@ export function Title({ name }: { name: Proposed }) {
     <h2>
       <Link to={entry ? aiPath(entry.kind, entry.namespaceId, entry.name) : configPath(name)}>{revealed(entry?.name ?? name.dataId)}</Link>{' '}
       <span className="second">
-        <NamespaceName id={name.namespaceId} />, {revealed(facts.filter(Boolean).join(', '))}
+        <NamespaceName id={name.namespaceId} />{punct(', ')}{revealed(facts.filter(Boolean).join(punct(', ')))}
       </span>
     </h2>
   );
@@ -72,11 +77,12 @@ export function Change({ proposal, name, text, isShown }: { proposal: Proposal; 
   const isOpen = proposal.phase === 'open';
   const entry = entryOf(name);
   // The clients of a new variant have the text of the config so far.
-  const isNewVariant = isOpen && !entry && Boolean(name.grayName) && !isOutdated && !earlier && text.live === null && content !== null;
-  const general = useQuery({ queryKey: ['config of a new variant', proposal.id, nameOf(name)], queryFn: () => get<Config | null>('v3/console/cs/config', { ...nameOf(name) }), enabled: isNewVariant && shows });
-  const before = (isNewVariant ? general.data?.content : undefined) ?? madeFrom(text, name, proposal);
+  const isNewVariant = !entry && Boolean(name.grayName) && content !== null && (isOpen ? !isOutdated && !earlier && text.live === null : name.oldMd5 === '');
+  const endedMs = isOpen ? undefined : proposal.endedMs;
+  const general = useQuery({ queryKey: ['config of a new variant', proposal.id, nameOf(name), endedMs], queryFn: () => generalText(nameOf(name), endedMs), enabled: isNewVariant && shows });
+  const before = (isNewVariant ? general.data : undefined) ?? madeFrom(text, name, proposal);
   const readable = (one: string): string => withReturnsMarked(entry?.kind === 'prompt' ? withTemplates(one) : AI_GROUPS[name.groupName] ? indented(one) : one);
-  const changed = entry ? [] : attributesIn(text, name, proposal.phase === 'published');
+  const changed = entry ? [] : attributesIn(text, name, proposal.phase === 'published' || isHurried(proposal));
   const ending = proposal.configs.filter(one => one.namespaceId === name.namespaceId && one.groupName === name.groupName && one.dataId === name.dataId).map(one => one.grayName);
   const removal = name.grayName ? t('The variant ends with this proposal.') : t('This proposal deletes it.');
   return (
@@ -99,7 +105,6 @@ export function Change({ proposal, name, text, isShown }: { proposal: Proposal; 
             <Link to={`/proposals/${earlier.id}`}>{t('It goes on from proposal {{number}}, which has an earlier time.', { number: earlier.id })}</Link>
           </p>
         )}
-        {before === undefined && content !== null && <p className="second">{t('The text from before is not kept, so all lines are shown as new.')}</p>}
         {!shows && (
           <p>
             <button type="button" className="button" onClick={() => setShows(true)}>
@@ -108,12 +113,35 @@ export function Change({ proposal, name, text, isShown }: { proposal: Proposal; 
           </p>
         )}
       </div>
-      {shows && !general.isLoading && (before || content) && (
+      {shows && before === undefined && content !== null && (
+        <Afterwards entry={name.resourceRevision === undefined ? null : entry} text={readable(content)} type={type ?? 'text'} proposal={proposal} />
+      )}
+      {shows && before !== undefined && !general.isLoading && (before || content) && (
         <Suspense fallback={<div className="editor" />}>
           <Difference before={readable(before ?? '')} after={readable(content ?? '')} type={type ?? 'text'} labels={[isOpen && !isOutdated && !earlier ? t('Published') : t('Made from'), t('Proposed')]} />
         </Suspense>
       )}
     </section>
+  );
+}
+
+/** A change without the text from before. A new version of a prompt or skill is compared with the one before it. */
+function Afterwards({ entry, text, type, proposal }: { entry: AiName | null; text: string; type: string; proposal: Proposal }) {
+  const { t } = useTranslation();
+  const query = useQuery({ queryKey: ['versions of a proposal', entry, proposal.id], queryFn: () => entry && versionsAt(entry, text, proposal) });
+  return (
+    <Loaded query={query}>
+      {versions =>
+        entry && versions ? (
+          <Compared name={entry} {...versions} />
+        ) : (
+          <Suspense fallback={<div className="editor" />}>
+            <p className="pad second">{t('This is the whole proposed text. The one from before is not kept.')}</p>
+            <Editor text={text} type={type} label={t('Proposed')} />
+          </Suspense>
+        )
+      }
+    </Loaded>
   );
 }
 

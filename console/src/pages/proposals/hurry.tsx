@@ -5,7 +5,7 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { put } from '../../api';
 import { plain } from '../../lib/ends';
-import { PROPOSALS, type Proposal, type ProposedText } from '../../lib/proposals';
+import { HURRIED, PROPOSALS, type Proposal, type ProposedText } from '../../lib/proposals';
 import { nameOf, rightsTo } from '../../lib/published';
 import { type Change, revise, sendChanges } from '../../lib/release';
 import { changesOf } from '../../lib/renewed';
@@ -25,7 +25,10 @@ export function Hurry({ proposal: { id, revision, configs, author, reason, neede
   const [changes, setChanges] = useState<Change[] | null>(null);
   const name = nameOf(configs[0]!);
   const { data: rights } = useQuery({ queryKey: ['rights', name], queryFn: () => rightsTo(name) });
-  const close = () => put(PROPOSALS, author === user ? { id, action: 'withdraw' } : { id, action: 'reject', text: t('Its texts were published in an emergency.') });
+  const close = async (): Promise<unknown> => {
+    if (author !== user) return put(PROPOSALS, { id, action: 'reject', text: HURRIED });
+    return put(PROPOSALS, { id, action: 'comment', text: HURRIED }).finally(() => put(PROPOSALS, { id, action: 'withdraw' }));
+  };
   if (!rights?.emergency) return null;
   return (
     <>

@@ -8,7 +8,7 @@ import { inOwnWords } from '../../i18n/server';
 import { aiVersionsPath } from '../../lib/ai';
 import { ahead, moment, sentence } from '../../lib/format';
 import { configPath } from '../../lib/paths';
-import type { Proposal, ProposedText } from '../../lib/proposals';
+import { type Proposal, type ProposedText, isHurried, lastWords } from '../../lib/proposals';
 import { nameOf } from '../../lib/published';
 import { Arrival, UndoButton } from '../../ui/release/after';
 import { entryOf } from './change';
@@ -24,14 +24,14 @@ const Note = ({ tone = '', children }: { tone?: string; children: React.ReactNod
 
 export function Notes({ proposal, texts }: { proposal: Proposal; texts: ProposedText[] | undefined }) {
   const { t, i18n } = useTranslation();
-  const { phase, isOutdated, isApproved, schedule, error, endedBy, comments, warnings = [] } = proposal;
+  const { phase, isOutdated, isApproved, schedule, error, endedBy, warnings = [] } = proposal;
   const why = sentence(inOwnWords(error));
-  if (phase === 'published') return <Published proposal={proposal} texts={texts} />;
+  if (phase === 'published' || isHurried(proposal)) return <Published proposal={proposal} texts={texts} />;
   if (phase === 'withdrawn') return why && <Note>{why}</Note>;
   if (phase === 'rejected') {
     return (
       <Note tone="bad">
-        <strong>{t('Rejected by {{user}}:', { user: endedBy || t('somebody') })}</strong> {comments.findLast(one => one.user === endedBy && one.atMs <= proposal.endedMs)?.text}
+        <strong>{t('Rejected by {{user}}:', { user: endedBy || t('somebody') })}</strong> {lastWords(proposal)?.text}
       </Note>
     );
   }
@@ -80,11 +80,12 @@ function Published({ proposal, texts }: { proposal: Proposal; texts: ProposedTex
   const isLive = (at: number): boolean => texts?.[at]?.liveMd5 === configs[at]!.newMd5;
   const stands = !entry && configs.some((_, at) => isLive(at));
   const targets = configs.filter((one, at) => isLive(at) && one.newMd5 !== '');
-  const { data: release } = useQuery({ queryKey: ['release of', id], queryFn: () => releaseOf(proposal), enabled: stands && canPublish });
+  const { data: release } = useQuery({ queryKey: ['release of', id], queryFn: () => releaseOf(proposal), enabled: stands && canPublish && !isHurried(proposal) });
+  const facts = { user: endedBy || t('somebody'), time: moment(endedMs, i18n.language) };
   return (
     <div className="note good" role="status">
       <p>
-        <strong>{t('Published by {{user}}, {{time}}.', { user: endedBy || t('somebody'), time: moment(endedMs, i18n.language) })}</strong> {stands && <Arrival targets={targets} />}
+        <strong>{isHurried(proposal) ? t('Published in an emergency by {{user}}, {{time}}.', facts) : t('Published by {{user}}, {{time}}.', facts)}</strong> {stands && <Arrival targets={targets} />}
         {!entry && !stands && Boolean(texts?.length) && t('Another text has replaced it since.')}
       </p>
       {stands && release ? (

@@ -7,7 +7,7 @@ import { Link, useParams } from 'react-router';
 import { get } from '../../api';
 import { aiPath } from '../../lib/ai';
 import { configPath } from '../../lib/paths';
-import { PROPOSALS, type Proposal, type Proposed, type ProposedText } from '../../lib/proposals';
+import { PROPOSALS, type Proposal, type Proposed, type ProposedText, isHurried } from '../../lib/proposals';
 import { markRead } from '../../lib/waiting';
 import { useRefresh, useSession } from '../../session';
 import { Empty, Loaded } from '../../ui/loaded';
@@ -66,12 +66,13 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
   const isChanged = isOpen && revision !== seen;
   const query = useTexts(proposal, revision, !rules && !isChanged);
   const texts = (!isChanged && query.data) || undefined;
-  const isOwnRejection = phase === 'rejected' && author === user;
+  const isPublished = phase === 'published' || isHurried(proposal);
+  const isOwnRejection = phase === 'rejected' && !isPublished && author === user;
   useEffect(() => {
     if (isOwnRejection) markRead(user, id);
   }, [isOwnRejection, user, id]);
   // An AI entry is changed on its own page.
-  const canRevise = phase !== 'published' && texts?.length === configs.length && !configs.some(entryOf);
+  const canRevise = !isPublished && texts?.length === configs.length && !configs.some(entryOf);
   return (
     <>
       <Head
@@ -89,7 +90,7 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
             {proposal.isOutdated || !isOpen ? t('Propose again…') : t('Edit…')}
           </button>
         )}
-        {(proposal.isOutdated || !isOpen) && phase !== 'published' && !canRevise && configs[0] && <Again name={configs[0]} />}
+        {(proposal.isOutdated || !isOpen) && !isPublished && !canRevise && configs[0] && <Again name={configs[0]} />}
       </Head>
       <Notes proposal={proposal} texts={texts} />
       <div className="split">

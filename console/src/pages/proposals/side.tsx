@@ -6,7 +6,7 @@ import { put } from '../../api';
 import { text } from '../../lib/form';
 import { ahead } from '../../lib/format';
 import { partsOf } from '../../lib/moments';
-import { PROPOSALS, type Proposal, canApprove } from '../../lib/proposals';
+import { PROPOSALS, type Proposal, canApprove, isHurried, lastWords } from '../../lib/proposals';
 import { useRefresh, useSession } from '../../session';
 import { Field, FormDialog, Time } from '../../ui/parts';
 import { TimeField, atMsOf } from '../../ui/release/time';
@@ -153,7 +153,8 @@ function Events({ proposal }: { proposal: Proposal }) {
   const refresh = useRefresh();
   const { id, revision, author, openedMs, revisedMs, comments, approvals, phase, endedBy, endedMs } = proposal;
   const by = (user: string) => ({ user: user || t('somebody') });
-  const reason = phase === 'rejected' ? comments.findLast(one => one.user === endedBy && one.atMs <= endedMs) : undefined;
+  const hurried = isHurried(proposal);
+  const reason = phase === 'rejected' || hurried ? lastWords(proposal) : undefined;
   const ends = { published: t('{{user}} published it', by(endedBy)), rejected: t('{{user}} rejected it', by(endedBy)), withdrawn: endedBy ? t('{{user}} withdrew it', by(endedBy)) : t('The server closed it') };
   const timed = [
     ...comments.filter(one => one !== reason).map(one => ({ what: t('{{user}} commented', by(one.user)), atMs: one.atMs, words: one.text })),
@@ -164,7 +165,7 @@ function Events({ proposal }: { proposal: Proposal }) {
     { what: t('{{user}} proposed it', by(author)), atMs: openedMs },
     ...timed.filter(one => !isAfterEnd(one)),
     ...approvals.map(user => ({ what: t('{{user}} approved it', by(user)) })),
-    ...(phase === 'open' ? [] : [{ what: ends[phase], atMs: endedMs, words: reason?.text }]),
+    ...(phase === 'open' ? [] : [hurried ? { what: t('{{user}} published it in an emergency', by(endedBy)), atMs: endedMs } : { what: ends[phase], atMs: endedMs, words: reason?.text }]),
     ...timed.filter(isAfterEnd),
   ];
   return (

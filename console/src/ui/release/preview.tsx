@@ -10,7 +10,8 @@ import { plain } from '../../lib/ends';
 import { sentence, tidy } from '../../lib/format';
 import { revealed, withReturnsMarked } from '../../lib/hidden';
 import { part } from '../../lib/part';
-import { nameOf, variantsOf } from '../../lib/published';
+import { isUsualPriority, nameOf, variantsOf } from '../../lib/published';
+import { punct } from '../../lib/punctuation';
 import { type AttributeChange, type Change, changedAttributes, variantOf } from '../../lib/release';
 import '../../styles/release.css';
 import { NamespaceName } from '../namespace';
@@ -42,7 +43,7 @@ export function MistakeText({ mistake }: { mistake: Mistake }) {
 }
 
 /** Whoever wrote a value, the reader sees all of its characters. A key for decrypting is only said to change. */
-export function Attributes({ changed }: { changed: readonly AttributeChange[] }) {
+export function Attributes({ changed: all }: { changed: readonly AttributeChange[] }) {
   const { t } = useTranslation();
   const names: Partial<Record<string, string>> = {
     type: t('Type'),
@@ -55,6 +56,7 @@ export function Attributes({ changed }: { changed: readonly AttributeChange[] })
     grayPriority: t('Priority'),
   };
   const shown = (name: string, value: string): string => (value === '' ? t('(none)') : name === 'encryptedDataKey' ? '••••••••' : revealed(value));
+  const changed = all.filter(one => one.name !== 'grayPriority' || [one.live, one.proposed].some(value => value !== '' && !isUsualPriority(value)));
   if (changed.length === 0) return null;
   return (
     <dl className="changed-attributes">
@@ -81,7 +83,7 @@ export function Apart({ name, ending = [] }: { name: ConfigName; ending?: (strin
   const who = useVariantName();
   const { data = [] } = useQuery({ queryKey: ['variants', nameOf(name)], queryFn: () => variantsOf(nameOf(name)), gcTime: 0 });
   const staying = data.filter(one => !ending.includes(one.grayName));
-  return staying.length > 0 && <p className="warn">{t('These clients keep the text of their variant: {{who}}', { who: staying.map(who).join('; ') })}</p>;
+  return staying.length > 0 && <p className="warn">{t('These clients keep the text of their variant: {{who}}', { who: staying.map(who).join(punct('; ')) })}</p>;
 }
 
 export function Preview({ changes, mistakes = [] }: { changes: readonly Change[]; mistakes?: (Mistake | null)[] }) {
@@ -118,7 +120,7 @@ function One({ change, all, mistake, isShown }: { change: Change; all: readonly 
       <h3>
         {revealed(dataId)}{' '}
         <span className="second">
-          <NamespaceName id={namespaceId} />, {revealed(groupName)}
+          <NamespaceName id={namespaceId} />{punct(', ')}{revealed(groupName)}
         </span>{' '}
         {variant && <span className="tag gray">{t('Only for {{who}}', { who: who(variant) })}</span>}
       </h3>

@@ -1,0 +1,38 @@
+// What a proposal is compared with where the server keeps no text from before.
+
+import { type Config, type ConfigName, type HistoryRow, type Page, get } from '../../api';
+import type { AiName } from '../../lib/ai';
+import type { Proposal } from '../../lib/proposals';
+import { entryOf } from '../ai/kinds';
+import { compare } from '../ai/numbers';
+
+/** Rows of the history that are searched; the server gives no more at once. */
+const ROWS_MAX = 500;
+
+/** The text for everyone at a moment, or else now; `null`: there was none. */
+export async function generalText(name: ConfigName, atMs?: number): Promise<string | null> {
+  const now = await get<Config | null>('v3/console/cs/config', { ...name });
+  if (atMs === undefined) return now?.content ?? null;
+  const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: ROWS_MAX });
+  const next = pageItems.findLast(row => row.publishType !== 'gray' && row.modifyTime >= atMs);
+  if (!next) return now?.content ?? null;
+  // Of an update or a deletion, the row has the text from before.
+  return next.opType.trim() === 'I' ? null : ((await get<HistoryRow>('v3/console/cs/history', { ...name, nid: next.id })).content ?? null);
+}
+
+/** A version may have the time of the request that proposed it, which is at most so much before the proposal, ms. */
+const EARLIER_MS = 1_000;
+
+/**
+ * The version of a prompt or skill that a proposal has published, and the online one before it (empty: none) in the
+ * `listing` of that proposal. `null`: it has added no version, or one of the two is deleted.
+ */
+export async function versionsAt(name: AiName, listing: string, { openedMs, endedMs }: Proposal): Promise<{ before: string; after: string } | null> {
+  const stored = (await entryOf(name))?.versions ?? [];
+  // Any other version of that time would have made the proposal outdated.
+  const after = stored.find(one => one.atMs >= openedMs - EARLIER_MS && one.atMs <= endedMs)?.version;
+  if (!after) return null;
+  const online = [...listing.split('\n\n')[0]!.matchAll(/^version (\S+): online,/gm)].map(found => found[1]!);
+  const before = online.filter(one => compare(one, after) < 0).sort(compare).at(-1) ?? '';
+  return before === '' || stored.some(one => one.version === before) ? { before, after } : null;
+}
