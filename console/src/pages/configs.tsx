@@ -8,6 +8,7 @@ import { type ConfigHit, type Page, get } from '../api';
 import { AI_GROUPS } from '../lib/ai';
 import { TYPES } from '../lib/checker';
 import { configPath } from '../lib/paths';
+import { punct } from '../lib/punctuation';
 import type { Kind } from '../lib/rights';
 import { coveredLine } from '../lib/secrets';
 import { useReadable, useRights } from '../session';
@@ -222,7 +223,7 @@ export function Configs() {
                           type="checkbox"
                           checked={chosen.has(hit.id)}
                           onChange={() => toggle(hit)}
-                          aria-label={t('Select {{name}}', { name: `${hit.dataId}, ${hit.groupName}, ${hit.namespaceId}` })}
+                          aria-label={t('Select {{name}}', { name: `${hit.dataId}${punct(', ')}${hit.groupName}${punct(', ')}${hit.namespaceId}` })}
                         />
                       </td>
                       <th scope="row" className="clip">
@@ -233,7 +234,7 @@ export function Configs() {
                           </span>
                         )}
                         <span className="under only-phone">
-                          <NamespaceName id={hit.namespaceId} />, {hit.groupName}
+                          <NamespaceName id={hit.namespaceId} />{punct(', ')}{hit.groupName}
                         </span>
                       </th>
                       <td className="no-phone nowrap">
@@ -277,7 +278,7 @@ export function Configs() {
                 <button type="button" className="button" onClick={() => void attempt(() => exportConfigs(selected))}>
                   {t('Export')}
                 </button>
-                {canImport && (
+                {(canImport || namespaces.filter(one => rights.any('r', 'config', one.namespace)).length > 1) && (
                   <button type="button" className="button" onClick={() => setAsked('copy')}>
                     {t('Copy to namespace…')}
                   </button>

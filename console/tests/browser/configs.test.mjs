@@ -173,10 +173,17 @@ releasing('many configs are exported, imported with each policy, copied and dele
   await shoot(page, 'import');
   if (await release(page, 'Import')) await page.getByText('1 config was written.').waitFor();
   assert.deepEqual(await texts('imports'), ['many-a: new', 'many-b: old']);
+  await server.publish('many-a', 'many-a: new', { namespaceId: 'imports', desc: 'only here' });
   await choice('OVERWRITE');
   await dialog.getByText('Would be written: 2').waitFor();
+  await dialog.getByRole('listitem').filter({ hasText: 'many-a' }).getByRole('button', { name: 'Show the difference' }).click();
+  await dialog.getByLabel('Published now').getByText('new').waitFor();
+  await dialog.getByLabel('Afterwards').getByText('old').waitFor();
+  await dialog.getByText('only here → (none)').waitFor();
+  await shoot(page, 'import-difference');
   await release(page, 'Import', { isOwn: true });
   assert.deepEqual(await texts('imports'), ['many-a: old', 'many-b: old']);
+  assert.ok(!(await server.ask('GET', '/v3/admin/cs/config', { namespaceId: 'imports', groupName: 'DEFAULT_GROUP', dataId: 'many-a' })).desc);
   await releaseAtOnce(page, 'Undo', { isOwn: true });
   await page.getByText('It was taken back.').waitFor();
   assert.deepEqual(await texts('imports'), ['many-a: new', 'many-b: old']);
@@ -300,5 +307,22 @@ test('lists leave out the configs of AI entries until they are asked for, and a 
   await page.getByLabel('Description').fill('The database');
   await published(page);
   assert.equal(await at.server.read('db.yaml'), 'user: shop\npassword: hunter2');
+  assert.deepEqual(wrong, []);
+});
+
+test('a copy to a namespace that the user may only read becomes a proposal', async () => {
+  await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'live', namespaceName: 'live' });
+  await at.server.addUser('ines', '*:*:*', 'r');
+  for (const name of ['asked-a', 'asked-b']) await at.server.publish(name, 'from public');
+  await at.server.publish('asked-a', 'its own', { namespaceId: 'live' });
+  const { page, wrong } = await visit(at, 'configs?name=asked-&namespaceId=public', { user: 'ines' });
+  await choose(page, 'asked-a', 'asked-b');
+  await page.getByRole('button', { name: 'Copy to namespace…' }).click();
+  await page.getByLabel('To namespace').selectOption('live');
+  await page.getByRole('button', { name: 'Continue' }).click();
+  await page.getByText(/Left as they are:.*asked-a/).waitFor();
+  await confirm(page, 'Propose');
+  await page.getByText('ines proposed it').waitFor();
+  assert.deepEqual(await page.locator('.proposal-change h2 a').allInnerTexts(), ['asked-b']);
   assert.deepEqual(wrong, []);
 });

@@ -1,4 +1,4 @@
-// Reads the files of a skill from a zip file, to show and compare them. The server checks an upload again.
+// Reads zip files, such as those of skills, to show and compare what they hold. The server checks an upload again.
 
 import i18next from 'i18next';
 
@@ -94,6 +94,12 @@ function textIn(content: ArrayBuffer): string | null {
   } catch {
     return null;
   }
+}
+
+/** For each path, a function that unpacks this file alone. */
+export async function readersIn(zip: Blob): Promise<Map<string, () => Promise<ArrayBuffer>>> {
+  const entries = directory(new DataView(await zip.arrayBuffer())).filter(({ path }) => !isOfMacos(path));
+  return new Map(entries.map(({ path, method, from, to }) => [path, () => unpack(zip.slice(from, to), method, UNPACKED_MAX)]));
 }
 
 export async function unzip(zip: Blob): Promise<Files> {

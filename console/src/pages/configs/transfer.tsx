@@ -1,17 +1,24 @@
 // Configs into and out of files and namespaces: the dialogs for importing a zip file, and for copying.
 
-import { Suspense, useRef, useState } from 'react';
+import { useQuery } from '@tanstack/react-query';
+import { type ReactNode, Suspense, useId, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { type ConfigHit, Refusal, postJson, upload } from '../../api';
+import { type ConfigHit, type Namespace, Refusal, postJson, upload } from '../../api';
 import { inOwnWords } from '../../i18n/server';
 import { AI_GROUPS } from '../../lib/ai';
+import { configIn } from '../../lib/archive';
+import { attributesOf } from '../../lib/attributes';
 import { useNamespaceSettings } from '../../lib/namespaces';
 import { part } from '../../lib/part';
-import { type Released, isApprovalText } from '../../lib/release';
+import { nameOf, newest } from '../../lib/published';
+import { inList, punct } from '../../lib/punctuation';
+import { type Released, type Version, changeOf, isApprovalText } from '../../lib/release';
 import { useNamespaces, useRights } from '../../session';
+import { Loaded } from '../../ui/loaded';
 import { NamespaceOptions, useNamespaceName } from '../../ui/namespace';
 import { Field, FormDialog, useFilters } from '../../ui/parts';
 import { Release, type ReleaseProps } from '../../ui/release';
+import { Preview } from '../../ui/release/preview';
 import { FromNacos } from '../import/link';
 
 const Bring = part(() => import('../stages/bring'), 'Bring');
@@ -64,22 +71,22 @@ interface Goal {
   policy: string;
 }
 
-function GoalFields({ label, goal, onChange }: { label: string; goal: Goal; onChange: (goal: Goal) => void }) {
+/** `canStop`: "stop at the first one" is a choice. */
+function GoalFields({ label, among, goal, canStop = true, onChange }: { label: string; among: Namespace[]; goal: Goal; canStop?: boolean; onChange: (goal: Goal) => void }) {
   const { t } = useTranslation();
-  const { own } = useWritable(true);
   return (
     <>
       <Field name={label}>
         <select required value={goal.namespaceId} onChange={event => onChange({ ...goal, namespaceId: event.target.value })}>
           {goal.namespaceId === '' && <option value="" />}
-          <NamespaceOptions of={own} />
+          <NamespaceOptions of={among} />
         </select>
       </Field>
       <Field name={t('What exists already')}>
         <select value={goal.policy} onChange={event => onChange({ ...goal, policy: event.target.value })}>
           <option value="SKIP">{t('stays as it is')}</option>
           <option value="OVERWRITE">{t('is overwritten')}</option>
-          <option value="ABORT">{t('stop at the first one')}</option>
+          {canStop && <option value="ABORT">{t('stop at the first one')}</option>}
         </select>
       </Field>
     </>
@@ -89,13 +96,47 @@ function GoalFields({ label, goal, onChange }: { label: string; goal: Goal; onCh
 /** Configs that a list names. */
 const LISTED_MAX = 200;
 
-function Outcome({ done, planned }: { done: Transferred; planned: boolean }) {
+/** What overwrites configs: the namespace, and how to read the new text of each. */
+interface Incoming {
+  namespaceId: string;
+  read: (item: Item) => Promise<Version>;
+}
+
+/** Reads both texts only when somebody asks for the difference. */
+function Overwritten({ item, incoming: { namespaceId, read } }: { item: Item; incoming: Incoming }) {
   const { t } = useTranslation();
+  const id = useId();
+  const [shows, setShows] = useState(false);
+  const name = { namespaceId, groupName: item.group, dataId: item.dataId };
+  const queryFn = async () => {
+    const [now, { content, attributes }] = await Promise.all([newest(name), read(item)]);
+    return [changeOf(name, now, content, attributes)];
+  };
+  const query = useQuery({ queryKey: ['overwritten', id, name], queryFn, enabled: shows, staleTime: 'static', gcTime: 0, retry: false });
+  return (
+    <>
+      {' '}
+      <button type="button" className="button plain" aria-expanded={shows} onClick={() => setShows(!shows)}>
+        {shows ? t('Hide the difference') : t('Show the difference')}
+      </button>
+      {shows && <Loaded query={query}>{changes => <Preview changes={changes} />}</Loaded>}
+    </>
+  );
+}
+
+function Outcome({ done, planned, incoming }: { done: Transferred; planned: boolean; incoming?: Incoming }) {
+  const { t } = useTranslation();
+  const [most, setMost] = useState(LISTED_MAX);
   const actions: Partial<Record<string, string>> = { 'create': t('new'), 'overwrite': t('is overwritten'), 'same content': t('same text') };
   const named = (all: Item[] = [], more: (message: string) => string | undefined = inOwnWords): string[] =>
-    all.map(({ group, dataId, message }) => [`${group} / ${dataId}`, message && more(message)].filter(Boolean).join(': '));
+    all.map(({ group, dataId, message }) => [`${group} / ${dataId}`, message && more(message)].filter(Boolean).join(punct(': ')));
+  const differenceAt = (at: number): ReactNode => {
+    const item = done.plannedData![at]!;
+    // The dry run of a proposal does not tell which configs exist.
+    return incoming && (item.message === 'overwrite' || item.message === 'propose') && <Overwritten item={item} incoming={incoming} />;
+  };
   const lists = [
-    { title: t('Would be written'), items: named(done.plannedData, action => actions[action]) },
+    { title: t('Would be written'), items: named(done.plannedData, action => actions[action]), after: differenceAt },
     { title: t('With a syntax error'), items: named(done.warnData) },
     { title: t('Left as they are'), items: named(done.skipData) },
     { title: planned ? t('Would be refused') : t('Could not be written'), items: named(done.failData) },
@@ -109,13 +150,22 @@ function Outcome({ done, planned }: { done: Transferred; planned: boolean }) {
         .map(list => (
           <details key={list.title} open={list.items.length <= 10}>
             <summary>
-              {list.title}: {list.items.length}
+              {list.title}{punct(': ')}{list.items.length}
             </summary>
-            <ul className="mono">
-              {list.items.slice(0, LISTED_MAX).map((item, at) => (
-                <li key={at}>{item}</li>
+            <ul>
+              {list.items.slice(0, most).map((item, at) => (
+                <li key={at}>
+                  <span className="mono">{item}</span>
+                  {list.after?.(at)}
+                </li>
               ))}
-              {list.items.length > LISTED_MAX && <li>{t('and {{count}} more', { count: list.items.length - LISTED_MAX })}</li>}
+              {list.items.length > most && (
+                <li>
+                  <button type="button" className="button" onClick={() => setMost(most + LISTED_MAX)}>
+                    {t('List {{count}} more', { count: Math.min(LISTED_MAX, list.items.length - most) })}
+                  </button>
+                </li>
+              )}
             </ul>
           </details>
         ))}
@@ -124,7 +174,7 @@ function Outcome({ done, planned }: { done: Transferred; planned: boolean }) {
 }
 
 /** The release of an import or a copy. What could not be written is listed afterwards. */
-function Transfer({ send, onClose, ...rest }: ReleaseProps<Transferred> & Required<Pick<ReleaseProps<Transferred>, 'send'>>) {
+function Transfer({ send, incoming, onClose, ...rest }: ReleaseProps<Transferred> & { incoming?: Incoming } & Required<Pick<ReleaseProps<Transferred>, 'send'>>) {
   const { t } = useTranslation();
   const [left, setLeft] = useState<Transferred | null>(null);
   const failed = useRef<Transferred | null>(null);
@@ -139,7 +189,7 @@ function Transfer({ send, onClose, ...rest }: ReleaseProps<Transferred> & Requir
     <Release
       {...rest}
       send={route => send(route).then(unlessRuled)}
-      preview={dry => <Outcome done={dry} planned />}
+      preview={dry => <Outcome done={dry} planned incoming={incoming} />}
       onDone={({ answer, isProposed }) => (failed.current = !isProposed && answer.failData ? answer : null)}
       onClose={() => (failed.current ? setLeft(failed.current) : onClose())}
     />
@@ -148,7 +198,7 @@ function Transfer({ send, onClose, ...rest }: ReleaseProps<Transferred> & Requir
 
 export function Import({ onClose }: { onClose: () => void }) {
   const { t } = useTranslation();
-  const { first = '' } = useWritable(true);
+  const { own, first = '' } = useWritable(true);
   const [chosen, setGoal] = useState<Goal>();
   /** `turn` tells a file from an earlier one with the same name. */
   const [{ file, turn }, setFile] = useState<{ file?: File; turn: number }>({ turn: 0 });
@@ -160,6 +210,7 @@ export function Import({ onClose }: { onClose: () => void }) {
       action={t('Import')}
       send={route => upload<Transferred>('v3/console/cs/config/import', { ...goal, ...route, withRelease: true }, file!)}
       asked={[turn, goal]}
+      incoming={goal.policy === 'OVERWRITE' ? { namespaceId: goal.namespaceId, read: ({ group, dataId }) => configIn(file!, group, dataId) } : undefined}
       isReady={file !== undefined && goal.namespaceId !== ''}
       done={({ succCount: count }) => t('{{count}} configs were written.', { count })}
       onClose={onClose}
@@ -167,8 +218,8 @@ export function Import({ onClose }: { onClose: () => void }) {
       <Field name={t('Zip file')} help={t('An export of Nacos, r-nacos or rnacos.')}>
         <input type="file" accept=".zip" required onChange={event => setFile({ file: event.target.files?.[0], turn: turn + 1 })} />
       </Field>
-      <GoalFields label={t('Into namespace')} goal={goal} onChange={setGoal} />
-      {goal.policy === 'OVERWRITE' && mayDiffer.length > 0 && <p className="warn">{t('An import overwrites the keys that may differ, too: {{keys}}', { keys: mayDiffer.join(', ') })}</p>}
+      <GoalFields label={t('Into namespace')} among={own} goal={goal} onChange={setGoal} />
+      {goal.policy === 'OVERWRITE' && mayDiffer.length > 0 && <p className="warn">{t('An import overwrites the keys that may differ, too: {{keys}}', { keys: inList(mayDiffer) })}</p>}
       <FromNacos isLine />
     </Transfer>
   );
@@ -177,30 +228,43 @@ export function Import({ onClose }: { onClose: () => void }) {
 export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => void }) {
   const { t } = useTranslation();
   const place = useNamespaceName();
-  const [goal, setGoal] = useState<Goal>({ namespaceId: '', policy: 'SKIP' });
+  const { data: all = [] } = useNamespaces();
+  const rights = useRights();
+  const { own } = useWritable(true);
+  const [wanted, setGoal] = useState<Goal>({ namespaceId: '', policy: 'SKIP' });
   const [brings, setBrings] = useState(false);
   const ids = chosen.map(({ id }) => ({ configId: id }));
-  // Overwriting shows the differences first, and keeps the keys that may differ. Only the server can copy what stores an AI entry.
-  const overwrites = goal.policy === 'OVERWRITE' && !chosen.some(one => AI_GROUPS[one.groupName]);
+  // Only the server can copy what stores an AI entry, and only for those who may write the whole target.
+  const hasAi = chosen.some(one => AI_GROUPS[one.groupName]);
+  const among = hasAi ? own : all.filter(one => own.includes(one) || rights.any('r', 'config', one.namespace));
+  const isOwn = wanted.namespaceId === '' || rights.all('w', 'config', wanted.namespaceId);
+  const goal = !isOwn && wanted.policy === 'ABORT' ? { ...wanted, policy: 'SKIP' } : wanted;
+  // The next step shows the differences, keeps the keys that may differ, and proposes what the user may not write.
+  const goesOn = !hasAi && (goal.policy === 'OVERWRITE' || !isOwn);
+  const read = async ({ group, dataId }: Item): Promise<Version> => {
+    const source = await newest(nameOf(chosen.findLast(one => one.groupName === group && one.dataId === dataId)!));
+    return { content: source?.content ?? '', attributes: attributesOf(source) };
+  };
   if (brings) {
     return (
       <Suspense>
-        <Bring names={chosen} to={goal.namespaceId} onClose={onClose} />
+        <Bring names={chosen} to={goal.namespaceId} onlyNew={goal.policy !== 'OVERWRITE'} onClose={onClose} />
       </Suspense>
     );
   }
   return (
     <Transfer
       title={t('Copy {{count}} configs', { count: chosen.length })}
-      action={overwrites ? t('Continue') : t('Copy')}
-      onNext={overwrites ? () => setBrings(true) : undefined}
+      action={goesOn ? t('Continue') : t('Copy')}
+      onNext={goesOn ? () => setBrings(true) : undefined}
       send={route => postJson<Transferred>('v3/console/cs/config/clone', { targetNamespaceId: goal.namespaceId, policy: goal.policy, ...route, withRelease: true }, ids)}
       asked={goal}
+      incoming={goal.policy === 'OVERWRITE' ? { namespaceId: goal.namespaceId, read } : undefined}
       isReady={goal.namespaceId !== ''}
       done={({ succCount: count }) => t('{{count}} configs were copied to {{place}}.', { count, place: place(goal.namespaceId) })}
       onClose={onClose}
     >
-      <GoalFields label={t('To namespace')} goal={goal} onChange={setGoal} />
+      <GoalFields label={t('To namespace')} among={among} canStop={isOwn} goal={goal} onChange={setGoal} />
     </Transfer>
   );
 }

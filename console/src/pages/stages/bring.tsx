@@ -8,6 +8,7 @@ import { type Config, type ConfigName, get } from '../../api';
 import { attributesOf } from '../../lib/attributes';
 import { type Brought, broughtText } from '../../lib/brought';
 import { readSettings, settingsIn } from '../../lib/namespaces';
+import { inList, punct } from '../../lib/punctuation';
 import { type Change, changeOf, changedAttributes } from '../../lib/release';
 import { nameOf } from '../../lib/stages';
 import { Loaded } from '../../ui/loaded';
@@ -56,11 +57,13 @@ const changesSomething = (change: Change): boolean => change.before?.content !==
 interface Props {
   names: readonly ConfigName[];
   to: string;
+  /** What exists in the target stays as it is. */
+  onlyNew?: boolean;
   onDone?: () => unknown;
   onClose: () => void;
 }
 
-export function Bring({ names, to, onDone, onClose }: Props) {
+export function Bring({ names, to, onlyNew = false, onDone, onClose }: Props) {
   const { t } = useTranslation();
   const place = useNamespaceName();
   const id = useId();
@@ -69,13 +72,13 @@ export function Bring({ names, to, onDone, onClose }: Props) {
   const [isForced, setIsForced] = useState(false);
   // What is published must be what was shown, so only a conflict reads the texts again.
   const query = useQuery({ queryKey: ['bring', id], queryFn: ({ signal }) => plan(names, to, signal, setRead), staleTime: 'static', gcTime: 0 });
-  const plans = query.data;
+  const plans = useMemo(() => query.data?.filter(one => !onlyNew || !one.target), [query.data, onlyNew]);
   const [changes, hasOtherAttributes] = useMemo(() => {
     const taken = (plans ?? []).filter(one => one.text !== null || isForced);
     const differ = taken.some(one => changedAttributes(changeFor(one, to, true)).length > changedAttributes(changeFor(one, to, false)).length);
     return [taken.map(one => changeFor(one, to, withAttributes)).filter(changesSomething), differ];
   }, [plans, to, withAttributes, isForced]);
-  const from = [...new Set(names.map(one => place(one.namespaceId)))].join(', ');
+  const from = inList([...new Set(names.map(one => place(one.namespaceId)))]);
   const facts = { from, to: place(to), place: place(to), name: (changes[0] ?? names[0])?.dataId, count: changes.length || names.length };
   const title = facts.count === 1 ? t('Publish {{name}} from {{from}} to {{to}}?', facts) : t('Publish {{count}} configs from {{from}} to {{to}}?', facts);
   const stuck = plans?.filter(one => one.text === null) ?? [];
@@ -86,13 +89,14 @@ export function Bring({ names, to, onDone, onClose }: Props) {
       <Keys about={t('These keys may differ, but new configs get the values of {{from}}:', facts)} keys={plans.flatMap(one => one.copied)} isWarning />
       {stuck.length > 0 && (
         <>
-          <Keys about={t('These configs are left out, since their keys that may differ cannot be kept:')} keys={stuck.map(one => `${nameOf(one.source)} (${one.kept.join(', ')})`)} isWarning />
+          <Keys about={t('These configs are left out, since their keys that may differ cannot be kept:')} keys={stuck.map(one => `${nameOf(one.source)} (${inList(one.kept)})`)} isWarning />
           <label className="pick">
             <input type="checkbox" checked={isForced} onChange={event => setIsForced(event.target.checked)} />
             {t('Publish them all the same, with the values of {{from}}', facts)}
           </label>
         </>
       )}
+      {onlyNew && <Keys about={t('Left as they are') + punct(': ')} keys={query.data!.filter(one => one.target).map(one => nameOf(one.source))} />}
       {same > 0 && <p className="second">{t('{{count}} configs would not change, and are left out.', { count: same, defaultValue_one: '1 config would not change, and is left out.' })}</p>}
       {hasOtherAttributes && (
         <label className="pick">
