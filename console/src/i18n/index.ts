@@ -1,4 +1,4 @@
-import i18next from 'i18next';
+import i18next, { type PostProcessorModule } from 'i18next';
 import { initReactI18next } from 'react-i18next';
 import { en } from './en';
 import { learnChinese } from './server';
@@ -13,7 +13,19 @@ const wanted = (): Language => {
   return navigator.language.startsWith('zh') ? 'zh-CN' : 'en';
 };
 
-void i18next.use(initReactI18next).init({
+/** Chinese texts have spaces around `who`, for addresses. Between Chinese words, as before “标签 canary”, there is none. */
+const joining: PostProcessorModule = {
+  type: 'postProcessor',
+  name: 'joining',
+  process(text, _, { who }) {
+    if (typeof who !== 'string' || i18next.language !== 'zh-CN') return text;
+    const joined = /^\p{Script=Han}/u.test(who) ? text.replace(` ${who}`, () => who) : text;
+    return /\p{Script=Han}$/u.test(who) ? joined.replace(`${who} `, () => who) : joined;
+  },
+};
+
+void i18next.use(initReactI18next).use(joining).init({
+  postProcess: joining.name,
   lng: wanted(),
   fallbackLng: false,
   keySeparator: false,

@@ -39,7 +39,7 @@ const LITERAL = '"((?:[^"\\\\]|\\\\[^])*)"';
 /** An error with its text, a notice, the text of a code, and why a node is not ready. */
 const MESSAGES = [
   `#\\[error\\(\\s*${LITERAL}`,
-  `\\b(?:Invalid|Illegal|NotFound|TooLarge|Unavailable|Overloaded|Indeterminate|NamespaceIllegal|Refused|NotAllowed|Unreadable|Err|add)\\(\\s*(?:format!\\(\\s*)?${LITERAL}`,
+  `\\b(?:Invalid|Illegal|NotFound|TooLarge|Unavailable|Overloaded|Indeterminate|NamespaceIllegal|Refused|NotAllowed|Unreadable|Err|add|fault)\\(\\s*(?:format!\\(\\s*)?${LITERAL}`,
   `\\b(?:text|sentence)(?: =|:) (?:format!\\(\\s*)?${LITERAL}`,
   `\\(-?[\\d_]+, ${LITERAL}\\)`,
 ].map(pattern => new RegExp(pattern, 'g'));
@@ -90,6 +90,13 @@ test('values stay, and those that are messages are translated too', () => {
   );
   expect(inOwnWords('Code: 403, Message: token expired!.')).toBe('登录已过期');
   expect(inOwnWords('something new')).toBe('Something new');
+});
+
+test('syntax errors of the server are Chinese in all their parts', () => {
+  const told = (why: string) => inOwnWords(`no valid YAML, line 1, column 2: ${why}`).replace('YAML 语法错误，第 1 行第 2 列：', '');
+  expect(told('a value is expected here, not the end of the text')).toBe('此处应为值，而不是文本结尾');
+  expect(told('`,` or `]` is expected here, not a key')).toBe('此处应为 “,” 或 “]”，而不是键');
+  expect(told('the document has ended, but a mapping follows')).toBe('文档已结束，但后面还有映射');
 });
 
 test('syntax errors that the browser finds are told in Chinese', () => {

@@ -37,7 +37,13 @@ export async function learnChinese(): Promise<void> {
 function inChinese(said: string): string {
   for (const [pattern, text] of chinese) {
     const found = pattern.exec(said);
-    if (found) return text.replace(/{(\d)}/g, (_, number: string) => inChinese(found[Number(number)] ?? ''));
+    if (!found) continue;
+    return text.replace(/( ?){(\d)}( ?)/g, (_, before: string, number: string, after: string) => {
+      const value = found[Number(number)] ?? '';
+      const words = inChinese(value);
+      // Spaces set off names and numbers, not Chinese words.
+      return words === value ? before + value + after : (/^\p{Script=Han}/u.test(words) ? '' : before) + words + (/\p{Script=Han}$/u.test(words) ? '' : after);
+    });
   }
   return said;
 }

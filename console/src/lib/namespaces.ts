@@ -1,7 +1,7 @@
 // What is set for each namespace beside its name: colour, rules for approvals, syntax check, keys that may differ.
 
 import { useQuery } from '@tanstack/react-query';
-import { get, put } from '../api';
+import { type ConfigName, get, put } from '../api';
 import { pathOf } from './paths';
 import type { Rule } from './proposals';
 import { matches } from './rights';
@@ -42,6 +42,15 @@ export function useNamespaceSettings(): (namespaceId: string) => NamespaceSettin
 
 /** The first pattern that matches counts. */
 export const syntaxModeOf = ({ syntax }: NamespaceSettings, dataId: string): SyntaxMode => syntax.patterns.find(one => matches(one.dataId, dataId))?.mode ?? syntax.mode;
+
+/** While a text has a syntax error, the settings are read so often, ms. */
+const REFUSAL_MS = 10_000;
+
+/** Whether the namespace refuses a text for its syntax error. */
+export function useIsRefused({ namespaceId, dataId }: ConfigName, isMistaken: boolean): boolean {
+  const { data } = useQuery({ queryKey: ['namespace settings'], queryFn: readSettings, staleTime: 0, enabled: isMistaken, refetchInterval: REFUSAL_MS });
+  return isMistaken && syntaxModeOf(settingsIn(data, namespaceId), dataId) === 'refuse';
+}
 
 /** Adds keys to those that may differ in a namespace, or takes them away. What others have set meanwhile stays. */
 export const letDiffer = (namespaceId: string, keys: string[], may: boolean): Promise<unknown> => put(SETTINGS, { namespaceId, [may ? 'allow' : 'forbid']: JSON.stringify(keys) });

@@ -82,11 +82,14 @@ export interface ProposedText {
 /** The comment with which the console closes a proposal whose texts it has published in an emergency. */
 export const HURRIED = 'Its texts were published in an emergency.';
 
+/** The same for a proposal of rules. */
+export const HURRIED_RULES = 'Its rules were set in an emergency.';
+
 /** The last comment of the user who has ended a proposal. */
 export const lastWords = ({ comments, endedBy, endedMs }: Proposal): Proposal['comments'][number] | undefined => comments.findLast(one => one.user === endedBy && one.atMs <= endedMs);
 
 /** Whether it was published in an emergency. To the server, it is rejected or withdrawn. */
-export const isHurried = (one: Proposal): boolean => (one.phase === 'rejected' || one.phase === 'withdrawn') && lastWords(one)?.text === HURRIED;
+export const isHurried = (one: Proposal): boolean => (one.phase === 'rejected' || one.phase === 'withdrawn') && lastWords(one)?.text === (one.rules ? HURRIED_RULES : HURRIED);
 
 export const canApprove = (one: Proposal, user: string | null): boolean =>
   one.phase === 'open' && one.canPublish && user !== null && !one.editors.includes(user) && !one.approvals.includes(user);

@@ -179,12 +179,22 @@ export interface Undone extends Released {
 
 export const stays = ({ action }: Undone['changes'][number]): boolean => action === 'keep' || action === 'final';
 
+/** An undo that would change nothing, however often it is tried. */
+export class NoWayBack extends Error {
+  readonly changes: Undone['changes'];
+
+  constructor(message: string, changes: Undone['changes']) {
+    super(message);
+    this.changes = changes;
+  }
+}
+
 /** Takes a release back. What somebody has changed since then stays. */
 export async function undo({ release, changes = [] }: Made, route: Route): Promise<Undone> {
   const undone = release ? await postJson<Undone | null>(RELEASES, {}, { ...route, undo: { releases: [release] } }) : await publishEarlier(changes, route);
-  if (!undone) throw new Error(i18next.t('The history does not have this release any more.'));
-  if (undone.changes.every(one => one.action === 'final')) throw new Error(i18next.t('This change cannot be taken back.'));
-  if (undone.changes.every(stays)) throw new Error(i18next.t('Somebody has published another text meanwhile.'));
+  if (!undone) throw new NoWayBack(i18next.t('The history does not have this release any more.'), []);
+  if (undone.changes.every(one => one.action === 'final')) throw new NoWayBack(i18next.t('This change cannot be taken back.'), undone.changes);
+  if (undone.changes.every(stays)) throw new NoWayBack(i18next.t('Somebody has published another text meanwhile.'), undone.changes);
   return undone;
 }
 

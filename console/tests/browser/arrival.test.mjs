@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import http from 'node:http';
 import { test } from 'node:test';
-import { fits, go, isAccessible, publish, published, release, releaseAtOnce, releasing, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
+import { confirm, fits, go, isAccessible, publish, published, release, releaseAtOnce, releasing, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
 import { looksRight } from './sight.mjs';
 
 const at = setUp();
@@ -104,6 +104,30 @@ releasing('a fix during a trial does not count the client of the trial, and is k
   await until('both have both changes', async () => (await Promise.all(all.map(one => one.read()))).every(text => text === 'pool: 2\nname: shop\nhost: older'));
   for (const one of all) one.end();
   assert.deepEqual([...wrong, ...trying.wrong], []);
+});
+
+test('giving a variant to everybody begins from what is published now, and its undo tells who gets which text', async () => {
+  const name = { namespaceId: 'public', groupName: GROUP, dataId: 'stale.yaml' };
+  await at.server.publish(name.dataId, 'pool: 1\nname: shop\nhost: old', { type: 'yaml' });
+  await at.server.ask('POST', '/v3/console/cs/config/gray', { ...name, type: 'yaml', content: 'pool: 2\nname: shop\nhost: old', grayName: 'beta', grayType: 'beta', grayRuleExp: '127.0.0.41', grayPriority: 1 });
+  const { page, wrong } = await visit(at, `config/public/${GROUP}/stale.yaml`);
+  await page.locator('.segments').getByText('127.0.0.41').click();
+  await at.server.publish(name.dataId, 'pool: 1\nname: shop\nhost: new', { type: 'yaml' });
+  await page.getByRole('button', { name: 'Give it to everybody…' }).click();
+  const dialog = page.getByRole('dialog');
+  assert.ok(await dialog.getByLabel('Put both together').isChecked());
+  await dialog.locator('.cm-merge-a').getByText('new').waitFor();
+  await dialog.getByRole('button', { name: 'Propose, or publish later…' }).click();
+  await confirm(page, 'Propose');
+  await page.getByRole('button', { name: 'Publish…' }).click();
+  await confirm(page, 'Publish');
+  await page.getByRole('button', { name: 'Undo…' }).click();
+  await dialog.getByText('127.0.0.41 will stay on the tried text until you stop it. All other clients will get the earlier text.').waitFor();
+  await confirm(page, 'Undo');
+  await page.getByRole('region', { name: 'Gray release' }).getByRole('button', { name: 'Stop' }).waitFor();
+  await page.getByText('The trial runs again').waitFor();
+  assert.equal(await at.server.read(name.dataId), 'pool: 1\nname: shop\nhost: new');
+  assert.deepEqual(wrong, []);
 });
 
 releasing('a roll-back can be tried on one client', async () => {

@@ -321,3 +321,39 @@ test('a published proposal of a prompt is compared with the version before', asy
   assert.equal(await page.getByText('is not kept').count(), 0);
   assert.deepEqual(wrong, []);
 });
+
+test('a proposal that lowers a rule has the emergency, and says when the rules are as proposed', async () => {
+  const namespaceId = 'lowered';
+  await at.server.ask('POST', '/v3/console/core/namespace', { customNamespaceId: namespaceId, namespaceName: namespaceId });
+  await at.server.guard(namespaceId, [{ ...GUARDED[0], approvals: 5 }]);
+  await at.server.allowEmergencies('nacos');
+  const propose = reason => proposer(at.server.token)({ reason, rules: { namespaceId, rules: GUARDED } });
+  const [first, second] = [await propose('fewer'), await propose('fewer, too')];
+  const { page, wrong } = await visit(at, `proposals/${first}`);
+  await page.getByText(/too few (administrators|users) can approve/i).waitFor();
+  await page.getByRole('button', { name: 'Publish in an emergency…' }).click();
+  await page.getByLabel('Why nobody else can approve it').fill('night');
+  await isAccessible(page);
+  await shoot(page, 'rules-emergency');
+  await confirm(page, 'Publish now');
+  await page.getByText(/^Published in an emergency by nacos/).waitFor();
+  assert.deepEqual((await at.server.ask('GET', '/v3/console/rnacos/approvals', { namespaceId })).rules, GUARDED);
+  await go(page, `proposals/${second}`);
+  await page.getByText('The rules are already as proposed.').waitFor();
+  assert.equal(await page.getByText(/Propose the change again|too few/i).count(), 0);
+  assert.deepEqual(wrong, []);
+});
+
+test('in Chinese, a proposal tells a syntax error and a tag in natural words, and its link can be seen', async () => {
+  const change = guarded('chinese.yaml', { content: 'a: [', grayName: 'tag_canary', grayType: 'tag', grayRuleExp: 'canary' });
+  await at.server.publish('chinese.yaml', 'a: 1', { type: 'yaml' });
+  await at.server.ask('POST', '/v3/console/cs/config/gray', { ...change, content: 'a: 2', grayPriority: 1 });
+  const id = await proposer(at.server.token)({ reason: '测试', changes: [change] });
+  const { page, wrong } = await visit(at, `proposals/${id}`, { locale: 'zh-CN', colorScheme: 'dark', viewport: { width: 400, height: 800 } });
+  await page.getByText('此处应为值，而不是文本结尾。').first().waitFor();
+  await isAccessible(page);
+  await go(page, configPage('chinese.yaml'));
+  await page.locator('.segments').getByText('标签 canary').click();
+  await page.getByText('仅对标签 canary 生效').waitFor();
+  assert.deepEqual(wrong, []);
+});

@@ -99,6 +99,52 @@ test('where the syntax check refuses, no button offers to publish a mistake', as
   assert.deepEqual(wrong, []);
 });
 
+test('a reason alone is no change, also for Ctrl+Enter', async () => {
+  await at.server.publish('reason.txt', 'same');
+  const { page, wrong } = await visit(at, configPage('reason.txt'));
+  await page.getByLabel('Why').fill('only a reason');
+  await page.keyboard.press('Control+Enter');
+  await page.getByText('Nothing has changed.').waitFor();
+  await typeAtEnd(page, 'reason.txt', ' and more');
+  await published(page);
+  const { pageItems } = await at.server.ask('GET', '/v3/console/cs/history/list', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'reason.txt', pageNo: 1, pageSize: 10 });
+  assert.deepEqual([pageItems.length, pageItems[0].changeMessage], [2, 'only a reason']);
+  assert.deepEqual(wrong, []);
+});
+
+test('a syntax check that begins to refuse while somebody writes is told in the dialog and beside the text', async () => {
+  await at.server.publish('later.yaml', 'pool: 1', { type: 'yaml' });
+  const { page, wrong } = await visit(at, configPage('later.yaml'));
+  await typeAtEnd(page, 'later.yaml', '\npool: 2');
+  await page.keyboard.press('Control+Enter');
+  const anyway = page.getByRole('button', { name: 'Publish anyway…' });
+  await anyway.waitFor();
+  await at.server.ask('PUT', '/v3/console/rnacos/syntax', { namespaceId: 'public', mode: 'off', patterns: JSON.stringify([{ dataId: 'later.*', mode: 'refuse' }]) });
+  await page.keyboard.press('Control+Enter');
+  await page.getByRole('dialog').getByText('public refuses texts with a syntax error.').waitFor();
+  await confirm(page, 'Cancel');
+  assert.equal(await anyway.count(), 0);
+  assert.deepEqual(wrong, []);
+});
+
+releasing('an undo after the publish of somebody else shows that text, and leads to the history', async () => {
+  await at.server.publish('overtaken.txt', 'first');
+  const { page, wrong } = await visit(at, configPage('overtaken.txt'));
+  await typeAtEnd(page, 'overtaken.txt', ' and mine');
+  await published(page, undefined, { isOwn: true });
+  await at.server.publish('overtaken.txt', 'theirs');
+  await page.getByRole('button', { name: 'Undo' }).click();
+  const dialog = page.getByRole('dialog', { name: 'This release cannot be taken back' });
+  await dialog.locator('.cm-merge-b').getByText('theirs').waitFor();
+  assert.equal(await dialog.getByRole('button', { name: /Undo|Propose/ }).count(), 0);
+  await isAccessible(page);
+  await shoot(page, 'overtaken');
+  await dialog.getByRole('link', { name: 'History' }).click();
+  await page.getByRole('button', { name: /^Roll back to / }).waitFor();
+  assert.equal(await at.server.read('overtaken.txt'), 'theirs');
+  assert.deepEqual(wrong, []);
+});
+
 for (const level of ['3', '2']) {
   test(`at feature level ${level}, a release has no id, and is taken back by its earlier text`, async t => {
     const server = await makeNode(at.folder, { RNACOS_INIT_ADMIN_PASSWORD: PASSWORD, RNACOS_FEATURE_LEVEL_MAX: level });

@@ -8,7 +8,7 @@ import { Superseded, TYPES, canCheck, canFormat, format } from '../../lib/checke
 import { type DraftName, kept } from '../../lib/drafts';
 import { plain } from '../../lib/ends';
 import { choose, hasMarks } from '../../lib/merge';
-import { syntaxModeOf, useNamespaceSettings } from '../../lib/namespaces';
+import { useIsRefused } from '../../lib/namespaces';
 import { FOUND } from '../../lib/paths';
 import { part } from '../../lib/part';
 import { punct } from '../../lib/punctuation';
@@ -333,9 +333,8 @@ function Side({ name, published, variant, writing, publishing, checked, isFormat
   // Marks of a merge are none.
   const mistake = publishing.isMarked ? null : checked.mistake;
   const isChecked = canCheck(publishing.syntax) && !isEmpty && !publishing.isMarked;
-  const settings = useNamespaceSettings()(name.namespaceId);
   // The server lets a text pass that the config has already.
-  const isRefused = mistake !== null && text !== writing.original && syntaxModeOf(settings, name.dataId) === 'refuse';
+  const isRefused = useIsRefused(name, mistake !== null && text !== writing.original);
   const reasons: [boolean, string][] = [
     [isEmpty, t('A config cannot be empty.')],
     [theirs !== null && hasMarks(text), t('Choose one of the two texts at each mark first.')],

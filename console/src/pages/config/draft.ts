@@ -53,12 +53,15 @@ export interface Writing {
   discard: () => void;
 }
 
+/** A reason alone changes nothing. */
+const differ = (given: Partial<Fields>, published: Fields): boolean => (Object.keys(published) as (keyof Fields)[]).some(one => one !== 'why' && (given[one] ?? published[one]) !== published[one]);
+
 /** `published`: fields of the published version, or of a new config. */
 export function useWriting(name: DraftName, source: Base, published: Fields): Writing {
   const [begun] = useState(() => {
     const draft = kept(name);
     // Another tab may have published this very text.
-    const isOld = draft !== null && draft.text === plain(source.text) && (Object.keys(published) as (keyof Fields)[]).every(one => (draft[one] ?? published[one]) === published[one]);
+    const isOld = draft !== null && draft.text === plain(source.text) && !differ(draft, published);
     return isOld ? null : draft;
   });
   const [base, setBase] = useState<Base>(begun ? { text: begun.base, md5: begun.md5 } : source);
@@ -78,7 +81,7 @@ export function useWriting(name: DraftName, source: Base, published: Fields): Wr
   const unread = useRef<{ read: Read; timer: number; sinceMs: number } | null>(null);
   const original = useMemo(() => plain(base.text), [base]);
   const fields = { ...published, ...given };
-  const hasOtherFields = (Object.keys(published) as (keyof Fields)[]).some(one => fields[one] !== published[one]);
+  const hasOtherFields = differ(given, published);
   const isChanged = text !== original || hasOtherFields;
 
   const now = (): string => {

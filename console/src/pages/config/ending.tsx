@@ -3,9 +3,10 @@
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import type { ConfigName, Variant } from '../../api';
+import type { Config, ConfigName, Variant } from '../../api';
 import { plain, withEndsOf } from '../../lib/ends';
 import { choose, merge } from '../../lib/merge';
+import { newest } from '../../lib/published';
 import { changeOf } from '../../lib/release';
 import { Failed } from '../../ui/loaded';
 import { Dialog } from '../../ui/parts';
@@ -26,11 +27,18 @@ interface Props {
 /** What becomes of changes that were published since the variant began. At lines that both have changed, `mine` are the variant's. */
 type Kept = 'mine' | 'theirs' | 'none';
 
-export function GiveToAll({ name, published: { config, rights }, variant, atOnce, onClose }: Props) {
+/** Somebody may have published since the page was loaded. */
+async function presentOf(name: ConfigName, shown: Variant) {
+  const [config, found] = await Promise.all([newest(name), newest(name, shown.grayName)]);
+  const variant = (found as Variant | null) ?? shown;
+  return { config: config as Config | null, variant, ...(await storyOf(name, variant)) };
+}
+
+export function GiveToAll({ name, published: { rights }, variant: shown, atOnce, onClose }: Props) {
   const { t } = useTranslation();
-  const who = useVariantName()(variant);
+  const who = useVariantName()(shown);
   const [kept, setKept] = useState<Kept>('theirs');
-  const query = useQuery({ queryKey: ['story', name, variant.grayName], queryFn: () => storyOf(name, variant), gcTime: 0 });
+  const query = useQuery({ queryKey: ['story', name, shown.grayName], queryFn: () => presentOf(name, shown), gcTime: 0 });
   const title = t('Give the text of {{who}} to everybody?', { who });
   if (!query.data) {
     return (
@@ -41,7 +49,7 @@ export function GiveToAll({ name, published: { config, rights }, variant, atOnce
       )
     );
   }
-  const { reason, base } = query.data;
+  const { config, variant, reason, base } = query.data;
   const { type, encryptedDataKey } = variant;
   const isOlder = config !== null && base !== null && plain(base) !== plain(config.content);
   // Encrypted texts have no lines to put together.
@@ -60,7 +68,7 @@ export function GiveToAll({ name, published: { config, rights }, variant, atOnce
       changes={[changeOf(name, config, content, { ...(type && { type }), encryptedDataKey }), changeOf(name, variant, null)]}
       asked={kept}
       allowed={rights}
-      atOnce={atOnce && !isOlder}
+      atOnce={atOnce && !isOlder && variant.md5 === shown.md5}
       reason={joined([reason, t('Tried on {{who}}', { who })])}
       done={t('Everybody gets the text of {{who}} now.', { who })}
       onClose={onClose}

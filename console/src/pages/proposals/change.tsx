@@ -46,7 +46,7 @@ export function Title({ name }: { name: Proposed }) {
   const facts = entry ? [aiKindName(t, entry.kind), parts[name.groupName]] : [name.groupName, name.grayName && t('variant {{name}}', { name: name.grayName })];
   return (
     <h2>
-      <Link to={entry ? aiPath(entry.kind, entry.namespaceId, entry.name) : configPath(name)}>{revealed(entry?.name ?? name.dataId)}</Link>{' '}
+      <Link className="in-text" to={entry ? aiPath(entry.kind, entry.namespaceId, entry.name) : configPath(name)}>{revealed(entry?.name ?? name.dataId)}</Link>{' '}
       <span className="second">
         <NamespaceName id={name.namespaceId} />{punct(', ')}{revealed(facts.filter(Boolean).join(punct(', ')))}
       </span>

@@ -1,16 +1,20 @@
-// A proposal that cannot wait for its approvals: its texts are published in an emergency, and it is closed.
+// A proposal that cannot wait for its approvals: its texts or rules are published in an emergency, and it is closed.
 
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { put } from '../../api';
+import { get, put } from '../../api';
 import { plain } from '../../lib/ends';
-import { HURRIED, PROPOSALS, type Proposal, type ProposedText } from '../../lib/proposals';
+import { HURRIED, HURRIED_RULES, PROPOSALS, type Proposal, type ProposedText } from '../../lib/proposals';
 import { nameOf, rightsTo } from '../../lib/published';
 import { type Change, revise, sendChanges } from '../../lib/release';
 import { changesOf } from '../../lib/renewed';
+import { APPROVALS } from '../../lib/rules';
 import { useSession } from '../../session';
+import { Field, FormDialog } from '../../ui/parts';
 import { Release } from '../../ui/release';
+import { mayHurryIn } from '../namespaces/rules';
+import { Rules } from './rules';
 
 interface Props {
   proposal: Proposal;
@@ -19,16 +23,17 @@ interface Props {
   onReadAgain: () => Promise<void>;
 }
 
+function close(id: number, isOwn: boolean, text: string): Promise<unknown> {
+  if (!isOwn) return put(PROPOSALS, { id, action: 'reject', text });
+  return put(PROPOSALS, { id, action: 'comment', text }).finally(() => put(PROPOSALS, { id, action: 'withdraw' }));
+}
+
 export function Hurry({ proposal: { id, revision, configs, author, reason, needed }, texts, onReadAgain }: Props) {
   const { t } = useTranslation();
   const { user } = useSession();
   const [changes, setChanges] = useState<Change[] | null>(null);
   const name = nameOf(configs[0]!);
   const { data: rights } = useQuery({ queryKey: ['rights', name], queryFn: () => rightsTo(name) });
-  const close = async (): Promise<unknown> => {
-    if (author !== user) return put(PROPOSALS, { id, action: 'reject', text: HURRIED });
-    return put(PROPOSALS, { id, action: 'comment', text: HURRIED }).finally(() => put(PROPOSALS, { id, action: 'withdraw' }));
-  };
   if (!rights?.emergency) return null;
   return (
     <>
@@ -45,12 +50,48 @@ export function Hurry({ proposal: { id, revision, configs, author, reason, neede
           begin={{ choice: 'emergency' }}
           reason={reason}
           done={t('Its texts were published in an emergency.')}
-          onDone={({ isProposed }) => (isProposed ? onReadAgain() : close())}
+          onDone={({ isProposed }) => (isProposed ? onReadAgain() : close(id, author === user, HURRIED))}
           onConflict={onReadAgain}
           onClose={() => setChanges(null)}
         >
           <p className="second">{t('The proposal will be closed.')}</p>
         </Release>
+      )}
+    </>
+  );
+}
+
+export function HurryRules({ proposal, onReadAgain }: Omit<Props, 'texts'>) {
+  const { t } = useTranslation();
+  const { user } = useSession();
+  const [isAsked, setIsAsked] = useState(false);
+  const [why, setWhy] = useState('');
+  const { id, revision, author } = proposal;
+  const { namespaceId, rules } = proposal.rules!;
+  const { data: mayHurry } = useQuery({ queryKey: ['may hurry', namespaceId], queryFn: () => mayHurryIn(namespaceId) });
+  const lower = async (): Promise<void> => {
+    const now = (await get<Proposal[]>(PROPOSALS, { id })).find(one => one.id === id);
+    // Otherwise rules that were set meanwhile would be lost. The page then says what has happened.
+    if (now?.phase === 'open' && now.revision === revision && !now.isOutdated) {
+      await put(APPROVALS, { namespaceId, rules: JSON.stringify(rules), emergencyReason: why.trim() });
+      await close(id, author === user, HURRIED_RULES);
+    }
+    await onReadAgain();
+  };
+  if (!mayHurry) return null;
+  return (
+    <>
+      <button type="button" className="button danger" onClick={() => setIsAsked(true)}>
+        {t('Publish in an emergency…')}
+      </button>
+      {isAsked && (
+        <FormDialog title={t('Publish without an approval?')} action={t('Publish now')} danger wide onDo={lower} onClose={() => setIsAsked(false)}>
+          <Rules proposal={proposal} />
+          <p className="second">{t('The proposal will be closed.')}</p>
+          <Field name={t('Why nobody else can approve it')} help={t('Shown in the history and the audit log, and sent to webhooks.')}>
+            <input maxLength={300} required pattern=".*\S.*" autoFocus value={why} onChange={event => setWhy(event.target.value)} />
+          </Field>
+        </FormDialog>
       )}
     </>
   );

@@ -7,9 +7,11 @@ import { type HistoryRow, type Page, get } from '../../api';
 import { inOwnWords } from '../../i18n/server';
 import { aiVersionsPath } from '../../lib/ai';
 import { ahead, moment, sentence } from '../../lib/format';
+import { namespacePath, readSettings, settingsIn } from '../../lib/namespaces';
 import { configPath } from '../../lib/paths';
 import { type Proposal, type ProposedText, isHurried, lastWords } from '../../lib/proposals';
 import { nameOf } from '../../lib/published';
+import { lowers } from '../../lib/rules';
 import { Arrival, UndoButton } from '../../ui/release/after';
 import { entryOf } from './change';
 
@@ -38,7 +40,8 @@ export function Notes({ proposal, texts }: { proposal: Proposal; texts: Proposed
   const when = schedule && { time: ahead(schedule.atMs, i18n.language), user: schedule.user || t('somebody') };
   return (
     <>
-      {isOutdated && (
+      {isOutdated && proposal.rules && <OtherRules id={proposal.id} {...proposal.rules} />}
+      {isOutdated && !proposal.rules && (
         <Note tone="warn">
           {t('Somebody has published meanwhile. Propose the change again on the present text.')} {when && t('As it is, it will not be published at its time.')}
         </Note>
@@ -54,13 +57,31 @@ export function Notes({ proposal, texts }: { proposal: Proposal; texts: Proposed
         </Note>
       )}
       {warnings
-        .filter(one => !one.startsWith('the proposal is outdated'))
+        // Nobody needs to approve what is outdated.
+        .filter(one => !one.startsWith('the proposal is outdated') && !(isOutdated && one.startsWith('too few')))
         .map(one => (
           <Note key={one} tone="warn">
             {sentence(inOwnWords(one))}
           </Note>
         ))}
     </>
+  );
+}
+
+/** The rules have changed since they were proposed, perhaps to the proposed ones. */
+function OtherRules({ id, namespaceId, rules }: { id: number } & NonNullable<Proposal['rules']>) {
+  const { t } = useTranslation();
+  const { data, isPending } = useQuery({ queryKey: ['rules since', id], queryFn: readSettings, gcTime: 0 });
+  if (isPending) return null;
+  const present = settingsIn(data, namespaceId).rules;
+  if (data && !lowers(present, rules) && !lowers(rules, present)) return <Note>{t('The rules are already as proposed. Nothing is left to do, and the proposal can be closed.')}</Note>;
+  return (
+    <div className="note warn" role="status">
+      <p>{t('The rules were changed meanwhile. Propose the change again on the page of the namespace.')}</p>
+      <Link className="button" to={namespacePath(namespaceId)}>
+        {t('Open the namespace')}
+      </Link>
+    </div>
   );
 }
 

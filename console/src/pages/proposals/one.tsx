@@ -15,7 +15,7 @@ import { Head } from '../../ui/parts';
 import { ProposalState, useTitleOf } from '../../ui/proposal';
 import { SHOWN_MAX } from '../../ui/release/preview';
 import { Change, Title, entryOf } from './change';
-import { Hurry } from './hurry';
+import { Hurry, HurryRules } from './hurry';
 import { Notes } from './notes';
 import { Revise } from './revise';
 import { Rules } from './rules';
@@ -71,6 +71,7 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
   useEffect(() => {
     if (isOwnRejection) markRead(user, id);
   }, [isOwnRejection, user, id]);
+  const lacksApprovals = isOpen && proposal.canPublish && !proposal.isApproved && !proposal.isOutdated;
   // An AI entry is changed on its own page.
   const canRevise = !isPublished && texts?.length === configs.length && !configs.some(entryOf);
   return (
@@ -84,7 +85,8 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
           </>
         }
       >
-        {canRevise && isOpen && proposal.canPublish && !proposal.isApproved && !proposal.isOutdated && <Hurry proposal={proposal} texts={texts} onReadAgain={onReadAgain} />}
+        {rules && lacksApprovals && !isChanged && <HurryRules proposal={proposal} onReadAgain={onReadAgain} />}
+        {canRevise && lacksApprovals && <Hurry proposal={proposal} texts={texts} onReadAgain={onReadAgain} />}
         {canRevise && (
           <button type="button" className={isOwnRejection || (isOpen && proposal.isOutdated) ? 'button main' : 'button'} onClick={() => setRevised({ proposal, texts })}>
             {proposal.isOutdated || !isOpen ? t('Propose again…') : t('Edit…')}

@@ -3,17 +3,21 @@
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { Link } from 'react-router';
-import type { ConfigName } from '../../api';
+import { Link, useNavigate } from 'react-router';
+import { type ConfigName, type HistoryRow, type Page, get } from '../../api';
 import { AI_GROUPS, aiKindName } from '../../lib/ai';
 import { configPath } from '../../lib/paths';
 import { type Spread, nameOf, readersOf, spreadOf } from '../../lib/published';
 import { inList } from '../../lib/punctuation';
-import { type Made, type Undone, inverse, stays, undo } from '../../lib/release';
+import { type Change, type Made, NoWayBack, type Route, type Undone, inverse, stays, undo } from '../../lib/release';
+import { useRefresh } from '../../session';
 import { NamespaceName } from '../namespace';
-import { Cells } from '../parts';
+import { Cells, Dialog } from '../parts';
 import { Release } from '../release';
 import { useTell } from '../told';
+import { useVariantName } from '../variant';
+import { Overtaken } from './overtaken';
+import { SHOWN_MAX } from './preview';
 
 /** A config, or one of its variants. */
 export type Target = ConfigName & { grayName?: string };
@@ -70,48 +74,135 @@ export function Arrival({ targets }: { targets: readonly Target[] }) {
   );
 }
 
+type Step = Undone['changes'][number];
+
+const isSameConfig = (one: ConfigName, other: ConfigName): boolean => one.namespaceId === other.namespaceId && one.groupName === other.groupName && one.dataId === other.dataId;
+
+const isSameText = (one: Target, other: Target): boolean => isSameConfig(one, other) && (one.grayName ?? '') === (other.grayName ?? '');
+
+/** The trial that an undo starts again, unless its whole config comes back. */
+const trialIn = (changes: Step[]): Step | undefined =>
+  changes.find(one => one.grayName === 'beta' && one.action === 'create' && changes.every(other => isSameConfig(one, other) && (other === one || other.action !== 'create')));
+
 /** Takes a release back: at once, or by the route that a rule leaves. `onUndone` tells it in place of the line above the page. */
 export function Undoing({ made, asks = false, onUndone, onClose }: { made: Made; asks?: boolean; onUndone?: () => unknown; onClose: () => void }) {
   const { t } = useTranslation();
   const tell = useTell();
+  const go = useNavigate();
+  /** What stays as it is, as far as the server has told. */
+  const [staying, setStaying] = useState<Step[]>([]);
+  const [end, setEnd] = useState<NoWayBack | null>(null);
   const isKnown = Boolean(made.changes?.length);
   const told = ({ changes }: Undone): string => {
     const count = changes.filter(one => one.action === 'keep').length;
     const left = [count > 0 && t('{{count}} configs were changed since, and stay as they are.', { count }), changes.some(one => one.action === 'final') && t('A part of it cannot be taken back.')];
-    return [t('It was taken back.'), ...left].filter(Boolean).join(' ');
+    const trial = trialIn(changes) && t('The trial runs again: its clients have the tried text until you stop it.');
+    return [t('It was taken back.'), trial, ...left].filter(Boolean).join(' ');
   };
+  const send = async (route: Route): Promise<Undone> => {
+    try {
+      const undone = await undo(made, route);
+      setStaying(undone.changes.filter(stays));
+      return undone;
+    } catch (error) {
+      if (error instanceof NoWayBack) setEnd(error);
+      throw error;
+    }
+  };
+  const leadOn = async (undone: Undone): Promise<void> => {
+    const trial = trialIn(undone.changes);
+    if (trial) await go(`${configPath(trial)}/readers`);
+    tell({ text: told(undone) });
+  };
+  if (end) return <DeadEnd end={end} made={made.changes ?? []} onClose={onClose} />;
   return (
     <Release
       title={t('Take this release back?')}
       action={t('Undo')}
       atOnce={!asks}
-      changes={made.changes && inverse(made.changes)}
-      send={route => undo(made, route)}
-      preview={dry => <Listed changes={dry.changes.filter(one => !isKnown || stays(one))} />}
-      onDone={({ answer, isProposed }) => !isProposed && (onUndone ? onUndone() : tell({ text: told(answer) }))}
+      changes={made.changes && inverse(made.changes).filter(one => !staying.some(other => isSameText(one, other)))}
+      send={send}
+      preview={dry => <Listed changes={dry.changes.filter(one => !isKnown || stays(one) || one.grayName)} all={dry.changes} />}
+      onDone={({ answer, isProposed }) => !isProposed && (onUndone ? onUndone() : leadOn(answer))}
       onClose={onClose}
     />
   );
 }
 
-function Listed({ changes }: { changes: Undone['changes'] }) {
+/** Nothing can be taken back: what is published instead, and the history, from where an earlier text can be rolled back to. */
+function DeadEnd({ end, made, onClose }: { end: NoWayBack; made: readonly Change[]; onClose: () => void }) {
+  const { t } = useTranslation();
+  const refresh = useRefresh();
+  const isConfig = (one: Target & { isResource?: boolean }): boolean => !one.isResource && !AI_GROUPS[one.groupName];
+  const configs = (end.changes.length > 0 ? end.changes : made).filter(isConfig);
+  const close = (): void => {
+    onClose();
+    void refresh();
+  };
+  return (
+    <Dialog title={t('This release cannot be taken back')} open wide onClose={close}>
+      <div className="stack">
+        <p className="warn" role="alert">
+          {end.message}
+        </p>
+        {configs.length > 0 && <p className="second">{t('Nothing was changed. In the history, you can roll back to an earlier text.')}</p>}
+        {configs.slice(0, LISTED_MAX).map((one, at) => (
+          <Overtaken key={at} name={nameOf(one)} grayName={one.grayName} released={made.find(other => isSameText(one, other))} isShown={at < SHOWN_MAX} onLeave={close} />
+        ))}
+        {configs.length > LISTED_MAX && <p>{t('and {{count}} more', { count: configs.length - LISTED_MAX })}</p>}
+        <Listed changes={end.changes.filter(one => !isConfig(one))} all={end.changes} />
+        <div className="row end">
+          <button type="button" className="button" onClick={close}>
+            {t('Close')}
+          </button>
+        </div>
+      </div>
+    </Dialog>
+  );
+}
+
+/** Rows of the history among which the rule of a variant is looked for. */
+const ROWS_MAX = 100;
+
+/** Which clients get which text when a variant goes back. `all`: the whole undo. */
+function ForVariant({ step, all }: { step: Step; all: Step[] }) {
+  const { t } = useTranslation();
+  const variantName = useVariantName();
+  const [name, grayName] = [nameOf(step), step.grayName!];
+  // A variant that has ended has its rule only in the history.
+  const { data } = useQuery({ queryKey: ['rules of variants', name], queryFn: () => get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: ROWS_MAX, withMd5: true }), gcTime: 0 });
+  const grayRule = data?.pageItems.find(row => row.grayName === grayName)?.grayRule;
+  const who = grayRule ? variantName({ grayName, grayRule }) : grayName;
+  if (step.action === 'remove') return t('The variant ends: {{who}} will get the text for everyone else.', { who });
+  const wasGivenToAll = all.some(one => isSameConfig(one, step) && !one.grayName && one.action === 'change');
+  return wasGivenToAll ? (
+    <span className="warn">{t('The variant starts again: {{who}} will stay on the tried text until you stop it. All other clients will get the earlier text.', { who })}</span>
+  ) : (
+    t('The variant starts again: {{who}} will get its text.', { who })
+  );
+}
+
+function Listed({ changes, all }: { changes: Step[]; all: Step[] }) {
   const { t } = useTranslation();
   const actions = { create: t('will be restored'), change: t('will get its earlier text and attributes'), remove: t('will be deleted'), keep: t('was changed since, and stays as it is'), final: t('cannot be taken back') };
-  const lineOf = ({ namespaceId, groupName, dataId, grayName, action, isResource }: Undone['changes'][number]): [name: string, namespaceId: string, what: string] => {
+  const lineOf = ({ namespaceId, groupName, dataId, grayName, action, isResource }: Step): [name: string, namespaceId: string, what: string] => {
     const kind = isResource ? (groupName === 'skill' ? 'skill' : 'prompt') : AI_GROUPS[groupName];
     if (!kind) return [[groupName, dataId, grayName].filter(Boolean).join(' / '), namespaceId, actions[action]];
     // The configs that store an MCP server or an agent go back together, and make one line.
     return [`${aiKindName(t, kind)}${isResource ? ` ${dataId}` : ''}`, namespaceId, action === 'keep' || action === 'final' ? actions[action] : t('will be as it was before')];
   };
-  const lines = [...new Map(changes.map(lineOf).map(line => [line.join(), line]))];
+  const lines = [...new Map(changes.map(step => [lineOf(step).join(), step]))];
   if (lines.length === 0) return null;
   return (
     <ul>
-      {lines.slice(0, LISTED_MAX).map(([key, [name, namespaceId, what]]) => (
-        <li key={key}>
-          <strong>{name}</strong> (<NamespaceName id={namespaceId} />) {what}
-        </li>
-      ))}
+      {lines.slice(0, LISTED_MAX).map(([key, step]) => {
+        const [name, namespaceId, what] = lineOf(step);
+        return (
+          <li key={key}>
+            <strong>{name}</strong> (<NamespaceName id={namespaceId} />) {step.grayName && (step.action === 'create' || step.action === 'remove') ? <ForVariant step={step} all={all} /> : what}
+          </li>
+        );
+      })}
       {lines.length > LISTED_MAX && <li>{t('and {{count}} more', { count: lines.length - LISTED_MAX })}</li>}
     </ul>
   );

@@ -9,12 +9,13 @@ import { type Mistake, check, syntaxOf } from '../../lib/checker';
 import { plain } from '../../lib/ends';
 import { sentence, tidy } from '../../lib/format';
 import { revealed, withReturnsMarked } from '../../lib/hidden';
+import { useIsRefused } from '../../lib/namespaces';
 import { part } from '../../lib/part';
 import { isUsualPriority, nameOf, variantsOf } from '../../lib/published';
 import { punct } from '../../lib/punctuation';
 import { type AttributeChange, type Change, changedAttributes, variantOf } from '../../lib/release';
 import '../../styles/release.css';
-import { NamespaceName } from '../namespace';
+import { NamespaceName, useNamespaceName } from '../namespace';
 import { useVariantName } from '../variant';
 
 const Difference = part(() => import('../editor'), 'Difference');
@@ -112,6 +113,8 @@ function One({ change, all, mistake, isShown }: { change: Change; all: readonly 
   const { namespaceId, groupName, dataId, before, after } = change;
   const variant = variantOf(change);
   const isSame = before?.content === after?.content;
+  const place = useNamespaceName()(namespaceId);
+  const isRefused = useIsRefused(change, Boolean(mistake) && !isSame);
   const siblings = shows ? all.filter(one => one.namespaceId === namespaceId && one.groupName === groupName && one.dataId === dataId) : [];
   // The heading says who gets a variant.
   const changed = changedAttributes(change).filter(one => one.live !== '' || !one.name.startsWith('gray'));
@@ -128,7 +131,7 @@ function One({ change, all, mistake, isShown }: { change: Change; all: readonly 
       <Attributes changed={changed} />
       {mistake && (
         <p className="bad" role="alert">
-          <MistakeText mistake={mistake} /> {t('Applications may fail to read it.')}
+          <MistakeText mistake={mistake} /> {isRefused ? t('{{place}} refuses texts with a syntax error. Correct it first.', { place }) : t('Applications may fail to read it.')}
         </p>
       )}
       {shows && after && !variant && <Apart name={change} ending={siblings.map(one => one.grayName)} />}

@@ -1,0 +1,52 @@
+// A config that an undo leaves as it is: what is published now, and the way to its history.
+
+import { useQuery } from '@tanstack/react-query';
+import { Suspense } from 'react';
+import { useTranslation } from 'react-i18next';
+import { Link } from 'react-router';
+import type { ConfigName } from '../../api';
+import { revealed, withReturnsMarked } from '../../lib/hidden';
+import { part } from '../../lib/part';
+import { configPath } from '../../lib/paths';
+import { newest } from '../../lib/published';
+import type { Change } from '../../lib/release';
+import { Failed } from '../loaded';
+import { NamespaceName } from '../namespace';
+
+const Difference = part(() => import('../editor'), 'Difference');
+
+interface Props {
+  name: ConfigName;
+  grayName?: string;
+  /** What the release has made of it, if the page knows. */
+  released?: Change;
+  isShown: boolean;
+  onLeave: () => void;
+}
+
+export function Overtaken({ name, grayName, released, isShown, onLeave }: Props) {
+  const { t } = useTranslation();
+  const query = useQuery({ queryKey: ['published instead', name, grayName], queryFn: () => newest(name, grayName), enabled: isShown && released !== undefined, gcTime: 0 });
+  const [before, after] = [released?.after?.content ?? '', query.data?.content ?? ''];
+  return (
+    <section className="release-change">
+      <div className="row between">
+        <h3>
+          {revealed(name.dataId)}{' '}
+          <span className="second">
+            <NamespaceName id={name.namespaceId} /> / {revealed([name.groupName, grayName].filter(Boolean).join(' / '))}
+          </span>
+        </h3>
+        <Link className="button" to={`${configPath(name)}/history`} onClick={onLeave}>
+          {t('History')}
+        </Link>
+      </div>
+      {query.error && <Failed error={query.error} again={() => void query.refetch()} />}
+      {query.isSuccess && before !== after && (
+        <Suspense fallback={<div className="editor" />}>
+          <Difference before={withReturnsMarked(before)} after={withReturnsMarked(after)} type={query.data?.type ?? 'text'} labels={[t('This release'), t('Published now')]} />
+        </Suspense>
+      )}
+    </section>
+  );
+}
