@@ -10,6 +10,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use futures_util::future::try_join_all;
 use serde::Serialize;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
@@ -39,12 +40,17 @@ const PAGE: u32 = 100;
 /// A measurement ends when the server has used this much CPU time, ten ticks of the kernel's clock, or after this
 /// number of requests.
 const READING: Duration = Duration::from_millis(100);
-const QUESTIONS_MAX: u32 = 2_000;
+const QUESTIONS_MAX: u32 = 5_000;
+
+/// Number of connections that ask, and of their requests between two looks at the CPU time. For a single request, waking
+/// idle cores costs up to four times as much as the answer.
+const AT_ONCE: u32 = 16;
+const IN_SEQUENCE: u32 = 8;
 
 /// Number of measurements of a write, and of a read, of which the lowest counts. The reads take turns, so that a few busy
 /// seconds do not spoil all measurements of one.
 const WRITINGS: u32 = 3;
-const READINGS: u32 = 9;
+const READINGS: u32 = 5;
 
 /// Path of a config's history on every Nacos-compatible server.
 const HISTORY: &str = "/nacos/v1/cs/history";
@@ -274,11 +280,26 @@ impl Grown {
 
     /// CPU time of the server for a page of a list with this total length.
     async fn ask(&self, target: impl Fn() -> String, total: u32) -> anyhow::Result<f64> {
-        let mut connection = Connection::open(self.address).await?;
-        let mut request = Vec::new();
+        let open = std::iter::repeat_with(|| Connection::open(self.address)).take(AT_ONCE as usize);
+        let mut connections = try_join_all(open).await?;
         let before = procfs::usage(&self.plan.pids)?;
         let (mut cpu, mut asked) = (Duration::ZERO, 0);
         while cpu < READING && asked < QUESTIONS_MAX {
+            try_join_all(connections.iter_mut().map(|one| self.ask_on(one, &target, total))).await?;
+            asked += AT_ONCE * IN_SEQUENCE;
+            cpu = procfs::usage(&self.plan.pids)?.since(before).cpu;
+        }
+        Ok(cpu.as_secs_f64() * 1e6 / f64::from(asked))
+    }
+
+    async fn ask_on(
+        &self,
+        connection: &mut Connection,
+        target: &impl Fn() -> String,
+        total: u32,
+    ) -> anyhow::Result<()> {
+        let mut request = Vec::new();
+        for _ in 0..IN_SEQUENCE {
             let target = target();
             write_request(&mut request, "GET", &self.plan.addresses[0], &target);
             let answer = timeout(PATIENCE, connection.exchange(&request)).await??;
@@ -290,10 +311,8 @@ impl Grown {
                 "{target}: {items} items of {}, not of {total}",
                 found["totalCount"]
             );
-            asked += 1;
-            cpu = procfs::usage(&self.plan.pids)?.since(before).cpu;
         }
-        Ok(cpu.as_secs_f64() * 1e6 / f64::from(asked))
+        Ok(())
     }
 
     /// Waits until the server uses no CPU time without requests.
