@@ -12,10 +12,11 @@ use super::outcome::unreadable;
 use super::search::SearchText;
 use super::services::Services;
 use domain::access::{Kind, Resource, Visible};
+use domain::ai::owner::owner;
 use domain::ai::resource::State;
 use domain::ai::{agent, mcp};
 use domain::kinds::{Action, StoredKind, Subject};
-use domain::model::{ConfigKey, NamespaceId, PageRequest};
+use domain::model::{Attributes, ConfigKey, NamespaceId, PageRequest};
 use domain::state::Record;
 use engine::error::Result;
 
@@ -213,22 +214,17 @@ impl Services {
         }))
     }
 
-    /// The MCP server or agent that a config belongs to. The registry writes its name as that of the application.
+    /// The MCP server or agent that a config belongs to, or did until it was deleted.
     fn owner_of(&self, key: &ConfigKey) -> Result<Option<String>> {
-        let name = match self.configs.state.get(key) {
-            Some(entry) => entry.attributes.app_name.to_string(),
-            None => {
-                let newest = self
-                    .configs
-                    .history
-                    .page(key, PageRequest { number: 1, size: 1 })?;
-                let newest = newest.items.first();
-                newest
-                    .map(|row| row.attributes.app_name.to_string())
-                    .unwrap_or_default()
-            }
-        };
-        Ok(Some(name).filter(|name| !name.is_empty()))
+        let of = |attributes: &Attributes| owner(key.group(), attributes).map(str::to_owned);
+        if let Some(entry) = self.configs.state.get(key) {
+            return Ok(of(&entry.attributes));
+        }
+        let newest = self
+            .configs
+            .history
+            .page(key, PageRequest { number: 1, size: 1 })?;
+        Ok(newest.items.first().and_then(|row| of(&row.attributes)))
     }
 
     /// Whether somebody who is no administrator sees a row. `name` is that of its entry in the AI registry.

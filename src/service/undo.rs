@@ -87,10 +87,10 @@ impl Services {
     ) -> Result<(Vec<Release>, Undone)> {
         let ids = match target {
             Target::Ids(ids) => ids,
-            Target::Reason(reason) => match self.configs.last_with_reason(namespace, &reason)? {
-                ids if ids.is_empty() => self.ai.resources.last_with_reason(namespace, &reason)?,
-                ids => ids,
-            },
+            Target::Reason(reason) => {
+                let of_resources = self.ai.resources.with_reason(namespace, &reason)?;
+                self.configs.last_with_reason(namespace, &reason, of_resources)?
+            }
         };
         // Older changes have the id 0.
         if ids.first().is_none_or(|oldest| *oldest == 0) {

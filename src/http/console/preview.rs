@@ -13,8 +13,8 @@ use crate::http::pages::{PageJson, page_v3};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::config::preview::Difference;
 use domain::access::{Action, Kind, Resource};
+use domain::ai::owner::is_storage;
 use domain::config::{Entry, History};
-use domain::kinds::StoredKind;
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::{Error, Result};
 
@@ -84,7 +84,7 @@ fn deleted(call: Call<'_>) -> Result<Answer> {
         let mut all = services
             .configs
             .deleted_configs(&namespaces(services, one), &visible)?;
-        all.retain(|row| !(without_ai && StoredKind::is_of_ai(row.key.group())));
+        all.retain(|row| !(without_ai && is_storage(row.key.group(), &row.attributes)));
         let deleted = page.part_of(all);
         list.reply(PageJson::lazy(&deleted, end))
     })

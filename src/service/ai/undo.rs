@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 
 use super::resources::Resources;
 use crate::service::caller::Caller;
-use crate::service::config::undo::{Effect, TakenBack};
+use crate::service::config::undo::{Effect, TakenBack, Uses};
 use crate::service::outcome::unreadable;
 use crate::service::release::Release;
 use domain::ai::change::VersionChange;
@@ -21,17 +21,20 @@ use engine::error::Result;
 const ROWS_MAX: usize = 100_000;
 
 impl Resources {
-    /// The last release with this reason that has changed a prompt or a skill. Blocks.
-    pub(in crate::service) fn last_with_reason(
+    /// The releases with this reason that have changed a prompt or a skill. Blocks.
+    pub(in crate::service) fn with_reason(
         &self,
         namespace: Option<&NamespaceId>,
         reason: &str,
-    ) -> Result<BTreeSet<u64>> {
-        let mut last = None;
+    ) -> Result<Uses> {
+        let mut found = Uses::new();
         self.for_each_change(namespace, |_, record| {
-            last = last.or(has_reason(&record.reason, reason).then_some(record.release));
+            if record.release != 0 && has_reason(&record.reason, reason) {
+                let release = (record.release, record.at_ms, record.user.clone());
+                found.entry(record.release).or_insert(release);
+            }
         })?;
-        Ok(last.into_iter().collect())
+        Ok(found)
     }
 
     /// Each prompt and skill that these releases have changed, with the release that takes the change back. Blocks.
@@ -41,10 +44,10 @@ impl Resources {
         namespace: Option<&NamespaceId>,
         ids: &BTreeSet<u64>,
     ) -> Result<Vec<(TakenBack, Option<Release>)>> {
-        let mut changed: BTreeMap<Key, Vec<Option<VersionChange>>> = BTreeMap::new();
+        let mut changed: BTreeMap<Key, Vec<Record>> = BTreeMap::new();
         self.for_each_change(namespace, |key, record| {
             if ids.contains(&record.release) {
-                changed.entry(key).or_default().push(record.version_change());
+                changed.entry(key).or_default().push(record.clone());
             }
         })?;
         let mut planned = Vec::new();
@@ -111,17 +114,21 @@ fn key_in(record: &Record) -> Option<Key> {
 }
 
 /// A resource with these changes taken back, newest first; or why it stays as it is.
-fn reverse(now: &Resource, changes: &[Option<VersionChange>]) -> std::result::Result<Resource, Effect> {
+fn reverse(now: &Resource, changes: &[Record]) -> std::result::Result<Resource, Effect> {
     let (mut back, now_ms) = (now.clone(), clock::wall_ms());
     for change in changes {
         let Some(VersionChange {
             version,
             state: Some(state),
-        }) = change
+        }) = &change.version_change()
         else {
             return Err(Effect::Final);
         };
-        let turned = match (state, back.version(version).map(|stored| stored.state)) {
+        // A version that was deleted and made again is another one.
+        let same = back
+            .version(version)
+            .filter(|stored| stored.created_ms <= change.at_ms);
+        let turned = match (state, same.map(|stored| stored.state)) {
             (State::Draft, _) => return Err(Effect::Final),
             // Clients that ask for its label would get no version, or another one than before the release.
             (State::Online, _) if back.labels.values().any(|labelled| labelled == version) => {

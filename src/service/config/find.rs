@@ -8,8 +8,8 @@ use serde::Serialize;
 use super::Configs;
 use crate::service::search::SearchText;
 use domain::access::Visible;
+use domain::ai::owner::is_storage;
 use domain::config::{Entry, Query, has_searchable_content};
-use domain::kinds::StoredKind;
 use domain::model::{NamespaceId, Page, PageRequest};
 use engine::error::Result;
 
@@ -90,7 +90,7 @@ impl Search {
         let key = &entry.key;
         let names = [key.data_id(), key.group(), &*entry.attributes.app_name];
         names.iter().any(|name| self.name.finds(name))
-            && !(self.without_ai && StoredKind::is_of_ai(key.group()))
+            && !(self.without_ai && is_storage(key.group(), &entry.attributes))
             && (self.group.is_empty() || key.group() == self.group)
             && (self.tag.is_empty() || entry.attributes.tags.iter().any(|tag| **tag == *self.tag))
             && (self.content.is_blank() || has_searchable_content(key) && self.content.finds(&entry.content))

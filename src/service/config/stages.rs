@@ -6,8 +6,8 @@ use std::sync::Arc;
 use super::Configs;
 use crate::service::search::SearchText;
 use domain::access::Visible;
+use domain::ai::owner::is_storage;
 use domain::config::{Entry, Query};
-use domain::kinds::StoredKind;
 use domain::model::{NamespaceId, Page, PageRequest};
 
 /// Maximum number of namespaces that are compared at once; a wider table cannot be read.
@@ -97,7 +97,7 @@ impl Configs {
                     if [entry.key.data_id(), entry.key.group()]
                         .iter()
                         .any(|name| wanted.name.finds(name))
-                        && !(wanted.without_ai && StoredKind::is_of_ai(entry.key.group()))
+                        && !(wanted.without_ai && is_storage(entry.key.group(), &entry.attributes))
                     {
                         all.push((stage, entry));
                     }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
+use std::sync::Arc;
 
 use serde::Serialize;
 
@@ -10,15 +11,20 @@ use crate::service::caller::Caller;
 use crate::service::outcome::unreadable;
 use crate::service::release::Release;
 use domain::access::{Action, Resource};
+use domain::ai::owner::owner;
+use domain::ai::{Object, mcp};
 use domain::config::batch::{Expected, StepRefusal};
-use domain::config::{History, HistoryId, Operation, Variant, has_reason};
+use domain::config::{Entry, History, HistoryId, Operation, Variant, has_reason};
 use domain::kinds::StoredKind;
-use domain::model::{ConfigKey, NamespaceId, PageRequest};
+use domain::model::{ConfigKey, NamespaceId, PageRequest, ServiceKey};
 use engine::error::{Error, Result};
 
 /// Maximum time between releases with the same reason and author that count as one, ms. Scripts publish one config after the
 /// other.
 const PAUSE_MS: i64 = 2_000;
+
+/// Changes with one reason, by log index: the id of the release, its time and its author.
+pub(in crate::service) type Uses = BTreeMap<u64, (u64, i64, String)>;
 
 /// A version of a config that the release has changed, or a prompt or a skill.
 #[derive(Debug, Serialize)]
@@ -70,13 +76,8 @@ impl Configs {
     ) -> Result<(Release, Vec<TakenBack>)> {
         let mut all = self.changed_by(namespace, ids)?;
         all.retain(|_, changed| changed.first.is_some());
-        let subject = self.subject_of(all.values().flat_map(|changed| &changed.first));
-        let subject = subject.filter(|(namespace, name)| {
-            let entry = Resource::ai(namespace, Some(name));
-            self.releases
-                .allow(caller, entry, caller.routing.action())
-                .is_ok()
-        });
+        let firsts = all.values().flat_map(|changed| &changed.first);
+        let subject = self.subject_of(caller, firsts);
         let mut release = subject
             .as_ref()
             .map_or_else(Release::default, |(namespace, name)| {
@@ -111,37 +112,60 @@ impl Configs {
         Ok((release, changes))
     }
 
-    /// The MCP server or agent that all these changes belong to. The registry writes its name as that of the application.
-    fn subject_of<'a>(&self, changes: impl Iterator<Item = &'a History>) -> Option<(NamespaceId, String)> {
+    /// The MCP server or agent that all these changes belong to, if the caller's permission for it allows to take them back.
+    fn subject_of<'a>(
+        &self,
+        caller: &Caller,
+        changes: impl Iterator<Item = &'a History>,
+    ) -> Option<(NamespaceId, String)> {
         let mut subjects = BTreeSet::new();
         for change in changes {
-            if !StoredKind::is_of_ai(change.key.group()) {
+            let (key, name) = (&change.key, owner(change.key.group(), &change.attributes)?);
+            let is_other = |now: Arc<Entry>| owner(key.group(), &now.attributes) != Some(name);
+            if self.state.get(key).is_some_and(is_other) || !self.may_refer(caller, change, name) {
                 return None;
             }
-            let now = self
-                .state
-                .get(&change.key)
-                .map(|entry| entry.attributes.app_name.to_string());
-            let names = now.into_iter().chain([change.attributes.app_name.to_string()]);
-            subjects.extend(names.map(|name| (change.key.namespace_id(), name)));
+            subjects.insert((key.namespace_id(), name.to_owned()));
         }
-        subjects
-            .pop_first()
-            .filter(|(_, name)| subjects.is_empty() && !name.is_empty())
+        subjects.pop_first().filter(|(namespace, name)| {
+            let entry = Resource::ai(namespace, Some(name));
+            subjects.is_empty()
+                && self
+                    .releases
+                    .allow(caller, entry, caller.routing.action())
+                    .is_ok()
+        })
     }
 
-    /// The releases that had this reason when it was used last.
+    /// Whether the caller has a permission for each service of others that the restored version of an MCP server refers to.
+    fn may_refer(&self, caller: &Caller, change: &History, name: &str) -> bool {
+        let is_restored = change.key.group() == mcp::SERVERS && change.operation != Operation::Insert;
+        let server = is_restored.then(|| serde_json::from_slice::<Object>(&change.content).ok());
+        server.flatten().iter().flat_map(mcp::references).all(|it| {
+            let service = ServiceKey::new(&NamespaceId::new(&it.namespace), &it.group, &it.service);
+            let is_own =
+                service.namespace() == change.key.namespace() && mcp::owner_of(&service) == Some(name);
+            let is_allowed = |action| {
+                self.releases
+                    .allow(caller, Resource::service(&service), action)
+                    .is_ok()
+            };
+            is_own || is_allowed(Action::Read) || is_allowed(Action::Write)
+        })
+    }
+
+    /// The releases that had this reason when it was used last. `times` has those of prompts and skills.
     pub(in crate::service) fn last_with_reason(
         &self,
         namespace: Option<&NamespaceId>,
         reason: &str,
+        mut times: Uses,
     ) -> Result<BTreeSet<u64>> {
-        let mut times = BTreeMap::new();
         let read = self.state.for_each_change(namespace, |row| {
             if !has_reason(&row.message, reason) {
                 return ControlFlow::Continue(());
             }
-            times.insert(row.id, (row.release, row.at_ms, row.user));
+            times.insert(row.id.index(), (row.release, row.at_ms, row.user.to_string()));
             ControlFlow::Break(())
         });
         read.map_err(unreadable)?;

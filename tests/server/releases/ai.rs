@@ -99,3 +99,67 @@ async fn a_proposed_version_has_the_time_of_its_publishing() {
     assert_eq!(versions["pageItems"][0]["gmtModified"], rows["items"][0]["atMs"]);
     site.door.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_permission_for_the_ai_registry_reaches_no_other_config_or_service() {
+    let site = Site::open().await;
+    let dana = site.user("dana", "prod:*:ai/*", "rw").await;
+    let own = |text| json!({"namespaceId": "prod", "groupName": "agent", "dataId": "pay", "appName": "pay", "content": text});
+    site.release(json!({"changes": [own("1")]})).await;
+    let second = site.release(json!({"changes": [own("2")]})).await["release"].take();
+    let listed = site
+        .ask("GET", "/v3/console/rnacos/configs", "withoutAi=true")
+        .await;
+    assert_eq!(listed["totalCount"], 1);
+    let seen = site
+        .send(&dana, "GET", "/v3/console/rnacos/activity?target=agent", "")
+        .await;
+    assert_eq!(seen.1["items"], json!([]));
+
+    let server =
+        json!({"name": "pay", "protocol": "mcp-sse", "versionDetail": {"version": "1.0.0"}}).to_string();
+    let other =
+        json!({"type": "REF", "data": {"namespaceId": "prod", "groupName": "bank", "serviceName": "vault"}})
+            .to_string();
+    let fields = super::form(&[
+        ("serverSpecification", &server),
+        ("endpointSpecification", &other),
+    ]);
+    site.ask(
+        "POST",
+        "/v3/console/ai/mcp",
+        &format!("namespaceId=prod&{fields}"),
+    )
+    .await;
+    let direct = site
+        .change_ai(&dana, "PUT", &ai_target("mcp", "prod", "1.0.0", "10.0.0.1"))
+        .await;
+    for (id, is_proposed) in [(&second, false), (&second, true), (&direct, false)] {
+        let undo = json!({"undo": {"releases": [id]}, "propose": is_proposed});
+        assert_eq!(site.try_release(&dana, &undo).await.0, 403, "{undo}");
+    }
+    site.door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_undo_finds_the_last_use_of_a_reason_and_leaves_a_prompt_that_was_made_again() {
+    let site = Site::open().await;
+    let nina = site.user("nina", "*:*:*", "rw").await;
+    site.release(json!({"changes": [super::change("prod", "a", Some("1"))], "reason": "deploy"}))
+        .await;
+    let prompt = ai_target("prompt", "prod", "1.0.0", "text") + "&reason=deploy";
+    let first = site.change_ai(&nina, "POST", &prompt).await;
+    let foreseen = site
+        .release(json!({"undo": {"reason": "deploy"}, "dryRun": true}))
+        .await;
+    assert_eq!(foreseen["undoes"], json!([first]));
+    site.ask(
+        "DELETE",
+        "/v3/console/ai/prompt",
+        "namespaceId=prod&promptKey=pay",
+    )
+    .await;
+    site.change_ai(&nina, "POST", &prompt).await;
+    assert_eq!(site.undo(&nina, &first).await, ["keep"]);
+    site.door.close().await;
+}

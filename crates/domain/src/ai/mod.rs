@@ -12,6 +12,7 @@ pub mod agent;
 pub mod change;
 pub mod copy;
 pub mod mcp;
+pub mod owner;
 pub mod prompt;
 pub mod resource;
 pub mod skill;

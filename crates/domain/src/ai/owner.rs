@@ -1,0 +1,25 @@
+//! Tells the configs that the AI registry has written from those that people have put into its groups.
+
+use super::{agent, mcp};
+use crate::model::Attributes;
+
+/// The MCP server or agent that a config belongs to. The registry tags its configs, and names their owner as the application.
+pub fn owner<'a>(group: &str, attributes: &'a Attributes) -> Option<&'a str> {
+    let tag = match group {
+        agent::AGENTS => agent::AGENT_TAG,
+        agent::CARDS => agent::CARD_TAG,
+        group if is_of_mcp(group) => mcp::TAG,
+        _ => return None,
+    };
+    let is_tagged = attributes.tags.iter().any(|one| **one == *tag);
+    Some(&*attributes.app_name).filter(|name| is_tagged && !name.is_empty())
+}
+
+/// Whether a config only stores a part of an MCP server or an agent. A company may have a group `agent` of its own.
+pub fn is_storage(group: &str, attributes: &Attributes) -> bool {
+    is_of_mcp(group) || owner(group, attributes).is_some()
+}
+
+fn is_of_mcp(group: &str) -> bool {
+    [mcp::VERSIONS, mcp::SERVERS, mcp::TOOLS, mcp::RESOURCES].contains(&group)
+}
