@@ -31,7 +31,8 @@ export function Activity() {
     queryKey: ['activity', range, moments, about, from],
     queryFn: () => happened(wanted(), sees, SIZE, from),
     placeholderData: keepPreviousData,
-    refetchInterval: !from && 15_000,
+    // A search that has read many rows for few matches is too expensive to repeat by itself.
+    refetchInterval: ({ state: { data } }) => !from && !(data?.older && !data.hasMore) && 15_000,
   });
   const load = useLoad(about.kind === 'logins' ? undefined : range, about);
   const pathOfPin = ({ fromMs, toMs }: Span): string => {
