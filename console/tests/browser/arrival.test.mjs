@@ -150,7 +150,7 @@ test('clients that share their only address are offered no trial', async () => {
   const all = ['127.0.0.15', '127.0.0.15'].map(address => application(address, name.dataId));
   await until('both listen', async () => (await at.server.ask('GET', '/v3/console/rnacos/configs/listeners', name)).listening === all.length);
   const { page, wrong } = await visit(at, `config/public/${GROUP}/shared.yaml`);
-  await page.getByLabel('Why').fill('SHOP-8');
+  await typeAtEnd(page, 'shared.yaml', '0');
   await page.getByText('All 2 clients are at 127.0.0.15, so a trial there would reach everybody.').waitFor();
   assert.equal(await page.getByRole('button', { name: /^Try it on/ }).count(), 0);
   for (const one of all) one.end();

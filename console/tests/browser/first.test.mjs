@@ -124,10 +124,12 @@ releasing('a variant is for addresses that exist, and what everybody gets can be
   await releaseAtOnce(page, 'Undo', { isOwn: true });
   await page.getByText('It was taken back.').waitFor();
   assert.equal(await read('wide.txt'), 'old');
-  // The variant is there again, and its text is shown. The editor has the old text for everyone else.
-  await page.getByLabel('Content of wide.txt').getByText('old and new', { exact: true }).waitFor();
-  await page.getByText('Everyone else', { exact: true }).click();
+  // The trial is there again, and its page opens. The editor has the old text for everyone else.
+  await page.getByText('A new text is tried on 10.0.0.1').waitFor();
+  await page.getByRole('link', { name: 'Content', exact: true }).click();
   await page.getByLabel('Content of wide.txt').getByText('old', { exact: true }).waitFor();
+  await page.locator('.segments').getByText('10.0.0.1').click();
+  await page.getByLabel('Content of wide.txt').getByText('old and new', { exact: true }).waitFor();
   assert.deepEqual(wrong, []);
 });
 

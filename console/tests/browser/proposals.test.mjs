@@ -145,13 +145,15 @@ test('a proposal shows the rule of a variant, attributes, hidden characters and 
 });
 
 const GUARDED = [{ groupName: '', dataId: 'guarded*', approvals: 1 }];
+/** All tests set the same rules there, because taking one away needs an approval. */
+const PUBLIC_RULES = [...GUARDED, { groupName: '', dataId: 'again.yaml', approvals: 1 }];
 
 const guarded = (dataId, more) => ({ namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId, type: 'yaml', ...more });
 
 test('a reader proposes, learns of the rejection, proposes again, and the published change has its way back', async () => {
   await at.server.addUser('lena', 'public:*:*', 'r');
   await at.server.publish('again.yaml', 'name: a\nhost: b\npool: 1', { type: 'yaml', configTags: 'red' });
-  await at.server.guard('public', [...GUARDED, { groupName: '', dataId: 'again.yaml', approvals: 1 }]);
+  await at.server.guard('public', PUBLIC_RULES);
   const lena = await visit(at, configPage('again.yaml'), { user: 'lena' });
   await lena.page.getByRole('button', { name: 'Propose a change' }).click();
   await typeAtEnd(lena.page, 'again.yaml', '\npool: 2');
@@ -297,7 +299,7 @@ test('proposals of a prompt and of an MCP server can be read', async () => {
 test('an own proposal that was published in an emergency is not called withdrawn', async () => {
   await at.server.addUser('ravi');
   await at.server.allowEmergencies('ravi');
-  await at.server.guard('public', GUARDED);
+  await at.server.guard('public', PUBLIC_RULES);
   await at.server.addUser('second');
   const { accessToken } = JSON.parse((await at.server.call('POST', '/nacos/v1/auth/login', { username: 'ravi', password: PASSWORD })).text);
   const id = await proposer(accessToken)({ reason: 'at once', changes: [guarded('guarded-own.yaml', { content: 'a: 1' })] });

@@ -107,13 +107,18 @@ export function useWriting(name: DraftName, source: Base, published: Fields): Wr
   };
 
   const isKept = useRef(begun !== null);
+  const saved = useRef(begun);
   const save = useEffectEvent(() => {
     const text = now();
     const isChanged = text !== original || hasOtherFields;
     // A page that only looks does not end the draft of another tab.
     if (!isChanged && !isKept.current) return;
     isKept.current = isChanged;
-    const draft: Draft = { ...given, md5: base.md5, base: base.text, text, at: Date.now() };
+    // Only a change makes a draft the newest one, not a reload of its tab.
+    const before = saved.current;
+    const isSame = before?.text === text && before.md5 === base.md5 && (Object.keys(given) as (keyof Fields)[]).every(one => given[one] === before[one]);
+    const draft: Draft = { ...given, md5: base.md5, base: base.text, text, at: isSame ? before.at : Date.now() };
+    saved.current = draft;
     keep(name, isChanged ? draft : null);
   });
   useEffect(() => {
