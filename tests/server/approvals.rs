@@ -23,7 +23,7 @@ const PROPOSALS: &str = "/v3/console/rnacos/proposals";
 const RULE: &str = "%5B%7B%22approvals%22%3A1%7D%5D";
 
 /// Routes of configs and namespaces that change nothing that clients read.
-const OUTSIDE: [&str; 17] = [
+const OUTSIDE: [&str; 18] = [
     "POST /v1/cs/capacity",
     "POST /v1/cs/configs/listener",
     "POST /v1/cs/ops/localCache",
@@ -36,6 +36,7 @@ const OUTSIDE: [&str; 17] = [
     "PUT /v3/admin/core/namespace",
     "POST /v3/console/core/namespace",
     "PUT /v3/console/core/namespace",
+    "PUT /v3/console/rnacos/namespaces",
     "POST /v3/admin/cs/capacity",
     "POST /v3/admin/cs/config/rights",
     "POST /v3/admin/cs/ops/localCache",
