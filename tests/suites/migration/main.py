@@ -12,6 +12,7 @@ ROOT = Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT / "tests/suites/tools"))
 
 import database  # noqa: E402
+import move  # noqa: E402
 import peer  # noqa: E402
 import server  # noqa: E402
 from commands import must, peak_mib, run  # noqa: E402
@@ -70,7 +71,10 @@ def main() -> int:
     parser.add_argument("--configs", type=int, default=100_000, help="number of configs in the databases")
     parser.add_argument("--only", default="mariadb,mysql,r-nacos,manual", help="comma separated")
     parser.add_argument("--r-nacos", type=Path, help="binary of r-nacos")
+    move.add_options(parser)
     options = parser.parse_args()
+    if options.nacos:
+        return move.run(options)
     binary = options.server.resolve()
     failed = 0
     for name in options.only.split(","):

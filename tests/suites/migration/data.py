@@ -1,0 +1,176 @@
+"""The data of a move: the check, the import and the export. What differs afterwards must be named in a report."""
+
+from collections import Counter
+from pathlib import Path
+from typing import Any
+
+import company
+import inventory
+from findings import Findings
+from inventory import Inventory, Key
+from nodes import ADMIN, Cluster
+from registry import GROUP, PUBLIC, Refused, Registry, wait
+
+ENCRYPTED = ("config", "/".join(company.ENCRYPTED))
+# No API lists these, so a report can only say that it may have missed their kind.
+UNLISTED = {("beta", "/".join(company.BETA_ONLY)): "beta", ("tag", "/".join(company.TAGGED)): "tag"}
+
+
+def check(nacos: Registry, here: Cluster, source: Inventory, findings: Findings) -> None:
+    """The dry run writes nothing, and ends with what the company must know."""
+    before = inventory.read(here.api)
+    said = here.rnacos("import", "nacos", nacos.url, "--dry-run", remote=nacos)
+    findings.expect(said.code == 0, f"the dry run: {said}")
+    findings.expect(inventory.read(here.api) == before, "the dry run has changed something")
+    advice = "\n".join(line for line in said.out.splitlines() if not line.startswith(("+ ", "~ ")))
+    topics = ["RNACOS_NAMING_HEALTH_CHECKS", company.UNCREATED, "import mysql"]
+    topics += ["encrypted"] if source[ENCRYPTED]["is encrypted"] else []
+    missing = [topic for topic in topics if topic not in advice]
+    findings.expect(not missing, f"the dry run does not speak of {missing}:\n{advice}")
+    findings.figure("check", f"the dry run has {len(advice.splitlines())} lines besides what it would create")
+
+
+def take_over(nacos: Registry, here: Cluster, source: Inventory, findings: Findings) -> list[str]:
+    """Imports from the running server. Returns the remarks of the report."""
+    said = here.rnacos("import", "nacos", nacos.url, "--json", remote=nacos)
+    findings.expect(said.code == 0, f"the import: {said}")
+    lines = remarks(said.json)
+    compare("import", as_in_rnacos(source), as_in_rnacos(inventory.read(here.api)), lines, findings)
+    check_secret(here, source, findings)
+    check_rights("import", nacos, here.api, findings)
+    again = here.rnacos("import", "nacos", nacos.url, "--json", remote=nacos).json
+    news = other_than(again, "equal")
+    findings.expect(not news, f"a second import has news: {news[:5]}")
+    return lines
+
+
+def from_database(nacos: Registry, url: str, here: Cluster, source: Inventory, findings: Findings) -> None:
+    """Imports the database that Nacos has written, and then the rest from the server, as the manual says."""
+    said = here.rnacos("import", "mysql", url, "--json")
+    findings.expect(said.code == 0, f"import mysql: {said}")
+    stored = {key: value for key, value in source.items() if key[0] not in ("service", "cluster", "instance")}
+    compare("import mysql", as_in_rnacos(stored), as_in_rnacos(inventory.read(here.api)), remarks(said.json), findings)
+    check_secret(here, source, findings)
+    check_rights("import mysql", nacos, here.api, findings)
+    there = nacos.pages(
+        nacos.route("/cs/history", "/admin/cs/history/list"), search="accurate", **nacos.config_key(*company.REVISED)
+    )
+    history = here.api.pages("/v3/admin/cs/history/list", **here.api.config_key(*company.REVISED))
+    # The import is a change, too.
+    findings.expect(len(history) == len(there) + 1, f"{len(there)} changes there, {len(history)} after import mysql")
+    rest = here.rnacos("import", "nacos", nacos.url, "--json", remote=nacos)
+    others = other_than(rest.json, "equal", "created")
+    findings.expect(rest.code == 0 and not others, f"import nacos after import mysql: {others[:5] or rest}")
+
+
+def export(
+    here: Cluster, empty: Registry, nacos: Registry, source: Inventory, lines: list[str], findings: Findings
+) -> None:
+    """Exports into an empty Nacos, which must then hold what the first one does. `lines` are those of the import."""
+    first = here.rnacos("export", "nacos", empty.url, "--json", remote=empty).json
+    failed = [row for row in other_than(first, "created", "equal") if not needs_user(row)]
+    findings.expect(not failed and not first["differing"], f"the export: {failed[:5]}, differing {first['differing']}")
+    # No API takes the hash of a password. So the manual says to create the users, and to export again.
+    passwords = {user: password for user, (password, _) in company.USERS.items()} | {ADMIN: here.api.password}
+    for user, password in passwords.items():
+        findings.expect(any(f"user {user}" in line for line in remarks(first)), f"the export does not name {user}")
+        company.add_user(empty, user, password)
+    second = here.rnacos("export", "nacos", empty.url, "--json", remote=empty)
+    news = [row for row in other_than(second.json, "equal") if not needs_user(row)]
+    findings.expect(not news, f"the second export has other news than roles and permissions: {news[:5]}")
+    check_rights("export", nacos, empty, findings)
+    compare("export", source, inventory.read(empty), lines + remarks(second.json), findings)
+
+
+def other_than(report: Any, *outcomes: str) -> list[Any]:
+    return [row for row in report["items"] if row["outcome"] not in outcomes]
+
+
+def needs_user(item: Any) -> bool:
+    """Whether an item is a role or a permission."""
+    return bool(item["item"].startswith(("role ", "permission ")))
+
+
+def remarks(report: Any) -> list[str]:
+    """The lines of a report that say that something did not arrive as it was."""
+    items = [f"{row['item']}: {row['why']}" for row in report["items"] if row.get("why")]
+    return items + [f"{row['what']}: {row['why']}" for row in report["leftOut"]]
+
+
+def as_in_rnacos(found: Inventory) -> Inventory:
+    """Leaves out what rnacos shows in another way: it cannot decrypt, and its default namespace has a name."""
+    same: Inventory = {}
+    for key, value in found.items():
+        if key[0] == "permission" and key[2].startswith(":"):
+            key = (*key[:2], PUBLIC + key[2], *key[3:])
+        same[key] = value | {"content": ""} if key[0] == "config" and value["is encrypted"] else value
+    return same
+
+
+def compare(step: str, source: Inventory, target: Inventory, lines: list[str], findings: Findings) -> None:
+    # The administrator of the new cluster is not from Nacos.
+    keys = sorted(key for key in source.keys() | target.keys() if ADMIN not in key)
+    differing = [key for key in keys if source.get(key) != target.get(key)]
+    for key in differing:
+        line = next((line for line in lines if is_named(key, line)), None)
+        what = (
+            f"{step}: {' '.join(key)} is {str(source.get(key))[:300]} in Nacos, and became {str(target.get(key))[:300]}"
+        )
+        findings.expect(line is not None, f"{what}; no report names it")
+        if line:
+            findings.figure(step, f"{' '.join(key)} differs, as reported: {line}")
+    equal = Counter(key[0] for key in keys if key not in differing)
+    findings.figure(step, "equal: " + ", ".join(f"{count} {kind}" for kind, count in equal.items()))
+
+
+def is_named(key: Key, line: str) -> bool:
+    if key[0] == "config" and "/cipher-" not in key[1]:
+        # Nothing is a reason to leave an ordinary config behind.
+        return False
+    return all(part in line for part in key[1:]) or key in UNLISTED and UNLISTED[key] in line
+
+
+def check_secret(here: Cluster, source: Inventory, findings: Findings) -> None:
+    """What Nacos keeps encrypted is neither served nor stored in plain text."""
+    if not source[ENCRYPTED]["is encrypted"]:
+        return
+    findings.expect(
+        here.api.config(*company.ENCRYPTED) != company.SECRET, "an encrypted config is served in plain text"
+    )
+    files = [file for file in here.folder.rglob("*") if file.is_file() and holds(file, company.SECRET)]
+    findings.expect(not files, f"an encrypted config is in plain text in {files}")
+
+
+def holds(file: Path, text: str) -> bool:
+    try:
+        return text.encode() in file.read_bytes()
+    except FileNotFoundError:
+        # The node has merged its tables meanwhile.
+        return False
+
+
+def check_rights(step: str, nacos: Registry, target: Registry, findings: Findings) -> None:
+    """The users log in with their old passwords, and may do the same as before."""
+    try:
+        # Nacos renews its cache of permissions every 15 s.
+        wait("the same rights", lambda: rights(nacos) == rights(target), within=35, pause=2)
+    except RuntimeError as error:
+        findings.expect(False, f"{step}: {error}: {rights(nacos)} in Nacos, {rights(target)} afterwards")
+
+
+def rights(registry: Registry) -> list[str]:
+    allowed = []
+    for user, (password, _) in company.USERS.items():
+        client = Registry(registry.url, user, password, registry.major)
+        for namespace in (PUBLIC, company.PROD, "shop_test"):
+            key = {"tenant": "" if namespace == PUBLIC else namespace, "group": GROUP, "dataId": "no-such-config"}
+            for method in ("GET", "DELETE"):
+                try:
+                    client.ask(method, "/v1/cs/configs", None, **key)
+                except Refused as refusal:
+                    if refusal.status == 403:
+                        continue
+                    if refusal.status != 404:
+                        raise
+                allowed.append(f"{user} {method} {namespace}")
+    return allowed

@@ -1,0 +1,66 @@
+"""The whole move from a running Nacos, in the order of the manual: check, import, follow, move, finish, go back."""
+
+import argparse
+import os
+import shutil
+import subprocess
+import tempfile
+from contextlib import ExitStack
+from pathlib import Path
+
+import company
+import data
+import inventory
+from commands import must
+from findings import Findings
+from nodes import Cluster
+from registry import Registry
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    group = parser.add_argument_group("the whole move from a real Nacos")
+    about = "a running Nacos, which the test fills. Its login is RNACOS_REMOTE_USER and RNACOS_REMOTE_PASSWORD"
+    group.add_argument("--nacos", metavar="URL", help=about)
+    group.add_argument("--empty", metavar="URL", help="an empty Nacos of the same version and login, for the export")
+    group.add_argument(
+        "--database", metavar="URL", help="the database of the first, as mysql://USER:PASSWORD@HOST/NAME"
+    )
+
+
+def run(options: argparse.Namespace) -> int:
+    """Returns the exit code. The logs of a run that has failed are kept."""
+    folder = Path(tempfile.mkdtemp(prefix="move-"))
+    findings = Findings()
+    try:
+        steps(options, folder, findings)
+    except (RuntimeError, OSError, subprocess.SubprocessError) as error:
+        findings.expect(False, f"the run ends early: {error}")
+    if findings.faults:
+        print(f"{findings.faults} faults; the logs are in {folder}")
+        return 1
+    shutil.rmtree(folder)
+    print("no faults")
+    return 0
+
+
+def steps(options: argparse.Namespace, folder: Path, findings: Findings) -> None:
+    login = os.environ.get("RNACOS_REMOTE_USER", ""), os.environ.get("RNACOS_REMOTE_PASSWORD", "")
+    must(all(login), "set RNACOS_REMOTE_USER and RNACOS_REMOTE_PASSWORD to an administrator of Nacos")
+    binary = options.server.resolve()
+    nacos = Registry(options.nacos, *login)
+    findings.figure("Nacos", nacos.version)
+    with ExitStack() as stack:
+        company.fill(nacos, stack)
+        source = inventory.read(nacos)
+        here = stack.enter_context(Cluster(binary, folder / "rnacos", 3))
+        data.check(nacos, here, source, findings)
+        remarks = data.take_over(nacos, here, source, findings)
+        if options.empty:
+            data.export(here, Registry(options.empty, *login), nacos, source, remarks, findings)
+        else:
+            findings.figure("export", "SKIPPED without --empty")
+        if options.database:
+            with Cluster(binary, folder / "from-database", 1) as other:
+                data.from_database(nacos, options.database, other, source, findings)
+        else:
+            findings.figure("import mysql", "SKIPPED without --database")
