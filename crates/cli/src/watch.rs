@@ -8,7 +8,7 @@ use serde_json::json;
 use crate::config::difference;
 use crate::output::one_line;
 use crate::{CommandResult, Context, Failure, Output};
-use client::{Client, ClientError, Instance, Key, Listening, News};
+use client::{Client, ClientError, Instance, Key, Listening, Module, News};
 use domain::model::{Md5, date_time};
 use engine::{clock, terminal};
 
@@ -28,6 +28,9 @@ struct Target<'a, V> {
 }
 
 trait WatchTarget {
+    /// What the connection is for.
+    const MODULE: Module;
+
     /// Reads the current version and begins to listen.
     async fn begin(&mut self, client: &mut Client, on: &mut Listening) -> Result<(), Failure>;
     /// Handles a notification.
@@ -71,7 +74,7 @@ async fn follow<'a, V>(
 where
     Target<'a, V>: WatchTarget,
 {
-    let mut listening = client.listen().await?;
+    let mut listening = client.listen(Target::<V>::MODULE).await?;
     watched.begin(client, &mut listening).await?;
     *has_begun = true;
     while !watched.is_unread && count.is_none_or(|count| watched.shown < count) {
@@ -135,6 +138,8 @@ impl Target<'_, Option<String>> {
 }
 
 impl WatchTarget for Target<'_, Option<String>> {
+    const MODULE: Module = Module::Config;
+
     async fn begin(&mut self, client: &mut Client, on: &mut Listening) -> Result<(), Failure> {
         self.catch_up(client, on).await
     }
@@ -168,6 +173,8 @@ impl Target<'_, Vec<Instance>> {
 }
 
 impl WatchTarget for Target<'_, Vec<Instance>> {
+    const MODULE: Module = Module::Naming;
+
     async fn begin(&mut self, _: &mut Client, on: &mut Listening) -> Result<(), Failure> {
         let found = on.to_service(self.key).await?;
         self.update(found)

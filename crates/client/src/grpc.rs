@@ -1,5 +1,6 @@
 //! Carries encoded messages to and from the gRPC port of a server. Only this file uses tonic.
 
+use std::convert::Infallible;
 use std::path::Path;
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use http::uri::PathAndQuery;
 use proto::nacos::Payload;
 use tokio::sync::mpsc;
 use tonic::client::Grpc;
-use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder, Streaming};
+use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
 use tonic::{Request, Status};
 
@@ -21,6 +22,8 @@ use crate::http::{Route, TlsFiles};
 const PORT_OFFSET: u16 = 1_000;
 /// Time limit for an answer of the server.
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+/// Maximum size of a message from the server. A notification has all instances of its service.
+const MESSAGE_BYTES_MAX: usize = 256 << 20;
 
 /// What gRPC needs besides the HTTP route.
 #[derive(Clone, Debug)]
@@ -71,7 +74,8 @@ impl Transport {
             ClientError::Unreachable(format!("no server answers over gRPC at {uri} ({error})"))
         };
         let channel = endpoint.connect().await.map_err(unreachable)?;
-        Ok((Calls(Grpc::new(channel)), token))
+        let calls = Grpc::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
+        Ok((Calls(calls), token))
     }
 
     /// The endpoint of the gRPC port and the token for it.
@@ -117,25 +121,24 @@ impl Calls {
         Ok(answer.map_err(|error| broken(&error))?.into_inner())
     }
 
-    /// Opens the stream in both directions. What arrives in `waiting` is sent on it.
-    pub(super) async fn open_stream(&mut self, waiting: mpsc::Receiver<Bytes>) -> Result<Pushes> {
+    /// Runs the stream in both directions: sends what arrives in `waiting`, and hands each message of the server to `pushes`.
+    /// Returns why the stream has ended. Nacos sends its headers only with its first message, so nobody may wait for them.
+    pub(super) async fn stream(
+        mut self,
+        waiting: mpsc::Receiver<Bytes>,
+        pushes: &mpsc::Sender<Result<Payload>>,
+    ) -> Result<Infallible> {
         let sent = stream::unfold(waiting, async |mut waiting| {
             Some((waiting.recv().await?, waiting))
         });
         self.0.ready().await.map_err(|error| broken(&error))?;
         let path = PathAndQuery::from_static("/BiRequestStream/requestBiStream");
-        let pushes = self.0.streaming(Request::new(sent), path, Envelopes).await;
-        Ok(Pushes(pushes.map_err(|error| broken(&error))?.into_inner()))
-    }
-}
-
-/// The stream on which the server sends notifications.
-pub(super) struct Pushes(Streaming<Payload>);
-
-impl Pushes {
-    /// Waits for the next message; `None` if the server has ended the stream.
-    pub(super) async fn next(&mut self) -> Result<Option<Payload>> {
-        self.0.message().await.map_err(|error| broken(&error))
+        let opened = self.0.streaming(Request::new(sent), path, Envelopes).await;
+        let mut received = opened.map_err(|error| broken(&error))?.into_inner();
+        while let Some(push) = received.message().await.map_err(|error| broken(&error))? {
+            pushes.send(Ok(push)).await.map_err(|error| broken(&error))?;
+        }
+        Err(broken(&"the server has ended it"))
     }
 }
 

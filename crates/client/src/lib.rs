@@ -38,7 +38,7 @@ use self::http::HttpError;
 pub use self::http::TlsFiles;
 pub use self::limits::{Limits, NO_PLACE_FOR_KEYS};
 pub use self::listeners::{Listener, Listeners};
-pub use self::listening::{Asker, ConfigName, FOLLOWER, Listening, News};
+pub use self::listening::{Asker, ConfigName, FOLLOWER, Listening, Module, News};
 pub use self::lists::Listed;
 pub use self::namespaces::Namespace;
 #[cfg(not(feature = "grpc"))]

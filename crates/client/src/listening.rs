@@ -2,6 +2,7 @@
 //!
 //! This file has the messages of Nacos; `grpc` carries them.
 
+use std::convert::Infallible;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -20,8 +21,9 @@ use proto::nacos::remote::{
 use proto::nacos::{Message, Payload, Response, SUCCESS, payload, request_payload};
 use serde_json::json;
 use tokio::sync::mpsc;
+use tokio::task::JoinSet;
 
-use super::grpc::{Calls, Pushes};
+use super::grpc::Calls;
 use super::{Client, ClientError, Instance, Key, Result, broken};
 
 /// Client version that commands send to the server.
@@ -32,8 +34,19 @@ pub const FOLLOWER: &str = concat!("rnacos-follow:v", env!("CARGO_PKG_VERSION"))
 const KNOWN_WITHIN: Duration = Duration::from_secs(5);
 /// Interval of the requests that check whether it has.
 const ASK_EVERY: Duration = Duration::from_millis(20);
-/// Maximum number of answers waiting to be sent.
-const ANSWERS_MAX: usize = 16;
+/// Interval of the health checks, as SDKs have it. Nacos closes a connection that has been silent for 20 s.
+const CHECK_EVERY: Duration = Duration::from_secs(5);
+/// Maximum number of messages that wait, in each direction.
+const WAITING_MAX: usize = 16;
+
+/// What a connection is for. Nacos takes subscriptions only on a connection for naming.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Module {
+    /// Configs.
+    Config,
+    /// Services.
+    Naming,
+}
 
 /// A notification from the server.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,7 +79,9 @@ pub struct ConfigName {
 pub struct Listening {
     asker: Asker,
     answers: mpsc::Sender<Bytes>,
-    pushes: Pushes,
+    pushes: mpsc::Receiver<Result<Payload>>,
+    /// Runs the stream and the health checks. It ends with this value.
+    _task: JoinSet<()>,
 }
 
 /// Sends the requests of a registered connection. Several can be sent at the same time.
@@ -94,32 +109,59 @@ impl Client {
     ///
     /// # Errors
     /// The login failed, there was no answer, or the crate was built without the feature `grpc`.
-    pub async fn listen(&mut self) -> Result<Listening> {
-        self.listen_as(VERSION).await
+    pub async fn listen(&mut self, module: Module) -> Result<Listening> {
+        self.listen_as(VERSION, module).await
     }
 
     /// The same, with the name of a program that operators see in lists of clients.
     ///
     /// # Errors
     /// As [`Client::listen`].
-    pub async fn listen_as(&mut self, program: &'static str) -> Result<Listening> {
+    pub async fn listen_as(&mut self, program: &'static str, module: Module) -> Result<Listening> {
         let (mut calls, token) = self.transport.connect_grpc().await?;
         ask(&mut calls, "", &ServerCheckRequest::default()).await?;
+        let module = match module {
+            Module::Config => "config",
+            Module::Naming => "naming",
+        };
         let setup = ConnectionSetupRequest {
             client_version: program.into(),
-            labels: [("source".into(), "sdk".into())].into(),
+            labels: [("source".into(), "sdk".into()), ("module".into(), module.into())].into(),
             ..ConnectionSetupRequest::default()
         };
-        let (answers, waiting) = mpsc::channel(ANSWERS_MAX);
+        let (answers, waiting) = mpsc::channel(WAITING_MAX);
         let first = answers.send(request_payload(&setup, &[], "")).await;
         first.map_err(|error| broken(&error))?;
+        let (received, pushes) = mpsc::channel(WAITING_MAX);
+        let asker = Asker { calls, token };
+        let (mut task, checker) = (JoinSet::new(), asker.clone());
+        task.spawn(async move {
+            let Err(ended) = tokio::select! {
+                ended = checker.calls.clone().stream(waiting, &received) => ended,
+                ended = checker.keep_checking() => ended,
+            };
+            // If nobody listens any more, nobody needs the reason.
+            drop(received.send(Err(ended)).await);
+        });
         let mut listening = Listening {
-            pushes: calls.open_stream(waiting).await?,
-            asker: Asker { calls, token },
+            asker,
             answers,
+            pushes,
+            _task: task,
         };
         listening.wait_until_known().await?;
         Ok(listening)
+    }
+
+    /// Logs in again, and gives the new token to a connection whose own one has expired.
+    ///
+    /// # Errors
+    /// The login failed.
+    pub async fn renew_login(&mut self, asker: &mut Asker) -> Result<()> {
+        self.transport.token = None;
+        self.transport.log_in().await?;
+        asker.token = self.transport.token.clone().unwrap_or_default();
+        Ok(())
     }
 }
 
@@ -165,8 +207,8 @@ impl Listening {
     /// The connection has ended, or the server asks the client to reconnect.
     pub async fn next(&mut self) -> Result<News> {
         loop {
-            let push = self.pushes.next().await?;
-            let push = push.ok_or_else(|| broken(&"the server has ended it"))?;
+            let push = self.pushes.recv().await;
+            let push = push.ok_or_else(|| broken(&"it has ended"))??;
             let news = match push.type_name() {
                 ClientDetectionRequest::TYPE => {
                     self.acknowledge::<ClientDetectionResponse<'_>>(&push).await?;
@@ -254,7 +296,16 @@ impl Asker {
         Ok(answer.service_info.map(instances).unwrap_or_default())
     }
 
-    async fn ask<M: Message>(&mut self, message: &M) -> Result<Payload> {
+    /// Returns only with the reason why the server no longer answers.
+    async fn keep_checking(mut self) -> Result<Infallible> {
+        loop {
+            tokio::time::sleep(CHECK_EVERY).await;
+            let checked = self.ask(&HealthCheckRequest::default()).await;
+            checked.map_err(|error| broken(&error))?;
+        }
+    }
+
+    pub(super) async fn ask<M: Message>(&mut self, message: &M) -> Result<Payload> {
         ask(&mut self.calls, &self.token, message).await
     }
 }

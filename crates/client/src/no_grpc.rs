@@ -30,15 +30,11 @@ impl Calls {
         match self.0 {}
     }
 
-    pub(super) async fn open_stream(&mut self, _waiting: mpsc::Receiver<Bytes>) -> Result<Pushes> {
-        match self.0 {}
-    }
-}
-
-pub(super) struct Pushes(Infallible);
-
-impl Pushes {
-    pub(super) async fn next(&mut self) -> Result<Option<Payload>> {
+    pub(super) async fn stream(
+        self,
+        _waiting: mpsc::Receiver<Bytes>,
+        _pushes: &mpsc::Sender<Result<Payload>>,
+    ) -> Result<Infallible> {
         match self.0 {}
     }
 }

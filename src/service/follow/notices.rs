@@ -15,7 +15,7 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
-use client::{Asker, Client, ClientError, ConfigName, FOLLOWER, News};
+use client::{Asker, Client, ClientError, ConfigName, FOLLOWER, Module, News};
 use domain::model::{ConfigKey, Md5, NamespaceId, ServiceKey};
 use domain::naming::RegistryEvent;
 use domain::state::Event;
@@ -184,11 +184,15 @@ impl<K> Default for Notices<K> {
 
 /// A name about which there are notifications.
 pub(super) trait Noticed: Clone + Eq + Hash + Send + 'static {
+    const MODULE: Module;
+
     /// The name that a notification is about. Notifications about services do not contain the namespace.
     fn named_in(news: News) -> Option<Self>;
 }
 
 impl Noticed for ConfigKey {
+    const MODULE: Module = Module::Config;
+
     fn named_in(news: News) -> Option<ConfigKey> {
         match news {
             News::Config(name) => Some(key_of(&name)),
@@ -198,6 +202,8 @@ impl Noticed for ConfigKey {
 }
 
 impl Noticed for ServiceKey {
+    const MODULE: Module = Module::Naming;
+
     fn named_in(news: News) -> Option<ServiceKey> {
         match news {
             News::Service { group, service, .. } => {
@@ -263,7 +269,7 @@ impl<K: Noticed> Notices<K> {
     /// Opens a connection if the last one has enough names.
     async fn connect(&mut self, client: &mut Client) -> Result<&mut Connection, ClientError> {
         if self.connections.last().is_none_or(|last| last.names >= NAMES_MAX) {
-            let mut listening = client.listen_as(FOLLOWER).await?;
+            let mut listening = client.listen_as(FOLLOWER, K::MODULE).await?;
             let (asker, pending) = (listening.asker(), Arc::clone(&self.pending));
             let mut receiver = JoinSet::new();
             receiver.spawn(async move {
