@@ -16,6 +16,7 @@ import move  # noqa: E402
 import peer  # noqa: E402
 import server  # noqa: E402
 from commands import must, peak_mib, run  # noqa: E402
+from faults import running  # noqa: E402
 
 
 def imports_all(binary: Path, kind: str, count: int, folder: Path) -> str:
@@ -72,7 +73,10 @@ def main() -> int:
     parser.add_argument("--only", default="mariadb,mysql,r-nacos,manual", help="comma separated")
     parser.add_argument("--r-nacos", type=Path, help="binary of r-nacos")
     move.add_options(parser)
+    running.add_options(parser)
     options = parser.parse_args()
+    if options.mock or options.check_mock or options.case:
+        return running.run(options)
     if options.nacos:
         return move.run(options)
     binary = options.server.resolve()

@@ -1,0 +1,61 @@
+"""Applications that register an ephemeral instance, as the SDKs of Nacos do. Each ends with its scene at the latest."""
+
+import threading
+from typing import Any
+
+from commands import must
+from mock.clients import Grpc
+from registry import GROUP, Refused
+
+from .scene import IP, Side
+
+UNKNOWN_INSTANCE = 20404
+
+
+class Connected:
+    """An application with SDK 2: its instance lasts as long as its gRPC connection."""
+
+    def __init__(self, side: Side, service: str, port: int, namespace: str = "", **more: Any) -> None:
+        self.link = side.connect("naming")
+        register(self.link, namespace or side.namespace, service, port, **more)
+
+    def stop(self) -> None:
+        self.link.link.close()
+
+
+def register(link: Grpc, namespace: str, service: str, port: int, **more: Any) -> None:
+    instance = {"ip": IP, "port": port, "weight": 1.0, "clusterName": "DEFAULT", "metadata": {}} | more
+    instance |= {"healthy": True, "enabled": True, "ephemeral": True}
+    key = {"namespace": namespace, "groupName": GROUP, "serviceName": service}
+    answer = link.ask("InstanceRequest", key | {"type": "registerInstance", "instance": instance}).body
+    must(answer["resultCode"] == 200, f"{link.server.url} refuses an instance of {service}: {answer}")
+
+
+class Beating:
+    """An application with SDK 1: it sends heartbeats, and registers again if the server has lost its instance."""
+
+    def __init__(self, side: Side, service: str, port: int, namespace: str = "") -> None:
+        self.side = side
+        self.instance = side.service_key(service)
+        self.instance.update(namespaceId=namespace or side.namespace, ip=IP, port=port)
+        self.losses: list[str] = []
+        self.stopped = threading.Event()
+        side.ask("POST", "/v1/ns/instance", **self.instance)
+        self.thread = threading.Thread(target=self.beat, daemon=True)
+        self.thread.start()
+        side.cleanup.callback(self.stop)
+
+    def beat(self) -> None:
+        while not self.stopped.wait(2):
+            try:
+                if self.side.json("PUT", "/v1/ns/instance/beat", **self.instance)["code"] == UNKNOWN_INSTANCE:
+                    self.losses.append("the instance was unknown")
+                    self.side.ask("POST", "/v1/ns/instance", **self.instance)
+            except Refused as refusal:
+                self.losses.append(str(refusal))
+
+    def stop(self) -> None:
+        if not self.stopped.is_set():
+            self.stopped.set()
+            self.thread.join()
+            self.side.ask("DELETE", "/v1/ns/instance", **self.instance)

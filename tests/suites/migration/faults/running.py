@@ -1,0 +1,124 @@
+"""Runs the scenes, and prints what has failed."""
+
+import argparse
+import http.client
+import os
+import tempfile
+import time
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from functools import partial
+from pathlib import Path
+from typing import Protocol
+
+from mock.access import ADMIN, ADMIN_PASSWORD
+from mock.check import compare_with
+from mock.serving import Mock
+from nodes import Cluster, Said
+from registry import Registry
+
+from . import checking, exporting, following, importing
+from .scene import Case, Scene, Skipped
+
+# Tokens of the mock expire within a run. rnacos logs in again only if its token is older than a minute.
+TOKEN_TTL_S = 62
+
+
+class Script(Protocol):
+    """A module that describes a scene."""
+
+    @property
+    def STEPS(self) -> Sequence[Callable[[Scene], Said]]: ...
+
+    @property
+    def CASES(self) -> Sequence[Callable[[Scene], Case]]: ...
+
+
+SCRIPTS: list[Script] = [following, checking, importing, exporting]
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    group = parser.add_argument_group("single faults of a move")
+    group.add_argument("--mock", action="store_true", help="run their cases against mocks of Nacos 2.5 and 3.0")
+    group.add_argument("--case", metavar="NAMES", help="these cases, comma separated, or `all`; with --mock or --nacos")
+    group.add_argument(
+        "--check-mock", metavar="URL", help="compare the mock with this Nacos; its login is as for --nacos"
+    )
+
+
+def run(options: argparse.Namespace) -> int:
+    """Returns the exit code."""
+    login = os.environ.get("RNACOS_REMOTE_USER", ""), os.environ.get("RNACOS_REMOTE_PASSWORD", "")
+    if options.check_mock:
+        return min(1, compare_with(options.check_mock, *login))
+    if bool(options.nacos) == options.mock:
+        raise SystemExit("the cases need either --mock or --nacos URL")
+    binary, names = options.server.resolve(), [] if options.case in (None, "all") else options.case.split(",")
+    failed = (
+        against_mocks(binary, names) if options.mock else against_real(binary, Registry(options.nacos, *login), names)
+    )
+    print(f"{failed} failures" if failed else "no failures")
+    return min(1, failed)
+
+
+def against_mocks(binary: Path, names: list[str]) -> int:
+    """Runs all scenes at once, each with a mock of each version. Returns the number of failures."""
+
+    def with_mock(major: int, script: Script) -> int:
+        with Mock(major, TOKEN_TTL_S) as mock:
+            failed = play(binary, Registry(mock.url, ADMIN, ADMIN_PASSWORD, major), f"mock {major}", script, names)
+        for gap in sorted(mock.nacos.gaps):
+            print(f"mock {major}: FAILED: it cannot answer {gap}", flush=True)
+        return failed + len(mock.nacos.gaps)
+
+    runs = [(major, script) for script in chosen(names) for major in (2, 3)]
+    with ThreadPoolExecutor(len(runs)) as threads:
+        return sum(threads.map(with_mock, *zip(*runs)))
+
+
+def against_real(binary: Path, nacos: Registry, names: list[str]) -> int:
+    """Runs one scene after the other, because only one cluster can follow a Nacos."""
+    return sum(play(binary, nacos, f"Nacos {nacos.version}", script, names) for script in chosen(names))
+
+
+def chosen(names: list[str]) -> list[Script]:
+    if unknown := set(names) - {case.__name__ for script in SCRIPTS for case in script.CASES}:
+        raise SystemExit(f"there is no case {', '.join(sorted(unknown))}")
+    return [script for script in SCRIPTS if not names or any(case.__name__ in names for case in script.CASES)]
+
+
+def play(binary: Path, nacos: Registry, title: str, script: Script, names: list[str]) -> int:
+    failures: list[str] = []
+    began = time.monotonic()
+
+    def goes_on(said: Said | None, name: str, case: Case) -> bool:
+        try:
+            next(case) if said is None else case.send(said)
+            return True
+        except StopIteration:
+            outcome = f"passed after {time.monotonic() - began:.0f} s"
+        except Skipped as why:
+            outcome = f"SKIPPED, {why}"
+        except (RuntimeError, OSError, LookupError, http.client.HTTPException) as error:
+            failures.append(name)
+            outcome = f"FAILED: {error if isinstance(error, RuntimeError) else repr(error)}"
+        print(f"{title}: {name}: {outcome}\n", end="", flush=True)
+        return False
+
+    with (
+        tempfile.TemporaryDirectory(prefix="migration-") as folder,
+        Cluster(binary, Path(folder), 1) as cluster,
+        ExitStack() as cleanup,
+        ThreadPoolExecutor(len(script.CASES)) as threads,
+    ):
+        scene = Scene(cluster, nacos, cleanup)
+        cases = {case.__name__: case(scene) for case in script.CASES if not names or case.__name__ in names}
+        for step in [None, *script.STEPS]:
+            said = step(scene) if step else None
+            going_on = list(threads.map(partial(goes_on, said), cases.keys(), cases.values()))
+            cases = {name: case for (name, case), is_open in zip(cases.items(), going_on) if is_open}
+        assert not cases, f"these cases wait for a command that their scene does not have: {list(cases)}"
+        if failures:
+            print(f"{title}: the end of the node's log:\n{cluster.node.log.read_text()[-3000:]}", flush=True)
+    return len(failures)
