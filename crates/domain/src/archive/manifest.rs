@@ -159,7 +159,9 @@ pub const LIST: &str = ".metadata.yml";
 /// # Errors
 /// The reason why it is not valid.
 pub fn read_list(text: &[u8]) -> Result<BTreeMap<String, About>, String> {
-    let read = decode(text).map_err(str::to_owned).and_then(|text| rows(&text));
+    let read = decode(text)
+        .map_err(str::to_owned)
+        .and_then(|text| rows_of_any_version(&text));
     read.map_err(|reason| Form::V2.wrong(reason))
 }
 
@@ -226,13 +228,39 @@ impl Manifest {
     }
 }
 
+/// Characters that end a line in YAML 1.1, which Nacos writes, but not in YAML 1.2, which the parser reads.
+const OLD_BREAKS: [char; 3] = ['\u{85}', '\u{2028}', '\u{2029}'];
+
+fn rows_of_any_version(text: &str) -> Result<BTreeMap<String, About>, String> {
+    if !text.contains(OLD_BREAKS) {
+        return rows(text, &[]);
+    }
+    let text_of_unix = text.replace("\r\n", "\n");
+    let is_break = |character: &char| *character == '\n' || OLD_BREAKS.contains(character);
+    let breaks: Vec<char> = text_of_unix.chars().filter(is_break).collect();
+    rows(&text_of_unix.replace(OLD_BREAKS, "\n"), &breaks).or_else(|_| rows(text, &[]))
+}
+
+/// A literal block with the characters that end its lines in the file.
+fn with_breaks(block: &str, breaks: &[char]) -> String {
+    let mut breaks = breaks.iter().copied();
+    let restored = |character| match character {
+        '\n' => breaks.next().unwrap_or('\n'),
+        other => other,
+    };
+    block.chars().map(restored).collect()
+}
+
 /// Parses `metadata`, a list of objects whose values are all texts. Scalars are read as texts even where YAML has
-/// another type for them, so that a name such as `0o17` is kept.
-fn rows(text: &str) -> Result<BTreeMap<String, About>, String> {
+/// another type for them, so that a name such as `0o17` is kept. `breaks` has the character that ended each line
+/// in the file; it may be empty if all were line feeds.
+fn rows(text: &str, breaks: &[char]) -> Result<BTreeMap<String, About>, String> {
     let (mut rows, mut depth) = (BTreeMap::new(), 0);
     let (mut row, mut name) = (BTreeMap::new(), None::<String>);
+    // Line of the newest name, from 1. A block begins in the next one.
+    let mut line = 0;
     for event in Parser::new_from_str(text) {
-        let (event, _) = event.map_err(|error| error.to_string())?;
+        let (event, span) = event.map_err(|error| error.to_string())?;
         match event {
             Event::MappingStart(..) | Event::SequenceStart(..) => {
                 depth += 1;
@@ -255,9 +283,12 @@ fn rows(text: &str) -> Result<BTreeMap<String, About>, String> {
             Event::Scalar(value, style, _, tag) if depth == 3 => {
                 let is_binary = tag.is_some_and(|tag| tag.suffix == "binary");
                 match name.take() {
-                    None => name = Some(value.into_owned()),
+                    None => (name, line) = (Some(value.into_owned()), span.start.line()),
                     Some(name) if is_binary => {
                         row.insert(name, binary(&value).ok_or("a text is not base64")?);
+                    }
+                    Some(name) if style == ScalarStyle::Literal => {
+                        row.insert(name, with_breaks(&value, breaks.get(line..).unwrap_or_default()));
                     }
                     Some(name) => {
                         let is_null = style == ScalarStyle::Plain && matches!(&*value, "" | "~" | "null");

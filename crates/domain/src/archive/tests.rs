@@ -394,3 +394,21 @@ fn types_are_read_as_people_write_them() {
         .collect();
     assert_eq!(read, ["yaml", "yaml", "yaml", "html", "json", "json"]);
 }
+
+#[test]
+fn line_breaks_of_yaml_1_1_stay_in_a_description() {
+    let description = |written: &str| {
+        let list = format!("metadata:\n- dataId: a\n  desc: {written}  group: g\n  type: text\n");
+        let mut configs = read_back(foreign(&[("g/a", "1"), (".metadata.yml", &list)]));
+        configs.remove(0).0.attributes.description.expect("a description")
+    };
+    // As Nacos writes them.
+    assert_eq!(&*description("|\n    a\u{2028}"), "a\u{2028}");
+    assert_eq!(
+        &*description("|-\n    a\u{85}    b\n\u{2029}    c\n"),
+        "a\u{85}b\n\u{2029}c"
+    );
+    assert_eq!(&*description("\"a \\Lb\\N\"\n"), "a \u{2028}b\u{85}");
+    // As YAML 1.2 allows them.
+    assert_eq!(&*description("a\u{2028}b\n"), "a\u{2028}b");
+}
