@@ -4,9 +4,9 @@ use http::Method;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::limits::NO_PLACE_FOR_KEYS;
+use super::limits::KeyRoute;
 use super::transport::Asked;
-use super::{Attributes, Client, ClientError, HttpAnswer, Key, Result, text};
+use super::{Attributes, Client, ClientError, HttpAnswer, Key, NO_PLACE_FOR_KEYS, Result, is_cipher, text};
 use domain::model::Md5;
 
 /// MD5 that no content has. Servers compare it only if the config exists.
@@ -23,6 +23,17 @@ pub struct Config {
     /// What it has beside the content.
     #[serde(flatten)]
     pub attributes: Attributes,
+    /// Whether the server has decrypted the content. The MD5 is still that of the cipher text, and there is no key. See
+    /// [`Client::encrypted`].
+    #[serde(skip)]
+    pub is_decrypted: bool,
+}
+
+impl Config {
+    /// Whether the stored text has this MD5, or the decrypted one.
+    pub fn has_md5(&self, md5: &str) -> bool {
+        self.md5 == md5 || Md5::of(self.content.as_bytes()).to_string() == md5
+    }
 }
 
 /// Version that must be there for a publish to succeed.
@@ -141,12 +152,13 @@ impl Client {
         if let Some(done) = done {
             return is_done(&done, "it was not published");
         }
-        if new.attributes.is_encrypted() && !self.keeps_keys().await? {
-            return Err(ClientError::Refused(NO_PLACE_FOR_KEYS.to_owned()));
-        }
         // r-nacos and Nacos before 2.3 do not support conditions. Checking here leaves only a short time in which another
         // change could be overwritten.
         self.check(key, new.condition).await?;
+        if self.needs_grpc(new.attributes).await? {
+            let fields = new.attributes.fields("config_tags");
+            return self.publish_over_grpc(key, new.content, &fields).await;
+        }
         let published = self
             .old_with(Asked {
                 verb: &Method::POST,
@@ -164,6 +176,18 @@ impl Client {
         // The refusal itself does not say whether it was for the condition.
         self.check(key, new.condition).await?;
         Err(refused)
+    }
+
+    /// Whether a config with these attributes must be published over gRPC, because API v1 would drop its key.
+    pub(super) async fn needs_grpc(&mut self, attributes: &Attributes) -> Result<bool> {
+        if !attributes.is_encrypted() {
+            return Ok(false);
+        }
+        match self.key_route().await? {
+            KeyRoute::Http => Ok(false),
+            KeyRoute::Grpc => Ok(true),
+            KeyRoute::None => Err(ClientError::Refused(NO_PLACE_FOR_KEYS.to_owned())),
+        }
     }
 
     /// Checks whether the expected version is there.
@@ -206,14 +230,17 @@ pub(super) fn whole(found: &Value) -> Config {
         md5 => md5,
     };
     let mut attributes = Attributes::of(found);
-    if attributes.is_encrypted() && md5 != Md5::of(content.as_bytes()).to_string() {
-        // The server itself has decrypted the text. It encrypts it again when it is published without a key.
+    let may_be_encrypted = attributes.is_encrypted() || is_cipher(&text(found, &["dataId"]));
+    let is_decrypted = may_be_encrypted && md5 != Md5::of(content.as_bytes()).to_string();
+    if is_decrypted {
+        // The server encrypts the text again when it is published without a key.
         attributes.encrypted_data_key = Some(String::new());
     }
     Config {
         content,
         md5,
         attributes,
+        is_decrypted,
     }
 }
 
@@ -232,5 +259,6 @@ fn of_content(answer: &HttpAnswer) -> Config {
             encrypted_data_key: Some(header("encrypted-data-key").unwrap_or_default().to_owned()),
             ..Attributes::default()
         },
+        is_decrypted: false,
     }
 }

@@ -1,23 +1,10 @@
-//! What only operators ask for: variants, settings of services, users.
-
-use std::collections::BTreeMap;
+//! What only operators ask for: variants and users.
 
 use http::Method;
 use serde_json::{Value, json};
 
 use super::configs::{modern, old};
 use super::{Client, ClientError, Config, Key, Result, rows, text};
-
-/// Settings of a service.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct ServiceSettings {
-    /// Whether its instances are ephemeral, if the server tells.
-    pub ephemeral: Option<bool>,
-    /// Protection threshold.
-    pub protect_threshold: f64,
-    /// Metadata.
-    pub metadata: BTreeMap<String, String>,
-}
 
 /// A variant of a config.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -100,39 +87,6 @@ impl Client {
             Err(ClientError::NotFound(_)) => Ok(Vec::new()),
             Err(error) => Err(error),
         }
-    }
-
-    /// The settings of a service; `None` if the server does not tell them.
-    ///
-    /// # Errors
-    /// A refusal, or no answer.
-    pub async fn service_settings(&mut self, key: Key<'_>) -> Result<Option<ServiceSettings>> {
-        let (namespace, group, name) = key;
-        let params = [
-            ("namespaceId", namespace),
-            ("groupName", group),
-            ("serviceName", name),
-        ];
-        let found = match self.modern(Method::GET, "/v3/admin/ns/service", &params).await {
-            Ok(Some(found)) => found,
-            Ok(None) => match self.old_json(Method::GET, "/v1/ns/service", &params).await {
-                Ok(found) => found,
-                Err(error @ (ClientError::Unreachable(_) | ClientError::NotAllowed(_))) => return Err(error),
-                Err(_) => return Ok(None),
-            },
-            Err(ClientError::NotFound(_)) => return Ok(None),
-            Err(error) => return Err(error),
-        };
-        let metadata = found.get("metadata").and_then(Value::as_object);
-        let metadata = metadata.into_iter().flatten();
-        let number = found.get("protectThreshold").and_then(Value::as_f64);
-        Ok(Some(ServiceSettings {
-            ephemeral: found.get("ephemeral").and_then(Value::as_bool),
-            protect_threshold: number.unwrap_or_default(),
-            metadata: metadata
-                .map(|(name, _)| (name.clone(), text(&found["metadata"], &[name])))
-                .collect(),
-        }))
     }
 
     /// All rows of a list of users, roles or permissions.

@@ -6,6 +6,7 @@
 mod attributes;
 mod configs;
 mod details;
+mod encrypted;
 mod followed;
 #[cfg(feature = "grpc")]
 mod grpc;
@@ -18,25 +19,30 @@ mod lists;
 mod namespaces;
 #[cfg(not(feature = "grpc"))]
 mod no_grpc;
+mod refusals;
 mod releases;
 mod resources;
+mod service_settings;
 mod services;
 mod together;
 mod transport;
+mod uncreated;
 mod variants;
 
 use ::http::Method;
 use bytes::Bytes;
 use serde_json::Value;
+use tokio::time::Instant;
 
 pub use self::attributes::Attributes;
 pub use self::configs::{Condition, Config, NewConfig};
-pub use self::details::{AccessList, ServiceSettings, Variant};
+pub use self::details::{AccessList, Variant};
+pub use self::encrypted::is_cipher;
 pub use self::followed::{AllServices, Connected, FullInstance};
 pub use self::history::Version;
 use self::http::HttpError;
 pub use self::http::TlsFiles;
-pub use self::limits::{Limits, NO_PLACE_FOR_KEYS};
+pub use self::limits::{About, Limits, NO_PLACE_FOR_KEYS};
 pub use self::listeners::{Listener, Listeners};
 pub use self::listening::{Asker, ConfigName, FOLLOWER, Listening, Module, News};
 pub use self::lists::Listed;
@@ -44,10 +50,12 @@ pub use self::namespaces::Namespace;
 #[cfg(not(feature = "grpc"))]
 use self::no_grpc as grpc;
 pub use self::releases::{Released, Route, TakenBack, Undo, Undone};
+pub use self::service_settings::{ClusterSettings, ServiceSettings};
 pub use self::services::{Address, Instance, Placed, Service};
 pub use self::together::ConfigChange;
 use self::transport::Asked;
 pub use self::transport::{HttpAnswer, Login, Streamed, Transport, nacos_url};
+pub use self::uncreated::Uncreated;
 pub use self::variants::Audience;
 
 /// Reason why a request failed.
@@ -103,12 +111,9 @@ pub struct Client {
     is_old: bool,
     /// Whether it has answered with API v3.
     is_modern: bool,
+    /// When and why a connection for an encrypted config has failed last.
+    grpc_failure: Option<(Instant, ClientError)>,
 }
-
-/// Code of API v3 for an item that does not exist.
-const NOT_FOUND: i64 = 20004;
-/// Code of API v3 for an MD5 that differs from the expected one.
-const CONFLICT: i64 = 20005;
 
 impl Client {
     /// Creates a client. It connects with the first request.
@@ -117,6 +122,7 @@ impl Client {
             transport,
             is_old: false,
             is_modern: false,
+            grpc_failure: None,
         }
     }
 
@@ -128,9 +134,8 @@ impl Client {
     /// Creates a client for a server that only supports API v1.
     pub fn of_v1(transport: Transport) -> Client {
         Client {
-            transport,
             is_old: true,
-            is_modern: false,
+            ..Client::new(transport)
         }
     }
 
@@ -170,6 +175,7 @@ impl Client {
     async fn answer(&mut self, asked: Asked<'_>) -> Result<Option<Value>> {
         let answer = self.transport.ask(asked).await?;
         self.data(&answer)
+            .map_err(|error| refusals::of_form(error, asked.params))
     }
 
     /// Posts JSON to a route that only this server has.
@@ -217,20 +223,13 @@ impl Client {
             if answer.status.as_u16() == 404 {
                 return Ok(None);
             }
-            return Err(refusal(answer, None, message_of(answer)));
+            return Err(refusals::of_answer(answer));
         };
         self.is_modern = true;
         if answer.status.is_success() && code == 0 {
             return Ok(Some(body.get_mut("data").map(Value::take).unwrap_or_default()));
         }
-        let message = body.get("message").and_then(Value::as_str).unwrap_or_default();
-        let data = body.get("data").and_then(Value::as_str).unwrap_or_default();
-        let text = match (message, data) {
-            (message, "") => message.to_owned(),
-            ("", data) => data.to_owned(),
-            (message, data) => format!("{message}: {data}"),
-        };
-        Err(refusal(answer, Some(code), text))
+        Err(refusals::of_code(answer, code, body))
     }
 
     /// Sends a request with API v1.
@@ -252,7 +251,7 @@ impl Client {
         if answer.status.is_success() {
             return Ok(answer);
         }
-        Err(refusal(&answer, None, answer.text()))
+        Err(refusals::of_form(refusals::of_answer(&answer), asked.params))
     }
 
     async fn old_json(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<Value> {
@@ -283,7 +282,7 @@ impl Client {
         let streamed = self.transport.stream(path, params).await?;
         match streamed {
             Ok(streamed) => Ok(streamed),
-            Err(answer) => Err(refusal(&answer, None, message_of(&answer))),
+            Err(answer) => Err(refusals::of_answer(&answer)),
         }
     }
 
@@ -340,35 +339,6 @@ impl Client {
 
 fn only_own() -> ClientError {
     ClientError::Refused("that server cannot do this: only rnacos can".to_owned())
-}
-
-/// The text of a refusal without a code: the message in its JSON, otherwise the whole body.
-fn message_of(answer: &HttpAnswer) -> String {
-    let body = serde_json::from_slice::<Value>(&answer.body).unwrap_or_default();
-    let message = text(&body, &["message"]);
-    if message.is_empty() {
-        answer.text()
-    } else {
-        message
-    }
-}
-
-fn refusal(answer: &HttpAnswer, code: Option<i64>, text: String) -> ClientError {
-    let text = if text.trim().is_empty() {
-        match answer.status.as_u16() {
-            // A route that exists says what is missing.
-            404 | 405 => format!("that server cannot do this: it answered {}", answer.status),
-            _ => format!("the server answered {}", answer.status),
-        }
-    } else {
-        text
-    };
-    match (answer.status.as_u16(), code) {
-        (401 | 403, _) => ClientError::NotAllowed(text),
-        (_, Some(NOT_FOUND)) | (404, _) => ClientError::NotFound(text),
-        (_, Some(CONFLICT)) | (409, _) => ClientError::Conflict(text),
-        _ => ClientError::Refused(text),
-    }
 }
 
 /// The text of the first of these fields that exists; empty if there is none.

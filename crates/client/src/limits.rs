@@ -12,6 +12,40 @@ pub const NO_PLACE_FOR_KEYS: &str =
 
 /// The first version of Nacos whose API v1 takes the key of an encrypted config.
 const NACOS_WITH_KEYS: (u32, u32) = (2, 3);
+/// The first version of Nacos that stores the key of an encrypted config.
+const NACOS_WITH_ENCRYPTION: (u32, u32) = (2, 1);
+
+/// How a server takes the key of an encrypted config.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum KeyRoute {
+    Http,
+    Grpc,
+    None,
+}
+
+/// What a server tells about itself. Texts are empty if it does not tell, as r-nacos.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct About {
+    /// Its version.
+    pub version: String,
+    /// Whether applications must log in.
+    pub has_logins: bool,
+    /// The kind of its database, such as `mysql` or `derby`.
+    pub database: String,
+}
+
+impl About {
+    /// Whether the server is rnacos.
+    pub fn is_rnacos(&self) -> bool {
+        is_own(&self.version)
+    }
+
+    /// The first two numbers of the version; 0 for missing ones.
+    pub fn release(&self) -> (u32, u32) {
+        let mut numbers = self.version.split('.').map(|part| part.parse().unwrap_or(0));
+        (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0))
+    }
+}
 
 /// Maximum length of the message of a change in API v3, in characters.
 const MESSAGE_MAX: usize = 512;
@@ -108,22 +142,38 @@ impl Client {
         Ok(refused)
     }
 
-    /// Whether the server has a place for the key of a config that a client encrypted. Ask after another request, by which
+    /// Whether the server takes the key of a config that a client encrypted over HTTP. Ask after another request, by which
     /// the client knows the server's API.
     ///
     /// # Errors
     /// No answer.
     pub async fn keeps_keys(&mut self) -> Result<bool> {
+        Ok(self.key_route().await? == KeyRoute::Http)
+    }
+
+    pub(super) async fn key_route(&mut self) -> Result<KeyRoute> {
         if !self.is_old {
-            return Ok(true);
+            return Ok(KeyRoute::Http);
         }
-        let version = self.server_version().await?;
-        if is_own(&version) {
-            return Ok(true);
-        }
-        let mut numbers = version.split('.').map(|part| part.parse::<u32>().unwrap_or(0));
-        let version = (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0));
-        Ok(version >= NACOS_WITH_KEYS)
+        let about = self.about().await?;
+        Ok(match about.release() {
+            release if about.is_rnacos() || release >= NACOS_WITH_KEYS => KeyRoute::Http,
+            release if release >= NACOS_WITH_ENCRYPTION => KeyRoute::Grpc,
+            _ => KeyRoute::None,
+        })
+    }
+
+    /// What the server tells about itself.
+    ///
+    /// # Errors
+    /// No answer.
+    pub async fn about(&mut self) -> Result<About> {
+        let state = self.state().await?;
+        Ok(About {
+            version: text(&state, &["version"]),
+            has_logins: text(&state, &["auth_enabled"]) == "true",
+            database: text(&state, &["datasource_platform"]),
+        })
     }
 
     /// The limits of the server.

@@ -149,7 +149,7 @@ impl Client {
             return Ok(sorted(found));
         }
         let size = PAGE.to_string();
-        let mut found = Vec::new();
+        let (mut found, mut seen) = (Vec::new(), 0);
         for number in 1_u64.. {
             let number = number.to_string();
             let page = [
@@ -158,8 +158,14 @@ impl Client {
                 ("pageSize", &size),
             ];
             let (items, total) = self.page_of_configs(key, &page).await?;
-            found.extend(items.iter().map(listed));
-            if items.is_empty() || found.len() as u64 >= total {
+            // Nacos searches with SQL's LIKE, so the list of `test_env` also has the configs of `test-env`.
+            let is_other = |row: &&Value| {
+                let id = text(row, &["namespaceId", "tenant"]);
+                key.0.contains('_') && !id.is_empty() && id != key.0
+            };
+            found.extend(items.iter().filter(|row| !is_other(row)).map(listed));
+            seen += items.len() as u64;
+            if items.is_empty() || seen >= total {
                 break;
             }
         }
@@ -167,7 +173,7 @@ impl Client {
     }
 
     /// The rows of a page, and the number of rows on all pages.
-    async fn page_of_configs(
+    pub(super) async fn page_of_configs(
         &mut self,
         key: Key<'_>,
         page: &[(&'static str, &str)],

@@ -81,7 +81,7 @@ pub struct Placed {
     row: Value,
 }
 
-fn params<'a>((namespace, group, name): Key<'a>) -> Vec<(&'static str, &'a str)> {
+pub(super) fn params<'a>((namespace, group, name): Key<'a>) -> Vec<(&'static str, &'a str)> {
     vec![
         ("namespaceId", namespace),
         ("groupName", group),
@@ -96,6 +96,17 @@ impl Client {
     /// # Errors
     /// A refusal, or no answer.
     pub async fn services(&mut self, namespace: &str, pattern: &str) -> Result<Vec<Service>> {
+        // Nacos takes the text for a regular expression, in which `$` or `(` do not match themselves.
+        let is_word = |character: char| character.is_alphanumeric() || "_-:.".contains(character);
+        if pattern.chars().all(is_word) || self.is_rnacos().await? {
+            return self.listed_services(namespace, pattern).await;
+        }
+        let mut found = self.listed_services(namespace, "").await?;
+        found.retain(|service| has_parts(&service.name, pattern));
+        Ok(found)
+    }
+
+    async fn listed_services(&mut self, namespace: &str, pattern: &str) -> Result<Vec<Service>> {
         let mut found = Vec::new();
         for number in 1_u64.. {
             let number = number.to_string();
@@ -145,7 +156,12 @@ impl Client {
         };
         let mut found: Vec<Instance> = Vec::new();
         for cluster in clusters {
-            for instance in self.instances_of(key, &cluster).await? {
+            let instances = match self.instances_of(key, &cluster).await {
+                // Its last instance has left since.
+                Err(ClientError::NotFound(_)) => continue,
+                instances => instances?,
+            };
+            for instance in instances {
                 if !found.contains(&instance) {
                     found.push(instance);
                 }
@@ -157,36 +173,19 @@ impl Client {
     /// Names of the clusters of a service. Nacos lists the instances of one cluster at a time. `None` if the server does
     /// not tell.
     async fn clusters(&mut self, key: Key<'_>) -> Result<Option<Vec<String>>> {
-        let found = match self
-            .modern(Method::GET, "/v3/admin/ns/service", &params(key))
-            .await
-        {
-            Ok(Some(found)) => found,
-            Ok(None) => {
-                match self
-                    .old_json(Method::GET, "/v1/ns/catalog/service", &params(key))
-                    .await
-                {
-                    Ok(found) => found,
-                    Err(error @ (ClientError::Unreachable(_) | ClientError::NotAllowed(_))) => {
-                        return Err(error);
-                    }
-                    Err(_) => return Ok(None),
-                }
-            }
-            Err(ClientError::NotFound(_)) => return Ok(Some(Vec::new())),
+        match self.service_settings(key).await {
+            Ok(Some(settings)) => Ok(Some(settings.cluster_names)),
+            Ok(None) | Err(ClientError::Refused(_)) if self.is_old => Ok(None),
+            Ok(None) => Ok(Some(Vec::new())),
             // A server that starts knows the persistent instances before it knows all clusters. Without the name of a
             // cluster rnacos lists all instances, or says why it cannot.
-            Err(ClientError::Refused(_)) => return Ok(Some(vec![String::new()])),
-            Err(error) => return Err(error),
-        };
-        let named = found.get("clusterMap").and_then(Value::as_object);
-        let listed = found.get("clusters").and_then(Value::as_array);
-        Ok(match (named, listed) {
-            (Some(named), _) => Some(named.keys().cloned().collect()),
-            (None, Some(listed)) => Some(listed.iter().map(|row| text(row, &["name"])).collect()),
-            (None, None) => None,
-        })
+            // Nacos 3 would list only the cluster DEFAULT.
+            Err(error @ ClientError::Refused(_)) => match self.about().await?.release() {
+                (0, _) => Ok(Some(vec![String::new()])),
+                _ => Err(error),
+            },
+            Err(error) => Err(error),
+        }
     }
 
     async fn instances_of(&mut self, key: Key<'_>, cluster: &str) -> Result<Vec<Instance>> {
@@ -335,6 +334,14 @@ impl Client {
         }
         Ok(count)
     }
+}
+
+/// Whether a name has the parts between the stars of a pattern, in this order.
+fn has_parts(name: &str, pattern: &str) -> bool {
+    let rest = pattern
+        .split('*')
+        .try_fold(name, |rest, part| Some(rest.split_once(part)?.1));
+    rest.is_some()
 }
 
 fn instances(rows: Value) -> Vec<Instance> {

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 #[cfg(feature = "grpc")]
 use super::grpc::GrpcSettings;
-use super::{ClientError, Result};
+use super::{ClientError, Result, refusals};
 use crate::http::{Body, HttpClient, Route, Tls, TlsFiles, Url};
 use engine::clock;
 
@@ -305,7 +305,7 @@ impl Transport {
             None => {
                 return Err(ClientError::NotAllowed(format!(
                     "the login of {name} failed: {}",
-                    answer.text()
+                    refusals::of_login(&answer)
                 )));
             }
         }
@@ -347,7 +347,7 @@ impl Transport {
         }
         if is_form {
             let form = HeaderValue::from_static("application/x-www-form-urlencoded;charset=UTF-8");
-            return request.header(CONTENT_TYPE, form).body(encoded(params).into());
+            return request.header(CONTENT_TYPE, form).body(form_body(params).into());
         }
         request.body(Bytes::new())
     }
@@ -356,6 +356,19 @@ impl Transport {
 fn encoded(params: &[(&str, &str)]) -> String {
     let mut form = form_urlencoded::Serializer::new(String::new());
     form.extend_pairs(params).finish()
+}
+
+/// A form. Percent signs triple the size of Chinese text, so a large form escapes only what separates its fields.
+fn form_body(params: &[(&str, &str)]) -> String {
+    let form = encoded(params);
+    if form.len() <= refusals::FORM_BYTES_OF_NACOS {
+        return form;
+    }
+    let escaped = |value: &str| value.replace('%', "%25").replace('&', "%26").replace('+', "%2B");
+    let fields = params
+        .iter()
+        .map(|(name, value)| format!("{name}={}", escaped(value)));
+    fields.collect::<Vec<_>>().join("&")
 }
 
 fn with_query(path: &str, params: &[(&str, &str)]) -> String {

@@ -1,4 +1,4 @@
-//! Publishes variants of configs.
+//! Publishes and stops variants of configs.
 
 use http::Method;
 
@@ -49,6 +49,14 @@ impl Client {
         if let Some(done) = self.modern_with(asked).await? {
             return is_done(&done, "it was not published");
         }
+        if self.needs_grpc(attributes).await? {
+            let mut fields = attributes.fields("config_tags");
+            fields.push(match audience {
+                Audience::Addresses(addresses) => ("betaIps", addresses),
+                Audience::Tag(tag) => ("tag", tag),
+            });
+            return self.publish_over_grpc(key, content, &fields).await;
+        }
         let params = with(old(key), "config_tags");
         let asked = Asked {
             verb: &Method::POST,
@@ -57,5 +65,21 @@ impl Client {
             headers: &headers,
         };
         self.old_with(asked).await.map(drop)
+    }
+
+    /// Deletes the beta variant. r-nacos must never be asked: it would delete the config.
+    ///
+    /// # Errors
+    /// A refusal, or no answer.
+    pub async fn stop_beta(&mut self, key: Key<'_>) -> Result<()> {
+        let path = "/v3/admin/cs/config/beta";
+        let done = match self.modern(Method::DELETE, path, &modern(key)).await? {
+            Some(done) => done,
+            None => {
+                let params = [old(key), vec![("beta", "true")]].concat();
+                self.old_json(Method::DELETE, "/v1/cs/configs", &params).await?["data"].take()
+            }
+        };
+        is_done(&done, "it was not deleted")
     }
 }

@@ -27,6 +27,14 @@ impl Stored {
     pub(crate) fn md5(&self) -> String {
         Md5::of(self.content.as_bytes()).to_string()
     }
+
+    /// The content in answers to operators.
+    pub(super) fn shown(&self, has_plugin: bool) -> String {
+        if has_plugin && !self.encrypted_data_key.is_empty() {
+            return self.content.chars().rev().collect();
+        }
+        self.content.clone()
+    }
 }
 
 #[derive(Default)]
@@ -66,8 +74,10 @@ impl Configs {
             part => name.contains(part),
         };
         let all = self.all.iter();
-        all.filter(|(key, _)| key.0 == *namespace && fits(&key.1, group) && fits(&key.2, data_id))
-            .collect()
+        all.filter(|(key, _)| {
+            (key.0 == *namespace || namespace == "*") && fits(&key.1, group) && fits(&key.2, data_id)
+        })
+        .collect()
     }
 }
 
@@ -181,7 +191,7 @@ impl State {
             ("GET", "/v3/admin/cs/config") => match self.configs.all.get(&key) {
                 None => missing(),
                 Some(it) => success(&json!({
-                    "dataId": key.2, "groupName": key.1, "namespaceId": key.0, "content": it.content, "md5": it.md5(),
+                    "dataId": key.2, "groupName": key.1, "namespaceId": key.0, "content": it.shown(self.has_plugin), "md5": it.md5(),
                     "type": it.kind, "appName": it.app, "desc": it.description, "configTags": it.tags,
                     "encryptedDataKey": it.encrypted_data_key,
                 })),
@@ -202,11 +212,15 @@ impl State {
             }
             ("GET", "/v3/admin/cs/config/list") => {
                 let rows = self.configs.like(&key).into_iter().map(|(key, it)| {
-                    json!({"dataId": key.2, "groupName": key.1, "md5": it.md5(), "type": it.kind, "appName": it.app})
+                    json!({"dataId": key.2, "groupName": key.1, "namespaceId": key.0, "md5": it.md5(), "type": it.kind,
+                        "appName": it.app})
                 });
                 let rows: Vec<_> = rows.collect();
                 success(&json!({"totalCount": rows.len(), "pageItems": asked.page(&rows)}))
             }
+            ("GET", "/v3/client/cs/config") => self.configs.all.get(&key).map_or_else(missing, |it| {
+                success(&json!({"content": it.content, "md5": it.md5(), "encryptedDataKey": it.encrypted_data_key}))
+            }),
             ("GET", "/v3/admin/cs/config/listener") => success(&json!({"listenersStatus": {}})),
             ("GET", "/v3/admin/cs/history/list") => success(&self.history(asked, &key)),
             ("GET", "/v3/admin/cs/history") => self
@@ -222,7 +236,7 @@ impl State {
         Some(match (asked.verb.as_str(), asked.path.as_str()) {
             ("GET", "/v1/cs/configs") if asked.text("search") == "blur" => {
                 let rows = self.configs.like(&key).into_iter().map(|(key, it)| {
-                    json!({"dataId": key.2, "group": key.1, "tenant": key.0, "content": it.content, "type": it.kind,
+                    json!({"dataId": key.2, "group": key.1, "tenant": key.0, "content": it.shown(self.has_plugin), "type": it.kind,
                         "md5": null, "appName": it.app})
                 });
                 let rows: Vec<_> = rows.collect();
@@ -234,7 +248,7 @@ impl State {
                 }
                 None => (404, Vec::new(), "config data not exist".to_owned()),
                 Some(it) if asked.text("show") == "all" && !is_mock_of_r_nacos => json(&json!({
-                    "dataId": key.2, "group": key.1, "tenant": key.0, "content": it.content, "md5": it.md5(),
+                    "dataId": key.2, "group": key.1, "tenant": key.0, "content": it.shown(self.has_plugin), "md5": it.md5(),
                     "type": it.kind, "appName": it.app, "desc": it.description, "configTags": it.tags, "use": it.purpose,
                     "effect": it.effect, "schema": it.schema, "encryptedDataKey": it.encrypted_data_key,
                 })),

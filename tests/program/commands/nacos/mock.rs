@@ -88,6 +88,8 @@ pub(crate) struct State {
     pub(crate) variants: BTreeMap<(configs::Key, String), (String, configs::Stored)>,
     pub(crate) services: Services,
     pub(crate) others: Others,
+    /// Whether it has an encryption plugin. The cipher text of this one is the plain text backwards.
+    pub(crate) has_plugin: bool,
     /// Called once, before the next publish is handled: what somebody else does at that moment.
     pub(crate) meanwhile: Option<Change>,
 }
@@ -109,6 +111,7 @@ impl Mock {
             variants: BTreeMap::new(),
             services: Services::default(),
             others: Others::default(),
+            has_plugin: false,
             meanwhile: None,
         }));
         let mock = Mock { url, state };
@@ -175,6 +178,8 @@ fn read(reader: &mut BufReader<&TcpStream>) -> Option<Asked> {
     let mut body = vec![0; length];
     reader.read_exact(&mut body).ok()?;
     let (path, query) = target.split_once('?').unwrap_or((&target, ""));
+    // Requests to a proxy have the whole URL.
+    let path = path.find("/nacos/").map_or(path, |at| &path[at..]);
     let query = form_urlencoded::parse(query.as_bytes()).into_owned();
     let pairs = query.chain(form_urlencoded::parse(&body).into_owned());
     Some(Asked {

@@ -39,6 +39,10 @@ impl State {
                     }))
                 }
             },
+            ("DELETE", "/v3/admin/cs/config/beta") => {
+                self.variants.remove(&(key, String::new()));
+                success(&json!(true))
+            }
             _ => return None,
         })
     }
@@ -48,6 +52,10 @@ impl State {
         Some(match (asked.verb.as_str(), asked.path.as_str()) {
             ("POST", "/v1/cs/configs") if self.publish_variant(asked, &key, "config_tags") => {
                 json(&json!(true))
+            }
+            ("DELETE", "/v1/cs/configs") if asked.text("beta") == "true" => {
+                self.variants.remove(&(key, String::new()));
+                json(&json!({"code": 200, "message": "stop beta ok", "data": true}))
             }
             ("GET", "/v1/cs/configs") if asked.text("beta") == "true" => {
                 let found = self.variants.get(&(key.clone(), String::new()));

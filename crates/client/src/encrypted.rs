@@ -1,0 +1,148 @@
+//! Reads and writes encrypted configs as cipher text with its key.
+//!
+//! A Nacos with an encryption plugin decrypts configs in all its answers to operators. Only the routes for SDKs give the
+//! stored text: gRPC, and the client API of Nacos 3.
+
+use std::time::Duration;
+
+use http::Method;
+use proto::nacos::config::{ConfigPublishRequest, ConfigQueryRequest, ConfigQueryResponse};
+
+use super::configs::modern;
+use super::{Client, ClientError, Config, FOLLOWER, Key, Listening, Module, Result, broken, refusals, text};
+use domain::model::Md5;
+use engine::clock;
+
+/// Time for which a gRPC port that did not answer is not tried again. Each attempt may take seconds.
+const GRPC_RESTS: Duration = Duration::from_mins(1);
+/// Number of attempts to get the text. SDKs get a new one a moment later than operators.
+const ATTEMPTS: u32 = 5;
+/// Pause between these attempts.
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// Whether Nacos and its SDKs encrypt the config with this data id, if they have a plugin.
+pub fn is_cipher(data_id: &str) -> bool {
+    data_id.starts_with("cipher-")
+}
+
+/// A config as SDKs get it.
+#[derive(Debug, Default)]
+struct Served {
+    content: String,
+    key: String,
+    /// Whether it is the beta variant, because this machine is among its addresses.
+    is_beta: bool,
+}
+
+impl Client {
+    /// The config as it is stored: if the server has decrypted it, with its cipher text and key.
+    ///
+    /// # Errors
+    /// [`ClientError::Refused`] if no route gives the cipher text, [`ClientError::Conflict`] if the config was changed since
+    /// it was read.
+    pub async fn encrypted(&mut self, key: Key<'_>, mut config: Config) -> Result<Config> {
+        if !config.is_decrypted {
+            return Ok(config);
+        }
+        let withheld = |why: &dyn std::fmt::Display| {
+            ClientError::Refused(format!("Nacos gives it only decrypted ({why})"))
+        };
+        for _ in 0..ATTEMPTS {
+            let served = match self.served(key).await {
+                Ok(served) => served,
+                Err(ClientError::NotFound(_)) => Served::default(),
+                Err(error @ ClientError::Unreachable(_)) if !self.is_old => return Err(error),
+                Err(error) => return Err(withheld(&error)),
+            };
+            if Md5::of(served.content.as_bytes()).to_string() == config.md5 {
+                config.content = served.content;
+                config.attributes.encrypted_data_key = Some(served.key);
+                config.is_decrypted = false;
+                return Ok(config);
+            }
+            if served.is_beta {
+                return Err(withheld(&"SDKs on this machine get its beta variant"));
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+        Err(ClientError::Conflict("it was changed meanwhile".to_owned()))
+    }
+
+    async fn served(&mut self, key: Key<'_>) -> Result<Served> {
+        let path = "/v3/client/cs/config";
+        if let Some(found) = self.modern(Method::GET, path, &modern(key)).await? {
+            return Ok(Served {
+                content: text(&found, &["content"]),
+                key: text(&found, &["encryptedDataKey"]),
+                is_beta: text(&found, &["beta"]) == "true",
+            });
+        }
+        let request = ConfigQueryRequest {
+            tenant: tenant(key).into(),
+            group: key.1.into(),
+            data_id: key.2.into(),
+            ..ConfigQueryRequest::default()
+        };
+        let connection = self.connect().await?;
+        let answer = connection.asker().ask(&request).await?;
+        let answer: ConfigQueryResponse<'_> = answer.read().map_err(|error| broken(&error))?;
+        Ok(Served {
+            content: answer.content.unwrap_or_default().into_owned(),
+            key: answer.encrypted_data_key.unwrap_or_default().into_owned(),
+            is_beta: answer.beta,
+        })
+    }
+
+    /// Publishes cipher text as an SDK does. `fields` are the attributes with the key, and the audience of a variant.
+    pub(super) async fn publish_over_grpc(
+        &mut self,
+        key: Key<'_>,
+        content: &str,
+        fields: &[(&str, &str)],
+    ) -> Result<()> {
+        let fields = fields
+            .iter()
+            .map(|(name, value)| ((*name).into(), (*value).into()));
+        let request = ConfigPublishRequest {
+            tenant: tenant(key).into(),
+            group: key.1.into(),
+            data_id: key.2.into(),
+            content: content.into(),
+            addition_map: fields.collect(),
+            ..ConfigPublishRequest::default()
+        };
+        let connection = self.connect().await.map_err(|error| {
+            ClientError::Refused(format!(
+                "a client encrypted it, and this version of Nacos takes the key only over gRPC ({error})"
+            ))
+        })?;
+        match connection.asker().ask(&request).await {
+            Err(ClientError::Refused(why)) => Err(ClientError::Refused(refusals::plain(&why))),
+            answer => answer.map(drop),
+        }
+    }
+
+    /// A connection for one request. It has the name of a follower, so that nobody counts it among the applications.
+    async fn connect(&mut self) -> Result<Listening> {
+        if self.transport.http.route().proxy.is_some() {
+            let why = "its gRPC port cannot be reached through a proxy";
+            return Err(ClientError::Unreachable(why.to_owned()));
+        }
+        if let Some((at, error)) = &self.grpc_failure
+            && at.elapsed() < GRPC_RESTS
+        {
+            return Err(error.clone());
+        }
+        let connection = Box::pin(self.listen_as(FOLLOWER, Module::Config)).await;
+        self.grpc_failure = connection
+            .as_ref()
+            .err()
+            .map(|error| (clock::now(), error.clone()));
+        connection
+    }
+}
+
+/// Nacos 2 has an empty id for the default namespace.
+fn tenant<'a>((namespace, ..): Key<'a>) -> &'a str {
+    if namespace == "public" { "" } else { namespace }
+}

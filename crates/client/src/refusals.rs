@@ -1,0 +1,189 @@
+//! Turns the refusal of a server into an error with a plain message.
+//!
+//! Nacos answers with the texts of Java exceptions: nested, escaped as HTML, or in the JSON of Spring's error page.
+
+use serde_json::Value;
+
+use super::{ClientError, HttpAnswer, text};
+
+/// Code of API v3 for an item that does not exist.
+const NOT_FOUND: i64 = 20_004;
+/// Code of API v3 for an MD5 that differs from the expected one.
+const CONFLICT: i64 = 20_005;
+/// Code of API v3 for a service that does not exist. It comes with the status 400.
+const NO_SERVICE: i64 = 21_008;
+/// Maximum length of a server's text in a message, in characters.
+const TEXT_MAX: usize = 10_000;
+
+/// Size of the largest form that Nacos reads with its default settings, in bytes.
+pub(super) const FORM_BYTES_OF_NACOS: usize = 2 << 20;
+
+/// The error for a request with these parameters. Tomcat drops a form that is too large, and Nacos then misses a parameter.
+pub(super) fn of_form(error: ClientError, params: &[(&str, &str)]) -> ClientError {
+    let bytes: usize = params.iter().map(|(_, value)| value.len()).sum();
+    match error {
+        // Escaping triples the size at most.
+        ClientError::Refused(why) if why.ends_with("is not present") && bytes > FORM_BYTES_OF_NACOS / 3 => {
+            let why = "it is too large for Nacos, which reads forms of up to 2 MiB: raise server.tomcat.max-http-form-post-size there";
+            ClientError::Refused(why.to_owned())
+        }
+        error => error,
+    }
+}
+
+/// Why a login has failed.
+pub(super) fn of_login(answer: &HttpAnswer) -> String {
+    match of_answer(answer).to_string() {
+        // Nacos says this for a wrong password too.
+        why if why == "user not found!" || why == "unknown user!" => {
+            "the name or the password is wrong".to_owned()
+        }
+        why => why,
+    }
+}
+
+/// The error for an answer without a code of API v3.
+pub(super) fn of_answer(answer: &HttpAnswer) -> ClientError {
+    let body = serde_json::from_slice::<Value>(&answer.body).unwrap_or_default();
+    let told = match text(&body, &["message"]) {
+        message if message == "No message available" => String::new(),
+        // Spring's error page has only the status then.
+        message if message.is_empty() && body.get("timestamp").is_some() => String::new(),
+        message if message.is_empty() => answer.text(),
+        message => message,
+    };
+    of_text(answer, None, &told)
+}
+
+/// The error for an answer of API v3.
+pub(super) fn of_code(answer: &HttpAnswer, code: i64, body: &Value) -> ClientError {
+    let part = |name: &str| body.get(name).and_then(Value::as_str).unwrap_or_default();
+    let told = match (part("message"), part("data")) {
+        (message, "") => message.to_owned(),
+        ("", data) => data.to_owned(),
+        (message, data) => format!("{message}: {data}"),
+    };
+    of_text(answer, Some(code), &told)
+}
+
+fn of_text(answer: &HttpAnswer, code: Option<i64>, told: &str) -> ClientError {
+    let status = answer.status.as_u16();
+    let why = match plain(told) {
+        why if !why.is_empty() => why,
+        // Nacos 3 refuses roles and permissions in this way.
+        _ if answer.status.is_success() => "the server has refused it without a reason".to_owned(),
+        // A route that exists says what is missing.
+        _ if matches!(status, 404 | 405) => {
+            format!("that server cannot do this: it answered {}", answer.status)
+        }
+        _ => format!("the server answered {}", answer.status),
+    };
+    match (status, code) {
+        (401 | 403, _) => ClientError::NotAllowed(why),
+        (_, Some(NOT_FOUND | NO_SERVICE)) | (404, _) => ClientError::NotFound(why),
+        (_, Some(CONFLICT)) | (409, _) => ClientError::Conflict(why),
+        _ if why.starts_with("service not found") => ClientError::NotFound(why),
+        _ if why.starts_with("Cas publish") => ClientError::Conflict("it was changed meanwhile".to_owned()),
+        _ => ClientError::Refused(why),
+    }
+}
+
+/// What a server's text means, without the traces of Java.
+pub(super) fn plain(told: &str) -> String {
+    let told = unescaped(told.trim());
+    if told.contains("Incorrect string value") {
+        let why = "the database of Nacos cannot store one of its characters, such as an emoji: convert its tables to utf8mb4";
+        return why.to_owned();
+    }
+    if let Some((_, rest)) = told.rsplit_once("Data too long for column '") {
+        let column = rest.split('\'').next().unwrap_or_default();
+        return format!("the column {column} in the database of Nacos is too short for it");
+    }
+    // The innermost cause is the last one.
+    let cause = match told.rsplit_once("caused: ") {
+        Some((_, cause)) => cause.trim_end_matches(';'),
+        None => &told,
+    };
+    let cause = match cause.split_once("errMsg: ") {
+        Some((before, message)) if before.starts_with("errCode: ") => message,
+        _ => cause,
+    };
+    cause.trim().chars().take(TEXT_MAX).collect()
+}
+
+fn unescaped(told: &str) -> String {
+    let entities = [
+        ("&#39;", "'"),
+        ("&quot;", "\""),
+        ("&lt;", "<"),
+        ("&gt;", ">"),
+        ("&amp;", "&"),
+    ];
+    let replace = |told: String, (entity, character)| told.replace(entity, character);
+    entities.into_iter().fold(told.to_owned(), replace)
+}
+
+#[cfg(test)]
+mod tests {
+    use http::{HeaderMap, StatusCode};
+
+    use super::*;
+
+    fn error(status: u16, body: &'static str) -> ClientError {
+        of_answer(&HttpAnswer {
+            status: StatusCode::from_u16(status).expect("a status"),
+            headers: HeaderMap::new(),
+            body: body.into(),
+        })
+    }
+
+    #[test]
+    fn refusals_of_nacos_become_plain_messages() {
+        let refused = |why: &str| ClientError::Refused(why.to_owned());
+        let no_parameter = "caused: Required request parameter &#39;dataId&#39; for method parameter type String is not present;";
+        let large = "x".repeat(FORM_BYTES_OF_NACOS);
+        let of_content =
+            |content: &str| of_form(error(500, no_parameter), &[("content", content)]).to_string();
+        assert!(of_content(&large).starts_with("it is too large"));
+        assert!(of_content("x").starts_with("Required request parameter 'dataId' for"));
+        let emoji = "caused: PreparedStatementCallback; Data truncation: Incorrect string value: '\\xF0' for column `content`;";
+        assert!(error(500, emoji).to_string().contains("utf8mb4"));
+        assert_eq!(
+            error(
+                500,
+                "caused: SQL [INSERT];caused: Data truncation: Data too long for column 'c_desc' at row 1;"
+            ),
+            refused("the column c_desc in the database of Nacos is too short for it")
+        );
+        assert_eq!(
+            error(400, "caused: user &#39;ann&#39; not found!;"),
+            refused("user 'ann' not found!")
+        );
+        assert_eq!(
+            error(500, "caused: errCode: 400, errMsg: it is persistent ;"),
+            refused("it is persistent")
+        );
+        assert_eq!(
+            error(
+                403,
+                r#"{"timestamp":"","status":403,"message":"authorization failed!"}"#
+            ),
+            ClientError::NotAllowed("authorization failed!".to_owned())
+        );
+        assert_eq!(
+            error(
+                500,
+                r#"{"timestamp":"","status":500,"error":"Internal Server Error"}"#
+            ),
+            refused("the server answered 500 Internal Server Error")
+        );
+    }
+
+    #[test]
+    fn the_text_tells_the_kind_where_the_status_does_not() {
+        let missing = error(400, "service not found, namespace: prod, serviceName: g@@none");
+        assert!(matches!(missing, ClientError::NotFound(_)));
+        let changed = error(500, "caused: Cas publish fail, server md5 may have changed.;");
+        assert!(matches!(changed, ClientError::Conflict(_)));
+    }
+}

@@ -1,0 +1,225 @@
+//! What operators have set for a service and its clusters.
+
+use std::collections::BTreeMap;
+
+use http::Method;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{Client, ClientError, Key, Result, text};
+
+/// Settings of a service.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ServiceSettings {
+    /// Whether its instances are ephemeral, if the server tells.
+    pub ephemeral: Option<bool>,
+    /// Protection threshold.
+    pub protect_threshold: f64,
+    /// Metadata.
+    pub metadata: BTreeMap<String, String>,
+    /// The selector as JSON; empty for none.
+    pub selector: String,
+    /// The clusters whose settings are not the default ones.
+    pub clusters: BTreeMap<String, ClusterSettings>,
+    /// Names of all clusters that the server tells. Nacos 2 and 3 tell only those with instances.
+    pub cluster_names: Vec<String>,
+}
+
+/// Settings of a cluster of a service.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ClusterSettings {
+    /// The health checker as JSON.
+    pub checker: String,
+    /// Port for health checks, unless that of the instance is used.
+    pub check_port: u16,
+    /// Whether health checks use the port of the instance.
+    pub use_instance_port: bool,
+    /// Metadata.
+    pub metadata: BTreeMap<String, String>,
+}
+
+impl Default for ClusterSettings {
+    fn default() -> ClusterSettings {
+        ClusterSettings {
+            checker: r#"{"type":"TCP"}"#.to_owned(),
+            check_port: 80,
+            use_instance_port: true,
+            metadata: BTreeMap::new(),
+        }
+    }
+}
+
+impl ServiceSettings {
+    /// Whether nothing is set.
+    pub fn is_default(&self) -> bool {
+        self.protect_threshold <= 0.0
+            && self.metadata.is_empty()
+            && self.selector.is_empty()
+            && self.clusters.is_empty()
+    }
+
+    /// The selector in the form of [`ServiceSettings::selector`]. Servers add fields of their own to what they were given.
+    pub fn selector_of(selector: &Value) -> String {
+        match text(selector, &["type"]).as_str() {
+            "" | "none" => String::new(),
+            kind => json!({"expression": text(selector, &["expression"]), "type": kind}).to_string(),
+        }
+    }
+
+    /// Reads an answer of API v3, or of the catalog of API v1.
+    fn of(found: &Value) -> ServiceSettings {
+        let service = found.get("service").unwrap_or(found);
+        let named = found.get("clusterMap").and_then(Value::as_object);
+        let named = named.into_iter().flatten().map(|(name, row)| (name.clone(), row));
+        let listed = found.get("clusters").and_then(Value::as_array);
+        let listed = listed
+            .into_iter()
+            .flatten()
+            .map(|row| (text(row, &["name"]), row));
+        let all = named
+            .chain(listed)
+            .map(|(name, row)| (name, ClusterSettings::of(row)));
+        let mut clusters: BTreeMap<_, _> = all.collect();
+        let cluster_names = clusters.keys().cloned().collect();
+        clusters.retain(|_, cluster| *cluster != ClusterSettings::default());
+        let threshold = service.get("protectThreshold").and_then(Value::as_f64);
+        ServiceSettings {
+            ephemeral: service.get("ephemeral").and_then(Value::as_bool),
+            // Nacos stores 32 bits, and some of its answers have 0.30000001192092896 for 0.3.
+            protect_threshold: threshold.map_or(0.0, shortest),
+            metadata: metadata(service),
+            selector: ServiceSettings::selector_of(&service["selector"]),
+            clusters,
+            cluster_names,
+        }
+    }
+}
+
+impl ClusterSettings {
+    /// The checker in the form of [`ClusterSettings::checker`]: with all fields of its type, sorted by name.
+    pub fn checker_of(checker: &Value) -> String {
+        let mut fields = BTreeMap::new();
+        let kind = text(checker, &["type"]).to_ascii_uppercase();
+        if kind == "HTTP" {
+            fields.extend([
+                ("expectedResponseCode", json!(200)),
+                ("headers", json!("")),
+                ("path", json!("")),
+            ]);
+        }
+        let given = checker.as_object().into_iter().flatten();
+        let given = given.filter(|(_, value)| !value.is_null());
+        fields.extend(given.map(|(name, value)| (name.as_str(), value.clone())));
+        fields.insert("type", json!(if kind.is_empty() { "TCP" } else { &kind }));
+        json!(fields).to_string()
+    }
+
+    /// `TCP`, `HTTP`, `MYSQL` or `NONE`.
+    pub fn checker_type(&self) -> String {
+        text(
+            &serde_json::from_str(&self.checker).unwrap_or_default(),
+            &["type"],
+        )
+    }
+
+    fn of(row: &Value) -> ClusterSettings {
+        // Nacos 1 has both names, and the value under the first one.
+        let port = text(row, &["defCkport", "healthyCheckPort", "defaultCheckPort"]);
+        ClusterSettings {
+            checker: ClusterSettings::checker_of(&row["healthChecker"]),
+            check_port: port.parse().unwrap_or(80),
+            use_instance_port: text(row, &["useInstancePortForCheck", "useIPPort4Check"]) != "false",
+            metadata: metadata(row),
+        }
+    }
+}
+
+fn metadata(row: &Value) -> BTreeMap<String, String> {
+    let metadata = &row["metadata"];
+    let names = metadata.as_object().into_iter().flat_map(|all| all.keys());
+    names
+        .map(|name| (name.clone(), text(metadata, &[name])))
+        .collect()
+}
+
+/// The shortest decimal number that has the same 32 bits.
+fn shortest(number: f64) -> f64 {
+    let narrow = number.to_string().parse::<f32>().ok();
+    narrow
+        .and_then(|narrow| narrow.to_string().parse().ok())
+        .unwrap_or(number)
+}
+
+impl Client {
+    /// The settings of a service; `None` if there is no such service, or if the server has no settings, as r-nacos.
+    ///
+    /// # Errors
+    /// A refusal, or no answer.
+    pub async fn service_settings(&mut self, key: Key<'_>) -> Result<Option<ServiceSettings>> {
+        let params = super::services::params(key);
+        let found = match self.modern(Method::GET, "/v3/admin/ns/service", &params).await {
+            Ok(Some(found)) => Ok(found),
+            // `/v1/ns/service` does not tell the ports of health checks.
+            Ok(None) => {
+                self.old_json(Method::GET, "/v1/ns/catalog/service", &params)
+                    .await
+            }
+            Err(error) => Err(error),
+        };
+        match found {
+            Ok(found) => Ok(Some(ServiceSettings::of(&found))),
+            Err(ClientError::NotFound(_)) => Ok(None),
+            // Nacos 1 answers with the status 500.
+            Err(ClientError::Refused(why)) if why.ends_with("is not found!") => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Whether a service of Nacos 2 is for ephemeral instances, which only its API v2 tells. `None` if it does not.
+    ///
+    /// # Errors
+    /// No answer.
+    pub async fn is_for_ephemeral(&mut self, key: Key<'_>) -> Result<Option<bool>> {
+        match self
+            .old_json(Method::GET, "/v2/ns/service", &super::services::params(key))
+            .await
+        {
+            Ok(found) => Ok(found["data"]["ephemeral"].as_bool()),
+            Err(error @ ClientError::Unreachable(_)) => Err(error),
+            Err(_) => Ok(None),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_versions_tell_the_same_settings() {
+        let checker = json!({"type": "HTTP", "path": "/health", "headers": "", "expectedResponseCode": 200});
+        let selector = json!({"type": "label", "expression": "e", "labels": ["site"], "contextType": "CMDB"});
+        let old = json!({
+            "service": {"protectThreshold": f64::from(0.3_f32), "selector": selector, "metadata": {"team": "a"}},
+            "clusters": [
+                {"name": "BJ", "healthChecker": checker, "defaultCheckPort": 81, "useIPPort4Check": false},
+                {"name": "DEFAULT", "healthChecker": {"type": "TCP"}, "defaultCheckPort": 80, "metadata": {}},
+            ],
+        });
+        let modern = json!({
+            "protectThreshold": 0.3, "selector": {"type": "label", "expression": "e"}, "metadata": {"team": "a"},
+            "clusterMap": {
+                "BJ": {"healthChecker": {"type": "http", "path": "/health"}, "healthyCheckPort": 81, "useInstancePortForCheck": false},
+                "DEFAULT": {"healthChecker": null, "metadata": null},
+            },
+        });
+        let settings = ServiceSettings::of(&old);
+        assert_eq!(settings, ServiceSettings::of(&modern));
+        assert_eq!(settings.protect_threshold.to_string(), "0.3");
+        assert_eq!(settings.cluster_names, ["BJ", "DEFAULT"]);
+        assert_eq!(settings.clusters.keys().collect::<Vec<_>>(), ["BJ"]);
+        assert_eq!(settings.clusters["BJ"].check_port, 81);
+        assert!(ServiceSettings::of(&json!({"selector": {"type": "none"}})).is_default());
+    }
+}
