@@ -1,6 +1,9 @@
 //! Removes the settings of services that have been empty for a minute, and the overrides of instances that have been
 //! gone for as long (nacos-protocol.md, "Services over HTTP"). Only the leader does this, with logged commands that
 //! skip everything changed in the meantime.
+//!
+//! Imported settings stay until their service has had an instance, because its applications may move weeks later. The same
+//! command ends that wait.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -79,24 +82,32 @@ pub(super) async fn sweep(
         let found = reading
             .check_blocking(move || find(&state, &registry, keep_services))
             .await;
-        let Some((empty, gone)) = found else { continue };
+        let Some(Found { empty, arrived, gone }) = found else {
+            continue;
+        };
         let now_ms = discovery.now_ms();
-        let empty = services.update(now_ms, empty);
+        let mut empty = services.update(now_ms, empty);
+        empty.extend(arrived);
         let gone = instances.update(now_ms, gone);
         propose(&handle, empty, gone, &writing).await;
     }
 }
 
-type EmptyServices = Vec<(ServiceKey, Index)>;
+type Services = Vec<(ServiceKey, Index)>;
 type GoneInstances = Vec<((ServiceKey, Endpoint), Index)>;
 
-/// Services with settings but no instances, and overrides without an instance.
-fn find(
-    reader: &Reader,
-    discovery: &Discovery,
-    keep_services: bool,
-) -> Result<(EmptyServices, GoneInstances), ReadError> {
-    let mut empty = Vec::new();
+/// What a check has found.
+struct Found {
+    /// Services with settings but no instances, except those that await their first one.
+    empty: Services,
+    /// Services that await their first instance, and have it.
+    arrived: Services,
+    /// Overrides without an instance.
+    gone: GoneInstances,
+}
+
+fn find(reader: &Reader, discovery: &Discovery, keep_services: bool) -> Result<Found, ReadError> {
+    let (mut empty, mut arrived) = (Vec::new(), Vec::new());
     let services = if keep_services {
         Vec::new()
     } else {
@@ -104,10 +115,13 @@ fn find(
     };
     for part in services.chunks(LOOKED_UP) {
         discovery.with_registry(|registry, _| {
-            let idle = part
-                .iter()
-                .filter(|(service, _)| registry.is_without_instances(service));
-            empty.extend(idle.cloned());
+            for (service, changed, awaits_instances) in part {
+                match (awaits_instances, registry.is_without_instances(service)) {
+                    (false, true) => empty.push((service.clone(), *changed)),
+                    (true, false) => arrived.push((service.clone(), *changed)),
+                    _ => {}
+                }
+            }
         });
     }
     let mut gone = Vec::new();
@@ -124,10 +138,10 @@ fn find(
             }
         });
     }
-    Ok((empty, gone))
+    Ok(Found { empty, arrived, gone })
 }
 
-async fn propose(handle: &Handle, empty: EmptyServices, gone: GoneInstances, failures: &FailureLog) {
+async fn propose(handle: &Handle, empty: Services, gone: GoneInstances, failures: &FailureLog) {
     let (mut empty, mut gone) = (empty.into_iter().peekable(), gone.into_iter().peekable());
     while empty.peek().is_some() || gone.peek().is_some() {
         let overrides = gone.by_ref().take(SWEPT_MAX);
@@ -138,6 +152,7 @@ async fn propose(handle: &Handle, empty: EmptyServices, gone: GoneInstances, fai
                 .collect(),
         });
         match failures.check(handle.propose(command, clock::now() + SWEEP_WITHIN).await) {
+            Some(Outcome::NamingChanged(0)) => {}
             Some(Outcome::NamingChanged(count)) => {
                 tracing::info!(
                     count,

@@ -1034,6 +1034,9 @@ pub struct ServiceSettings {
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
+    /// The settings were imported, and the service has had no instance since. Needs feature level 4.
+    #[prost(bool, tag = "5")]
+    pub awaits_instances: bool,
 }
 /// What is set for a cluster of a service.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -1180,7 +1183,7 @@ pub mod naming_override_put {
         Remove(super::Names),
     }
 }
-/// A service that nobody uses.
+/// A service that nobody uses. One that awaits instances is named when it has some: it stays, and awaits none any more.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SweptService {
     /// The service.

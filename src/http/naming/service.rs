@@ -147,6 +147,7 @@ pub(super) fn settings(
         protect_threshold,
         selector: admin::selector(params.get("selector").unwrap_or_default())?,
         metadata,
+        awaits_instances: false,
     })
 }
 

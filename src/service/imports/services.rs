@@ -30,6 +30,7 @@ impl ServiceRegistry {
         let wanted = ServiceMetadata {
             ephemeral: here.as_ref().map_or(it.ephemeral, |here| here.ephemeral),
             protect_threshold: it.protect_threshold,
+            awaits_instances: false,
             selector: here
                 .as_ref()
                 .map(|here| here.selector.clone())

@@ -20,6 +20,8 @@ pub struct ServiceMetadata {
     pub selector: Box<str>,
     /// Metadata set by the operator.
     pub metadata: Metadata,
+    /// True from an import until the service has had an instance. The settings stay meanwhile, although it is empty.
+    pub awaits_instances: bool,
 }
 
 /// Settings of a cluster of a service.

@@ -214,6 +214,12 @@ impl Command {
                         expected: Some(_), ..
                     }),
                 ) => LEVEL_4,
+                (
+                    _,
+                    Command::Naming(
+                        NamingCommand::ServiceCreate { set, .. } | NamingCommand::ServicePut { set, .. },
+                    ),
+                ) if set.awaits_instances => LEVEL_4,
                 (Some(author), _) if author.release.is_some() => LEVEL_4,
                 (
                     _,

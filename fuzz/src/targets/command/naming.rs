@@ -194,5 +194,6 @@ fn settings(input: &mut Input<'_>) -> ServiceMetadata {
         protect_threshold: weight(input),
         selector: input.text().into(),
         metadata: metadata(input),
+        awaits_instances: input.flag(),
     }
 }

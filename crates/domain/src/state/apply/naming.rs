@@ -261,6 +261,7 @@ impl State {
     ) -> Result<Outcome, ApplyFault> {
         if let Some((before, _)) = self.service(pending, &service)? {
             set.ephemeral = before.ephemeral;
+            set.awaits_instances |= before.awaits_instances;
         } else if set.ephemeral && self.has_instances(pending, &service)? {
             return Ok(Outcome::NamingRefused(ServiceRefusal::WrongKind));
         }
@@ -343,9 +344,15 @@ impl State {
     ) -> Result<Outcome, ApplyFault> {
         let mut changed = 0;
         for (service, seen) in services {
-            let untouched = self.service(pending, &service)?;
-            let untouched = untouched.is_some_and(|(_, changed)| changed <= seen);
-            if untouched && !self.has_instances(pending, &service)? {
+            let settings = self.service(pending, &service)?;
+            let Some((mut set, _)) = settings.filter(|(_, changed)| *changed <= seen) else {
+                continue;
+            };
+            if set.awaits_instances {
+                // The row gets a new index, so a repetition of this command does not remove it.
+                set.awaits_instances = false;
+                write_service(pending, service, set, index)?;
+            } else if !self.has_instances(pending, &service)? {
                 self.remove_service(pending, &service, index)?;
                 changed += 1;
             }

@@ -408,6 +408,7 @@ pub(in crate::state) fn service_to_wire(set: &ServiceMetadata) -> wire::ServiceS
         ephemeral: set.ephemeral,
         protect_threshold: set.protect_threshold,
         selector: set.selector.to_string(),
+        awaits_instances: set.awaits_instances,
         metadata: metadata_to_wire(&set.metadata),
     }
 }
@@ -423,6 +424,7 @@ pub(in crate::state) fn service_from_wire(
         ephemeral: settings.ephemeral,
         protect_threshold: settings.protect_threshold,
         selector: settings.selector.into(),
+        awaits_instances: settings.awaits_instances,
         metadata: metadata_from_wire(settings.metadata),
     })
 }

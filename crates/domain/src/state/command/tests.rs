@@ -110,6 +110,7 @@ fn of_naming() -> Vec<(&'static str, Command)> {
         protect_threshold: 0.5,
         selector: "{\"type\":\"none\"}".into(),
         metadata: metadata.clone(),
+        awaits_instances: false,
     };
     let patch = |metadata| {
         Command::Naming(NamingCommand::OverridePut {

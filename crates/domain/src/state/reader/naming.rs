@@ -134,15 +134,16 @@ impl Reader {
         self.whole(found)
     }
 
-    /// Services that have settings, with the log index of the newest change to each.
+    /// Services that have settings, each with the log index of its newest change, and whether it awaits instances.
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn naming_services(&self) -> Result<Vec<(ServiceKey, Index)>, ReadError> {
+    pub fn naming_services(&self) -> Result<Vec<(ServiceKey, Index, bool)>, ReadError> {
         let mut found = Vec::new();
         for row in self.tables()?.scan(rows::SERVICES, &[]) {
             let (key, row) = row?;
-            found.push((rows::read_service_key(&key)?, rows::read_service(row)?.1));
+            let (set, changed) = rows::read_service(row)?;
+            found.push((rows::read_service_key(&key)?, changed, set.awaits_instances));
         }
         self.whole(found)
     }

@@ -48,6 +48,7 @@ fn some_settings(random: &mut Random) -> ServiceMetadata {
         ephemeral: random.once_in(3),
         protect_threshold: *random.pick(&[0.0, 0.5]),
         selector: random.word(&["", "{}"]).into(),
+        awaits_instances: random.once_in(3),
         metadata: some_metadata(random),
     }
 }
@@ -209,6 +210,7 @@ impl Model {
             Command::Naming(NamingCommand::ServicePut { service, mut set }) => {
                 if let Some((before, _)) = self.services.get(&service) {
                     set.ephemeral = before.ephemeral;
+                    set.awaits_instances |= before.awaits_instances;
                 } else if !self.is_for(&service, set.ephemeral) {
                     return Outcome::NamingRefused(ServiceRefusal::WrongKind);
                 }
@@ -265,7 +267,13 @@ impl Model {
                 let mut changed = 0;
                 for (service, seen) in services {
                     let untouched = self.services.get(&service).is_some_and(|(_, at)| *at <= seen);
-                    if untouched && !self.has_instances(&service) {
+                    let awaiting = self
+                        .services
+                        .get_mut(&service)
+                        .filter(|(set, _)| untouched && set.awaits_instances);
+                    if let Some((set, at)) = awaiting {
+                        (set.awaits_instances, *at) = (false, index);
+                    } else if untouched && !self.has_instances(&service) {
                         self.forget(&service);
                         changed += 1;
                     }
@@ -404,7 +412,9 @@ fn random_commands_do_what_the_contract_says_and_a_registry_follows() {
 fn compare_points(node: &Node, model: &Model, seed: u64) {
     let reader = node.reader();
     let services = model.services.iter();
-    let services: Vec<_> = services.map(|(key, (_, index))| (key.clone(), *index)).collect();
+    let services: Vec<_> = services
+        .map(|(key, (set, index))| (key.clone(), *index, set.awaits_instances))
+        .collect();
     assert_eq!(reader.naming_services().expect("reads"), services, "seed {seed}");
     let overrides = model.overrides.iter();
     let overrides: Vec<_> = overrides
