@@ -12,19 +12,22 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use migration::item::{Item, Name, Namespace};
+use migration::notice::Topic;
 pub use migration::report::{Imported, Outcome};
 
 pub use self::accounts::Foreseen;
 pub use self::job::{JobStatus, Jobs};
 pub use self::source::Source;
-use super::access::Access;
+use super::access::{Access, Area};
 use super::ai::resources::Resources;
 use super::caller::Caller;
 use super::config::Configs;
 use super::namespace::Namespaces;
 use super::naming::ServiceRegistry;
 use domain::model::NamespaceId;
+use domain::state::LEVEL_4;
 use engine::error::{Error, Result};
+use engine::settings::HealthChecks;
 
 /// Number of configs that are written at the same time.
 const AT_ONCE: usize = 64;
@@ -99,6 +102,20 @@ pub struct Importer {
 }
 
 impl Importer {
+    /// Topics of notices for which the settings of this node need no change.
+    pub fn met(&self) -> Vec<Topic> {
+        let mut met = match self.registry.health_checks() {
+            // The notice on all checks says enough.
+            HealthChecks::Off => vec![Topic::HttpChecks],
+            HealthChecks::Tcp => vec![Topic::HealthChecks],
+            HealthChecks::All => vec![Topic::HealthChecks, Topic::HttpChecks],
+        };
+        if self.access.guards(Area::Applications) {
+            met.push(Topic::Logins);
+        }
+        met
+    }
+
     /// Takes over items, and returns a result for each.
     ///
     /// # Errors
@@ -143,7 +160,10 @@ impl Importer {
             Item::User(it) => self.access.import_user(&it, options).await,
             Item::Role(it) => self.access.import_role(&it, options).await,
             Item::Permission(it) => self.access.import_permission(&it, options).await,
-            Item::Service(it) => self.registry.import_service(it, options).await,
+            Item::Service(it) => {
+                let may_await = self.configs.state.feature_level() >= LEVEL_4;
+                self.registry.import_service(it, may_await, options).await
+            }
             Item::Instance(it) => self.registry.import_instance(it, options).await,
             Item::Resource(it) => Box::pin(self.import_resource(*it, options)).await,
         };

@@ -1,6 +1,6 @@
 //! Operations on namespaces.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::log::ReplicatedLog;
@@ -36,6 +36,30 @@ impl Namespaces {
     /// All namespaces, the default one first.
     pub fn all(&self) -> Vec<Summary> {
         self.state.namespaces()
+    }
+
+    /// Namespaces that nobody has created, but that have configs, prompts or skills. Blocks.
+    ///
+    /// # Errors
+    /// The tables cannot be read.
+    pub fn uncreated(&self) -> Result<Vec<Summary>> {
+        let mut ids: BTreeSet<_> = self.state.config_namespaces().into_iter().collect();
+        let resources = self.state.for_each_resource(|key, _| ids.extend([key.namespace]));
+        resources.map_err(unreadable)?;
+        ids.retain(|id| self.state.namespace(id).is_none());
+        let summary = |id: NamespaceId| {
+            let mut config_count = 0;
+            self.state.for_each_key(&id, |_| config_count += 1);
+            Summary {
+                name: id.as_str().to_owned(),
+                id,
+                description: String::new(),
+                config_count,
+                quota: domain::namespace::QUOTA,
+                kind: 2,
+            }
+        };
+        Ok(ids.into_iter().map(summary).collect())
     }
 
     /// A namespace by id.

@@ -7,6 +7,7 @@ mod database;
 mod folder;
 mod moving;
 mod nacos;
+mod nacos_habits;
 mod pipes;
 mod run;
 mod tls;

@@ -243,3 +243,36 @@ async fn a_transfer_file_is_uploaded() {
     );
     door.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn settings_of_clusters_come_along_also_to_a_service_that_has_instances_here() {
+    let (source, door) = (target().await, target().await);
+    for side in [&source, &door] {
+        let instance = "serviceName=db&ip=10.0.0.1&port=80&ephemeral=false";
+        assert_eq!(side.post("/nacos/v1/ns/instance", instance).await.body, "ok");
+    }
+    publish(&source, "dataId=a&group=g", "1").await;
+    publish(&door, "dataId=mine&group=g", "1").await;
+    let checker = "%7B%22type%22:%22HTTP%22,%22path%22:%22/health%22%7D";
+    let cluster = format!(
+        "serviceName=db&clusterName=DEFAULT&checkPort=81&useInstancePort4Check=false&healthChecker={checker}"
+    );
+    let request =
+        format!("PUT /nacos/v1/ns/cluster?{cluster} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
+    assert_eq!(source.raw(request).await.body, "ok");
+
+    let from = format!("from=nacos&url=http://{}&users=false", source.address());
+    let done = import(&door, &from).await;
+    assert!(
+        with(&done, "created").contains(&"service public/DEFAULT_GROUP/db"),
+        "{done:#}"
+    );
+    assert_eq!(done["report"]["onlyInTarget"][0]["what"], "config public/g/mine");
+    let here = door.get("/nacos/v1/ns/catalog/service?serviceName=db").await.body;
+    assert!(
+        here.contains("/health") && here.contains(r#""defaultCheckPort":81"#),
+        "{here}"
+    );
+    let again = import(&door, &from).await;
+    assert_eq!(again["report"]["counts"]["equal"], 3, "{again:#}");
+}

@@ -23,6 +23,9 @@ export interface Job {
     counts: Record<Outcome, number>;
     items?: { item: string; outcome: Outcome; why: string }[];
     leftOut?: { what: string; why: string; isFailure?: boolean }[];
+    onlyInTarget?: { what: string; why: string }[];
+    /** What to know before applications move. `count` may be more than the number of names. */
+    notices?: { topic: string; text: string; count: number; names: string[] }[];
     brokenOff?: string | null;
     differing?: string[] | null;
   };

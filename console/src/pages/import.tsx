@@ -27,13 +27,15 @@ interface Choices {
   policy: 'SKIP' | 'OVERWRITE';
   namespaces: string;
   users: boolean;
+  /** Whether encrypted configs are stored in plain text. */
+  decrypt: boolean;
 }
 
-const NOTHING: Choices = { from: 'nacos', url: '', user: '', password: '', token: '', file: null, policy: 'SKIP', namespaces: '', users: true };
+const NOTHING: Choices = { from: 'nacos', url: '', user: '', password: '', token: '', file: null, policy: 'SKIP', namespaces: '', users: true, decrypt: false };
 
 function begin(choices: Choices, dryRun: boolean): Promise<unknown> {
-  const { from, url, user, password, token, file, policy, namespaces, users } = choices;
-  const params = { policy, dryRun, namespaces: idsOf(namespaces), users };
+  const { from, url, user, password, token, file, policy, namespaces, users, decrypt } = choices;
+  const params = { policy, dryRun, namespaces: idsOf(namespaces), users, decrypt: decrypt && from === 'nacos' };
   if (from === 'file') return upload(JOB, { from: 'r-nacos', ...params }, file!);
   const login = from === 'r-nacos' && token ? { remoteToken: token } : { remoteUser: user, remotePassword: password };
   return post(JOB, { from, url: url.trim(), ...login, ...params });
@@ -106,6 +108,12 @@ export function Import() {
           <input type="checkbox" checked={choices.users} onChange={event => choose({ users: event.target.checked })} />
           {t('Include users, roles and permissions')}
         </label>
+        {choices.from === 'nacos' && (
+          <label className="pick">
+            <input type="checkbox" checked={choices.decrypt} onChange={event => choose({ decrypt: event.target.checked })} />
+            {t('Store encrypted configs in plain text')}
+          </label>
+        )}
         {about === 'form' && (
           <p className="bad" role="alert">
             {words}

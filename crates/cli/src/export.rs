@@ -1,7 +1,10 @@
 //! `rnacos export …`: writes what a server of rnacos holds to a file or into another registry.
 
+mod accounts;
 mod contents;
+mod instances;
 mod resources;
+mod surplus;
 mod target;
 mod transfer;
 
@@ -11,14 +14,15 @@ use std::path::Path;
 
 use tokio::sync::mpsc::{self, Receiver};
 
+use self::surplus::{Ours, Search};
 use self::target::Target;
 use crate::arguments::import::{ExportCommand, How, Policy, Remote};
 use crate::import::report::output;
 use crate::import::sources::{login, route};
-use crate::import::{compare, stopped, with_end_of};
+use crate::import::{configs_of, stopped, with_end_of};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure, Output};
-use client::{Client, Transport};
+use client::{Client, ClientError, Transport, is_cipher};
 use domain::kinds::{Copier, Copying, Place, StoredKind};
 use engine::settings::Settings;
 use migration::intake::Wanted;
@@ -54,12 +58,16 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
             }
             Ok(Output::done(server.json, sentence))
         }
-        ExportCommand::Nacos { remote, how } => into_running(&remote, &how, Kind::Nacos, settings).await,
+        ExportCommand::Nacos { remote, prune, how } => {
+            into_running(&remote, &how, Kind::Nacos, prune, settings).await
+        }
         // Addresses have a port or a scheme.
         ExportCommand::RNacos { remote, how } if !remote.at.contains(':') => {
             transfer::into_file(Path::new(&remote.at), &how, settings).await
         }
-        ExportCommand::RNacos { remote, how } => into_running(&remote, &how, Kind::RNacos, settings).await,
+        ExportCommand::RNacos { remote, how } => {
+            into_running(&remote, &how, Kind::RNacos, false, settings).await
+        }
     }
 }
 
@@ -74,18 +82,24 @@ async fn not_in_zip(client: &mut Client, namespace: &str) -> Result<Vec<Left>, F
     Ok(left_behind::of_namespace(client, namespace, Copier::Export, &lost).await?)
 }
 
-async fn into_running(remote: &Remote, how: &How, kind: Kind, settings: &Settings) -> CommandResult {
+async fn into_running(
+    remote: &Remote,
+    how: &How,
+    kind: Kind,
+    prunes: bool,
+    settings: &Settings,
+) -> CommandResult {
     let mut context = Context::open(&how.server, settings)?;
     let client = Client::new(Transport::by(route(remote)?, login(remote)?)?);
-    let mut target = Target::open(client, kind).await?;
+    let mut target = Target::open(client, context.client.clone(), kind).await?;
     if how.policy == Policy::Abort {
-        let planned = pass(&mut context.client, &mut target, how, true).await?;
+        let planned = pass(&mut context.client, &mut target, how, prunes, true).await?;
         if how.dry_run || planned.has_obstacles() || planned.is_incomplete() {
             let is_no = planned.has_obstacles() || planned.is_incomplete();
             return Ok(output(&planned, context.json, true).no_if(is_no));
         }
     }
-    let mut report = pass(&mut context.client, &mut target, how, how.dry_run).await?;
+    let mut report = pass(&mut context.client, &mut target, how, prunes, how.dry_run).await?;
     if !how.dry_run {
         compare(&mut target.client, &mut report).await?;
     }
@@ -93,8 +107,29 @@ async fn into_running(remote: &Remote, how: &How, kind: Kind, settings: &Setting
     Ok(output(&report, context.json, how.dry_run).no_if(is_incomplete))
 }
 
+/// Compares the configs of a report with those of the other registry.
+async fn compare(client: &mut Client, report: &mut Report) -> Result<(), Failure> {
+    let mut there = configs_of(client, report).await?;
+    // Nacos lists an encrypted config with the MD5 of its plain text or of its cipher text, depending on its version.
+    for (name, md5) in report.md5s.iter().filter(|(name, _)| is_cipher(&name.name)) {
+        match client.config(name.key()).await {
+            Ok(Some(config)) if config.has_md5(md5) => drop(there.insert(name.clone(), md5.clone())),
+            Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
+            _ => drop(there.remove(name)),
+        }
+    }
+    report.compare(|name| there.get(name));
+    Ok(())
+}
+
 /// Reads everything from the server of rnacos, and writes it into the other registry.
-async fn pass(own: &mut Client, target: &mut Target, how: &How, dry_run: bool) -> Result<Report, Failure> {
+async fn pass(
+    own: &mut Client,
+    target: &mut Target,
+    how: &How,
+    prunes: bool,
+    dry_run: bool,
+) -> Result<Report, Failure> {
     let (sender, receiver) = mpsc::channel(AHEAD);
     let wanted = Wanted::new([], how.without_users);
     let reading = async {
@@ -102,14 +137,27 @@ async fn pass(own: &mut Client, target: &mut Target, how: &How, dry_run: bool) -
         drop(sender);
         stopped(read)
     };
-    let taking = take(receiver, target, how, dry_run);
+    let mut ours = Ours::default();
+    let taking = take(receiver, target, &mut ours, how, dry_run);
     let (read, taken) = tokio::join!(Box::pin(reading), Box::pin(taking));
-    with_end_of(read, taken?)
+    let mut report = with_end_of(read, taken?)?;
+    if report.broken_off.is_none() {
+        let search = Search {
+            own,
+            other: &mut target.client,
+            kind: target.kind,
+            prunes,
+            dry_run,
+        };
+        search.run(&ours, &wanted, &mut report).await?;
+    }
+    Ok(report)
 }
 
 async fn take(
     mut found: Receiver<Found>,
     target: &mut Target,
+    ours: &mut Ours,
     how: &How,
     dry_run: bool,
 ) -> Result<Report, Failure> {
@@ -118,8 +166,9 @@ async fn take(
     while let Some(found) = found.recv().await {
         match found {
             Found::Left(left) => report.leave(left),
-            Found::Configs(_) => continue,
+            Found::Configs(_) | Found::Notice(..) => continue,
             Found::Item(item) => {
+                ours.add(&item);
                 if let Some(why) = target.cannot_hold(&item) {
                     report.leave(Left {
                         what: item.label(),
@@ -135,10 +184,13 @@ async fn take(
                 let outcome = target
                     .put(&item, how.policy == Policy::Overwrite, dry_run)
                     .await?;
-                report.add(item.label(), outcome);
+                if let Some(outcome) = outcome {
+                    report.add(item.label(), outcome);
+                }
             }
         }
         progress.step();
     }
+    target.settle(&mut report).await?;
     Ok(report)
 }

@@ -20,6 +20,7 @@ use client::{Client, ClientError};
 use engine::settings::Settings;
 use migration::intake::{Batch, Intake, Wanted};
 use migration::item::{Found, Item, Name, default_as_public};
+use migration::notice::Topic;
 use migration::report::{Imported, Outcome, Report};
 use migration::source::SourceError;
 
@@ -31,24 +32,7 @@ const AHEAD: usize = 64;
 const ATTEMPTS: u32 = 5;
 
 pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandResult {
-    let (origin, how) = match command {
-        ImportCommand::Nacos { remote, how } => (Origin::nacos(&remote)?, how),
-        #[cfg(feature = "mysql")]
-        ImportCommand::Mysql {
-            database,
-            remote_user,
-            remote_password,
-            how,
-        } => {
-            let login = remote_user.map(|user| migration::mysql::Login {
-                user,
-                password: remote_password.unwrap_or_default(),
-            });
-            (Origin::Mysql(database, login), how)
-        }
-        ImportCommand::RNacos { remote, how } => (Origin::r_nacos(&remote)?, how),
-        ImportCommand::Zip { file, namespace, how } => (Origin::Zip { file, namespace }, how),
-    };
+    let (origin, how, wanted) = asked(command)?;
     let context = Context::open(&how.server, settings)?;
     if !how.dry_run {
         context.confirm_write(&format!("import {origin}"))?;
@@ -56,7 +40,8 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
     let mut import = Import {
         client: context.client,
         message: format!("from {origin}"),
-        wanted: Wanted::new([], how.without_users),
+        wanted,
+        met: Vec::new(),
     };
     if how.policy == Policy::Abort {
         let planned = import.pass(&origin, &how, true).await?;
@@ -66,22 +51,66 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
         }
     }
     let mut report = import.pass(&origin, &how, how.dry_run).await?;
-    if !how.dry_run {
-        compare(&mut import.client, &mut report).await?;
+    let is_whole = matches!(origin, Origin::Running(..)) && report.broken_off.is_none();
+    if is_whole || !how.dry_run {
+        let here = configs_of(&mut import.client, &report).await?;
+        if !how.dry_run {
+            report.compare(|name| here.get(name));
+        }
+        if is_whole {
+            report.add_surplus_configs(here.into_keys());
+        }
     }
     let is_incomplete = report.is_incomplete();
     Ok(output(&report, context.json, how.dry_run).no_if(is_incomplete))
+}
+
+/// The source, the options, and the wanted part of the source.
+fn asked(command: ImportCommand) -> Result<(Origin, How, Wanted), Failure> {
+    let (origin, how, namespaces, decrypts) = match command {
+        ImportCommand::Nacos {
+            remote,
+            namespaces,
+            decrypt,
+            how,
+        } => (Origin::nacos(&remote)?, how, namespaces, decrypt),
+        ImportCommand::Mysql {
+            database,
+            remote_user,
+            remote_password,
+            how,
+        } => (
+            Origin::mysql(database, remote_user, remote_password)?,
+            how,
+            Vec::new(),
+            false,
+        ),
+        ImportCommand::RNacos { remote, how } => (Origin::r_nacos(&remote)?, how, Vec::new(), false),
+        ImportCommand::Zip {
+            file,
+            namespace,
+            decrypt,
+            how,
+        } => (Origin::Zip { file, namespace }, how, Vec::new(), decrypt),
+    };
+    let wanted = Wanted::new(namespaces.iter().map(String::as_str), how.without_users);
+    Ok((origin, how, wanted.decrypted(decrypts)))
 }
 
 struct Import {
     client: Client,
     message: String,
     wanted: Wanted,
+    /// Topics of notices for which the settings of the server need no change.
+    met: Vec<Topic>,
 }
 
 #[derive(Deserialize)]
 struct Results {
     results: Vec<Imported>,
+    /// A newer server may name topics that this program does not know.
+    #[serde(default)]
+    met: Vec<serde_json::Value>,
 }
 
 impl Import {
@@ -136,6 +165,7 @@ impl Import {
         for (shown, results) in written? {
             intake.note(shown, results);
         }
+        intake.report.notices.remove(&self.met);
         Ok(intake.report)
     }
 
@@ -178,6 +208,10 @@ impl Import {
         };
         let answer: Results = serde_json::from_value(answer)
             .map_err(|error| Failure::NotDone(format!("the answer cannot be read: {error}")))?;
+        let met = answer.met.into_iter();
+        self.met = met
+            .filter_map(|topic| serde_json::from_value(topic).ok())
+            .collect();
         Ok((shown, answer.results))
     }
 }
@@ -196,8 +230,11 @@ pub(crate) fn with_end_of(read: Result<(), Failure>, mut report: Report) -> Resu
     }
 }
 
-/// Compares the configs of a report with those of a server.
-pub(crate) async fn compare(client: &mut Client, report: &mut Report) -> Result<(), Failure> {
+/// MD5s of the configs that a server has in the namespaces of a report.
+pub(crate) async fn configs_of(
+    client: &mut Client,
+    report: &Report,
+) -> Result<BTreeMap<Name, String>, Failure> {
     let namespaces: BTreeSet<_> = report.md5s.keys().map(|name| &name.namespace).collect();
     let mut there = BTreeMap::new();
     for namespace in namespaces {
@@ -206,8 +243,7 @@ pub(crate) async fn compare(client: &mut Client, report: &mut Report) -> Result<
             there.insert(name, config.md5().to_owned());
         }
     }
-    report.compare(|name| there.get(name));
-    Ok(())
+    Ok(there)
 }
 
 /// The result of reading a source. If the receiver wanted no more, it knows why.

@@ -8,8 +8,9 @@ use domain::archive::{About, Archive, Unreadable, kind_of};
 use domain::model::NamespaceId;
 
 use crate::item::{Config, Found, Item, Left, Name};
+use crate::notice::Topic;
 use crate::source::{Each, Result, SourceError};
-use client::Attributes;
+use client::{Attributes, is_cipher};
 
 /// Maximum size of a config. The server has a lower limit, and says so.
 const CONTENT_BYTES_MAX: usize = 64 << 20;
@@ -17,11 +18,12 @@ const CONTENT_BYTES_MAX: usize = 64 << 20;
 /// End of the message about a list without configs.
 const NOTHING_LISTED: &str = "it lists no configs";
 
-/// Reads a zip file whose configs belong to `namespace`.
+/// Reads a zip file whose configs belong to `namespace`. Nacos writes encrypted configs without their key, and in plain
+/// text if it has the plugin. They are left out, unless `decrypts` is true.
 ///
 /// # Errors
 /// The file is of another kind, or is damaged.
-pub fn read_archive(path: &Path, namespace: &str, each: Each<'_>) -> Result<()> {
+pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: Each<'_>) -> Result<()> {
     let file = File::open(path).map_err(SourceError::file(path))?;
     let no_config = |name: &str| {
         Left::because(
@@ -33,7 +35,10 @@ pub fn read_archive(path: &Path, namespace: &str, each: Each<'_>) -> Result<()> 
         Ok(archive) => archive,
         // An export without a hit, which is not a mistake.
         Err(Unreadable::Empty { unrecognized }) => {
-            return unrecognized.iter().try_for_each(|name| each(no_config(name)));
+            // A file that has only something else is one.
+            let why = "it is not in the folder of a group, or not in the list of the archive";
+            let failed = |name| each(Left::failed(format!("file {name}"), why));
+            return unrecognized.iter().try_for_each(failed);
         }
         Err(Unreadable::Manifest(why)) if why.ends_with(NOTHING_LISTED) => return Ok(()),
         Err(error) => return Err(SourceError::Unreadable(error.to_string())),
@@ -41,17 +46,34 @@ pub fn read_archive(path: &Path, namespace: &str, each: Each<'_>) -> Result<()> 
     let target = NamespaceId::new(namespace);
     for position in 0..archive.configs().len() {
         let name = |about: &About| Name::new(namespace, &about.group, &about.data_id);
-        let found = match archive.config(position, CONTENT_BYTES_MAX) {
+        let read = archive.config(position, CONTENT_BYTES_MAX);
+        if let Ok((about, _)) = &read
+            && is_cipher(&about.data_id)
+            && about.attributes.encrypted_data_key.is_empty()
+        {
+            let topic = if decrypts {
+                Topic::Decrypted
+            } else {
+                Topic::LeftEncrypted
+            };
+            each(Found::Notice(topic, Some(name(about).to_string())))?;
+            if !decrypts {
+                let why = "the file has no key for it, so it is in plain text or unreadable";
+                each(Left::failed(format!("config {}", name(about)), why))?;
+                continue;
+            }
+        }
+        let found = match read {
             Ok((about, content)) => Found::Item(Item::Config(Box::new(Config {
                 name: name(&about),
                 content: moved(&about.group, &content, None, &target).unwrap_or(content),
                 attributes: attributes(&about),
-                history: Vec::new(),
+                ..Config::default()
             }))),
             Err(why) => {
                 let configs = archive.configs();
                 let what = configs.get(position).map(|(_, about)| name(about).to_string());
-                Left::because(format!("config {}", what.unwrap_or_default()), why)
+                Left::failed(format!("config {}", what.unwrap_or_default()), why)
             }
         };
         each(found)?;

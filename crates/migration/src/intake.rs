@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use domain::model::Md5;
 
 use crate::item::{Config, Found, Item, Left, Namespace, default_as_empty};
+use crate::notice::Topic;
 use crate::report::{Imported, Report};
 
 /// Maximum number of items in a batch.
@@ -26,6 +27,8 @@ pub struct Wanted {
     namespaces: BTreeSet<String>,
     /// Whether users, roles and permissions are left out.
     without_users: bool,
+    /// Whether encrypted configs are taken in plain text, if the source decrypts them.
+    decrypts: bool,
 }
 
 impl Wanted {
@@ -35,7 +38,24 @@ impl Wanted {
         Wanted {
             namespaces: namespaces.map(str::to_owned).collect(),
             without_users,
+            decrypts: false,
         }
+    }
+
+    /// The same, with encrypted configs in plain text or not.
+    #[must_use]
+    pub fn decrypted(self, decrypts: bool) -> Wanted {
+        Wanted { decrypts, ..self }
+    }
+
+    /// Whether encrypted configs are wanted in plain text.
+    pub fn decrypts(&self) -> bool {
+        self.decrypts
+    }
+
+    /// The namespaces that were named, with an empty id for the default one.
+    pub fn named_namespaces(&self) -> impl Iterator<Item = &str> {
+        self.namespaces.iter().map(String::as_str)
     }
 
     /// Whether a namespace is wanted.
@@ -96,6 +116,10 @@ impl Intake {
     /// Takes something from the source. Returns a batch if one is full.
     pub fn take(&mut self, found: Found) -> Option<Batch> {
         let mut item = match found {
+            Found::Item(Item::User(it)) if it.password.is_empty() && self.wanted.has_users() => {
+                let why = "the source does not tell the hash of the password";
+                return self.take(Left::because(format!("user {}", it.user), why));
+            }
             Found::Item(item) if self.wanted.has(&item) => item,
             Found::Item(_) => return None,
             Found::Left(left) => {
@@ -104,6 +128,10 @@ impl Intake {
             }
             Found::Configs(count) => {
                 self.expected += count;
+                return None;
+            }
+            Found::Notice(topic, name) => {
+                self.report.notices.add(topic, name);
                 return None;
             }
         };
@@ -167,6 +195,10 @@ impl Intake {
                 why: "its history is too large".to_owned(),
                 is_failure: false,
             });
+        }
+        if config.attributes.is_encrypted() {
+            let name = Some(config.name.to_string());
+            self.report.notices.add(Topic::StaysEncrypted, name);
         }
         let md5 = Md5::of(config.content.as_bytes()).to_string();
         self.report.md5s.insert(config.name.clone(), md5);

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use client::Attributes;
+use crate::notice::Topic;
+use client::{Attributes, ClusterSettings, Key, ServiceSettings};
 use domain::ai::copy::VersionCopy;
 
 /// Something that a registry holds.
@@ -72,6 +73,11 @@ impl Name {
     pub fn public_namespace(&self) -> &str {
         default_as_public(&self.namespace)
     }
+
+    /// The name as requests have it.
+    pub fn key(&self) -> Key<'_> {
+        (self.public_namespace(), &self.group, &self.name)
+    }
 }
 
 impl std::fmt::Display for Name {
@@ -108,6 +114,15 @@ pub struct Config {
     /// Earlier changes of the config, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub history: Vec<PastChange>,
+    /// Whether the source says that the config has no beta variant. One from an earlier import was stopped then.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_no_beta: bool,
+}
+
+/// Whether this is the message that an import from a server or a database writes into the history.
+pub fn is_message_of_import(message: &str) -> bool {
+    let source = message.strip_prefix("from ");
+    source.is_some_and(|source| source.contains('/') && !source.contains(' '))
 }
 
 /// Maximum size of a config with its history, in bytes. The server writes both at once.
@@ -200,7 +215,7 @@ pub enum Operation {
 pub struct User {
     /// Name.
     pub user: String,
-    /// bcrypt hash of the password.
+    /// bcrypt hash of the password; empty if the source does not tell it.
     pub password: String,
 }
 
@@ -248,6 +263,26 @@ pub struct Service {
     /// Metadata.
     #[serde(default)]
     pub metadata: BTreeMap<String, String>,
+    /// The selector as JSON; empty for none.
+    #[serde(default)]
+    pub selector: String,
+    /// The clusters whose settings are not the default ones.
+    #[serde(default)]
+    pub clusters: BTreeMap<String, ClusterSettings>,
+}
+
+impl Service {
+    /// A service with the settings that a server has told.
+    pub fn new(name: Name, ephemeral: bool, settings: ServiceSettings) -> Service {
+        Service {
+            name,
+            ephemeral,
+            protect_threshold: settings.protect_threshold,
+            metadata: settings.metadata,
+            selector: settings.selector,
+            clusters: settings.clusters,
+        }
+    }
 }
 
 /// A persistent instance.
@@ -301,6 +336,8 @@ pub enum Found {
     Left(Left),
     /// This number of configs follows, unless some come or go meanwhile.
     Configs(usize),
+    /// Something to know before the move, with the name of what it concerns.
+    Notice(Topic, Option<String>),
 }
 
 /// Something that is not taken over.

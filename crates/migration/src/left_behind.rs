@@ -22,14 +22,7 @@ pub async fn of_namespace(
     copier: Copier,
     more: &[(StoredKind, &'static str)],
 ) -> Result<Vec<Left>> {
-    let counts: Option<BTreeMap<String, usize>> = match source
-        .own(Method::GET, HOLDINGS, &[("namespaceId", namespace)])
-        .await
-    {
-        Ok(counts) => serde_json::from_value(counts).ok(),
-        Err(error @ ClientError::Unreachable(_)) => return Err(error),
-        Err(_) => None,
-    };
+    let counts = holdings(source, namespace).await?;
     // A name and a description are no content of a namespace.
     let named = more
         .iter()
@@ -51,6 +44,21 @@ pub async fn of_namespace(
         ))
     });
     Ok(found.collect())
+}
+
+/// How many things of each kind a namespace has; `None` if the source does not count them.
+pub(crate) async fn holdings(
+    source: &mut Client,
+    namespace: &str,
+) -> Result<Option<BTreeMap<String, usize>>> {
+    match source
+        .own(Method::GET, HOLDINGS, &[("namespaceId", namespace)])
+        .await
+    {
+        Ok(counts) => Ok(serde_json::from_value(counts).ok()),
+        Err(error @ ClientError::Unreachable(_)) => Err(error),
+        Err(_) => Ok(None),
+    }
 }
 
 /// The kinds that belong to no namespace and that the copier leaves behind.

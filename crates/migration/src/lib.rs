@@ -6,6 +6,7 @@ pub mod item;
 pub mod left_behind;
 #[cfg(feature = "mysql")]
 pub mod mysql;
+pub mod notice;
 pub mod r_nacos;
 pub mod report;
 pub mod running;

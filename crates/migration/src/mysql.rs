@@ -119,7 +119,7 @@ impl Reader<'_> {
                             name,
                             content,
                             attributes: attributes(&row),
-                            history: Vec::new(),
+                            ..Config::default()
                         },
                     }))),
                     Err(why) => Left::failed(format!("variant {variant} of {name}"), why),

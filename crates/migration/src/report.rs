@@ -1,11 +1,12 @@
 //! What came along in an import and what did not.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::item::{Left, Name};
+use crate::notice::Notices;
 
 /// What became of an item or, in a dry run, would become of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -71,6 +72,10 @@ pub struct Report {
     left_count: usize,
     /// Whether something could not be read.
     has_failures: bool,
+    /// What only the target has.
+    surplus: Vec<Left>,
+    /// What to know before the move.
+    pub notices: Notices,
     /// MD5s of the source's configs.
     pub md5s: BTreeMap<Name, String>,
     /// Why the import ended too early.
@@ -106,6 +111,34 @@ impl Report {
         if self.names_max.is_none_or(|most| self.left.len() < most) {
             self.left.push(left);
         }
+    }
+
+    /// Adds something that only the target has.
+    pub fn add_surplus(&mut self, what: String, why: &str) {
+        if self.names_max.is_none_or(|most| self.surplus.len() < most) {
+            self.surplus.push(Left {
+                what,
+                why: why.to_owned(),
+                is_failure: false,
+            });
+        }
+    }
+
+    /// Adds those of the target's configs that the source does not have, such as one that was deleted there after an earlier
+    /// import.
+    pub fn add_surplus_configs(&mut self, of_target: impl IntoIterator<Item = Name>) {
+        let unread: BTreeSet<_> = self.left.iter().map(|left| left.what.clone()).collect();
+        for name in of_target {
+            let what = format!("config {name}");
+            if !self.md5s.contains_key(&name) && !unread.contains(&what) {
+                self.add_surplus(what, "only this server has it");
+            }
+        }
+    }
+
+    /// What only the target has.
+    pub fn surplus(&self) -> &[Left] {
+        &self.surplus
     }
 
     /// The items that are named, with their results.
@@ -161,6 +194,8 @@ impl Report {
             "counts": BTreeMap::from(counts),
             "items": items.collect::<Vec<_>>(),
             "leftOut": self.left,
+            "onlyInTarget": self.surplus,
+            "notices": self.notices.all(),
             "brokenOff": self.broken_off,
             "differing": self.differing,
         })

@@ -1,15 +1,21 @@
 //! A running Nacos or r-nacos, read over its HTTP API.
 
+mod configs;
+mod services;
+
 use serde_json::Value;
 use tokio::sync::mpsc::Sender;
 
 use crate::intake::Wanted;
-use crate::item::{self, Config, Found, Item, Left, Name, Permission, Role, Rule, Service, User, Variant};
+use crate::item::{self, Found, Item, Left, Permission, Role, User};
 use crate::left_behind;
+use crate::notice::Topic;
 use crate::source::{Result, SourceError};
-use client::{AccessList, Client, ClientError, Instance};
+use client::{About, AccessList, Client, ClientError};
 use domain::ai::resource;
 use domain::kinds::Copier;
+
+const UNLISTED_VARIANTS: &str = "variants by tag, and betas without a formal config";
 
 /// Which server it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,39 +31,28 @@ pub enum Kind {
 /// # Errors
 /// A refusal, or no answer.
 pub async fn read(client: &mut Client, kind: Kind, wanted: &Wanted, out: &Sender<Found>) -> Result<()> {
-    let is_rnacos = kind == Kind::Nacos && client.is_rnacos().await?;
+    let about = match kind {
+        Kind::Nacos => client.about().await?,
+        Kind::RNacos => About::default(),
+    };
     let mut reader = Reader {
         client,
         kind,
-        is_rnacos,
+        is_rnacos: about.is_rnacos(),
+        decrypts: wanted.decrypts(),
         out,
     };
-    let mut namespaces = reader.client.namespaces().await?;
-    namespaces.retain(|namespace| wanted.has_namespace(&namespace.id));
-    let counts = namespaces.iter().map(|one| one.configs.parse().unwrap_or(0));
-    reader.hand(Found::Configs(counts.sum())).await?;
-    for namespace in namespaces {
-        let id = item::default_as_empty(&namespace.id).to_owned();
-        if !id.is_empty() {
-            let description = namespace.description;
-            let name = namespace.name;
-            reader
-                .hand(Item::Namespace(item::Namespace {
-                    id,
-                    name,
-                    description,
-                }))
-                .await?;
-        }
-        reader.configs(&namespace.id).await?;
-        reader.services(&namespace.id).await?;
-        reader.resources(&namespace.id).await?;
-        reader.left_behind(&namespace.id).await?;
+    for id in reader.namespaces(wanted).await? {
+        reader.configs(&id).await?;
+        reader.services(&id).await?;
+        reader.resources(&id).await?;
+        reader.left_behind(&id).await?;
     }
     if wanted.has_users() {
         reader.accounts().await?;
     }
-    reader.unreadable().await
+    reader.notices(&about).await?;
+    reader.unreadable(&about).await
 }
 
 /// Reads what a backup of rnacos does not hand over: settings of services, persistent instances, prompts and skills.
@@ -69,12 +64,15 @@ pub async fn read_beside_backup(client: &mut Client, out: &Sender<Found>) -> Res
         client,
         kind: Kind::Nacos,
         is_rnacos: true,
+        decrypts: false,
         out,
     };
-    for namespace in reader.client.namespaces().await? {
-        reader.services(&namespace.id).await?;
-        reader.resources(&namespace.id).await?;
-        reader.left_behind(&namespace.id).await?;
+    let created = reader.client.namespaces().await?;
+    let uncreated = reader.client.uncreated_namespaces(&created).await?.ids;
+    for id in created.into_iter().map(|one| one.id).chain(uncreated) {
+        reader.services(&id).await?;
+        reader.resources(&id).await?;
+        reader.left_behind(&id).await?;
     }
     reader
         .hand(Found::Left(left_behind::of_cluster(Copier::Export)))
@@ -85,6 +83,8 @@ struct Reader<'a> {
     client: &'a mut Client,
     kind: Kind,
     is_rnacos: bool,
+    /// Whether configs that the server decrypts are handed over in plain text.
+    decrypts: bool,
     out: &'a Sender<Found>,
 }
 
@@ -96,71 +96,52 @@ impl Reader<'_> {
             .map_err(|_| SourceError::Stopped)
     }
 
-    async fn configs(&mut self, namespace: &str) -> Result<()> {
-        for listed in self.client.configs(namespace, "", "").await? {
-            let key = (namespace, listed.group.as_str(), listed.data_id.as_str());
-            let name = Name::new(namespace, key.1, key.2);
-            let config = match self.client.config(key).await {
-                Ok(Some(config)) => config,
-                // It was deleted since.
-                Ok(None) => continue,
-                // Nacos lists configs with names that it refuses to read, such as those with blanks.
-                Err(ClientError::Refused(why)) => {
-                    self.hand(Left::failed(format!("config {name}"), why)).await?;
-                    continue;
-                }
-                Err(error) => return Err(error.into()),
-            };
-            self.hand(Item::Config(Box::new(Config {
-                name: name.clone(),
-                content: config.content,
-                attributes: config.attributes,
-                history: Vec::new(),
-            })))
-            .await?;
-            if self.kind == Kind::RNacos {
-                continue;
-            }
-            for variant in self.client.variants(key).await? {
-                let name = name.clone();
-                self.hand(self::variant(name, variant)).await?;
-            }
-        }
-        Ok(())
+    async fn notice(&self, topic: Topic, name: &impl ToString) -> Result<()> {
+        self.hand(Found::Notice(topic, Some(name.to_string()))).await
     }
 
-    async fn services(&mut self, namespace: &str) -> Result<()> {
-        for service in self.client.services(namespace, "").await? {
-            let key = (namespace, service.group.as_str(), service.name.as_str());
-            let name = Name::new(namespace, key.1, key.2);
-            let instances = match self.client.instances(key).await {
-                Ok(instances) => instances,
-                Err(ClientError::Refused(why)) => {
-                    self.hand(Left::failed(format!("service {name}"), why)).await?;
-                    continue;
-                }
-                Err(error) => return Err(error.into()),
-            };
-            let persistent: Vec<_> = instances.iter().filter(|it| it.ephemeral == "false").collect();
-            let set = match self.kind {
-                Kind::Nacos => self.client.service_settings(key).await?.unwrap_or_default(),
-                Kind::RNacos => Default::default(),
-            };
-            let ephemeral = set.ephemeral.unwrap_or(persistent.is_empty());
-            if set.protect_threshold > 0.0 || !set.metadata.is_empty() {
-                self.hand(Item::Service(Service {
-                    name: name.clone(),
-                    ephemeral,
-                    protect_threshold: set.protect_threshold,
-                    metadata: set.metadata,
+    /// Hands over the wanted namespaces that somebody has created. Returns their ids, and those of the others in use.
+    async fn namespaces(&mut self, wanted: &Wanted) -> Result<Vec<String>> {
+        let mut created = self.client.namespaces().await?;
+        // r-nacos lists all that are in use.
+        let mut uncreated = match self.kind {
+            Kind::Nacos => self.client.uncreated_namespaces(&created).await?,
+            Kind::RNacos => Default::default(),
+        };
+        created.retain(|namespace| wanted.has_namespace(&namespace.id));
+        uncreated.ids.retain(|id| wanted.has_namespace(id));
+        for id in &uncreated.ids {
+            self.notice(Topic::Uncreated, id).await?;
+        }
+        if let Some(why) = uncreated
+            .gap
+            .filter(|_| wanted.named_namespaces().next().is_none())
+        {
+            self.hand(Found::Notice(Topic::UntoldNamespaces, None)).await?;
+            self.hand(Left::because("namespaces that nobody has created", why))
+                .await?;
+        }
+        let counts = created.iter().map(|one| one.configs.parse().unwrap_or(0));
+        self.hand(Found::Configs(counts.sum())).await?;
+        let mut ids = Vec::new();
+        for namespace in created {
+            let id = item::default_as_empty(&namespace.id).to_owned();
+            if !id.is_empty() {
+                let (name, description) = (namespace.name, namespace.description);
+                self.hand(Item::Namespace(item::Namespace {
+                    id,
+                    name,
+                    description,
                 }))
                 .await?;
             }
-            for instance in persistent {
-                self.hand(persistent_instance(&name, instance)).await?;
-            }
+            ids.push(namespace.id);
         }
-        Ok(())
+        let named = wanted.named_namespaces().map(item::default_as_public);
+        uncreated.ids.extend(named.map(str::to_owned));
+        uncreated.ids.retain(|id| !ids.contains(id));
+        ids.extend(uncreated.ids);
+        Ok(ids)
     }
 
     /// Prompts and skills with all their versions. Nacos has them since 3.2, and r-nacos has none.
@@ -246,22 +227,45 @@ impl Reader<'_> {
         Ok(())
     }
 
-    async fn unreadable(&mut self) -> Result<()> {
+    /// What follows from the settings of the server.
+    async fn notices(&self, about: &About) -> Result<()> {
+        if about.has_logins {
+            self.hand(Found::Notice(Topic::Logins, None)).await?;
+        }
+        if self.kind == Kind::RNacos || self.is_rnacos {
+            return Ok(());
+        }
+        let topic = if may_have_mysql(about) {
+            Topic::Database
+        } else {
+            Topic::OtherDatabase
+        };
+        self.hand(Found::Notice(topic, None)).await
+    }
+
+    async fn unreadable(&mut self, about: &About) -> Result<()> {
         if self.kind == Kind::Nacos {
             self.hand(Found::Left(left_behind::of_cluster(Copier::Import)))
                 .await?;
         }
         let left = match self.kind {
             Kind::Nacos if self.is_rnacos => &[("earlier versions of configs", "no API takes them over")][..],
-            Kind::Nacos => &[
+            Kind::Nacos if may_have_mysql(about) => &[
                 (
                     "earlier versions of configs",
                     "its API tells them only one by one: import them from its MySQL",
                 ),
                 (
-                    "variants by tag",
+                    UNLISTED_VARIANTS,
                     "its API lists them nowhere: import them from its MySQL",
                 ),
+            ][..],
+            Kind::Nacos => &[
+                (
+                    "earlier versions of configs",
+                    "its API tells them only one by one",
+                ),
+                (UNLISTED_VARIANTS, "its API lists them nowhere"),
             ][..],
             Kind::RNacos => &[
                 (
@@ -281,49 +285,18 @@ impl Reader<'_> {
         for (what, why) in left {
             self.hand(Left::because(*what, *why)).await?;
         }
+        if about.release() >= (3, 0) {
+            let what = "use, effect and schema of configs";
+            self.hand(Left::because(what, "its API does not tell them"))
+                .await?;
+        }
         Ok(())
     }
 }
 
-fn variant(name: Name, it: client::Variant) -> Found {
-    let rule = match serde_json::from_value::<Rule>(it.rule) {
-        Ok(rule) => rule,
-        Err(error) => return Left::because(format!("variant {} of {name}", it.name), error.to_string()),
-    };
-    Found::Item(Item::Variant(Box::new(Variant {
-        variant: it.name,
-        rule,
-        config: Config {
-            name,
-            content: it.config.content,
-            attributes: it.config.attributes,
-            history: Vec::new(),
-        },
-    })))
-}
-
-fn persistent_instance(name: &Name, it: &Instance) -> Found {
-    let numbers = it.port.parse().ok().zip(it.weight.parse().ok());
-    let Some((port, weight)) = numbers else {
-        return Left::because(
-            format!("instance {}:{} of {name}", it.ip, it.port),
-            "its port or weight cannot be read",
-        );
-    };
-    let metadata = it.metadata.as_object().into_iter().flatten();
-    let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    Found::Item(Item::Instance(item::Instance {
-        name: name.clone(),
-        cluster: it.cluster.clone(),
-        ip: it.ip.clone(),
-        port,
-        weight,
-        enabled: it.enabled != "false",
-        healthy: it.healthy == "true",
-        metadata: metadata
-            .map(|(name, value)| (name.clone(), text(value)))
-            .collect(),
-    }))
+/// Nacos 1 does not tell the kind of its database.
+fn may_have_mysql(about: &About) -> bool {
+    ["", "mysql", "mariadb"].contains(&about.database.as_str())
 }
 
 /// A row of a list of users, roles or permissions.
@@ -335,10 +308,6 @@ fn account(list: AccessList, row: &Value) -> Found {
             .to_owned()
     };
     match list {
-        AccessList::Users if text("password").is_empty() => {
-            let what = format!("user {}", text("username"));
-            Left::because(what, "the server does not tell the hash of the password")
-        }
         AccessList::Users => Found::Item(Item::User(User {
             user: text("username"),
             password: text("password"),

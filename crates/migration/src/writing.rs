@@ -1,11 +1,18 @@
 //! Writes services, instances, roles and permissions to another registry.
 
-use client::{Client, ClientError, Result};
+use std::time::Duration;
+
+use client::{Client, ClientError, ClusterSettings, Result};
 use http::Method;
 
 use crate::item::{Instance, Permission, Role, Service};
 
-/// Creates a service, or changes its settings.
+/// Number of attempts to set a cluster. Nacos 1 knows a new service a moment after its answer.
+const ATTEMPTS: u32 = 20;
+/// Pause between these attempts.
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// Creates a service, or changes its settings. See [`set_clusters`] for those of its clusters.
 ///
 /// # Errors
 /// A refusal, or no answer.
@@ -16,9 +23,10 @@ pub async fn set_service(client: &mut Client, service: &Service, is_new: bool) -
         ("namespaceId", service.name.public_namespace()),
         ("groupName", &service.name.group),
         ("serviceName", &service.name.name),
-        ("ephemeral", if service.ephemeral { "true" } else { "false" }),
+        ("ephemeral", flag(service.ephemeral)),
         ("protectThreshold", &threshold),
         ("metadata", &metadata),
+        ("selector", &service.selector),
     ];
     let verb = if is_new { Method::POST } else { Method::PUT };
     let done = client
@@ -43,14 +51,69 @@ pub async fn set_service(client: &mut Client, service: &Service, is_new: bool) -
     client.old(verb, "/v1/ns/service", &params).await.map(drop)
 }
 
+/// Writes the settings of the clusters of a service that exists.
+///
+/// # Errors
+/// A refusal, or no answer.
+pub async fn set_clusters(client: &mut Client, service: &Service) -> Result<()> {
+    for (name, cluster) in &service.clusters {
+        let mut attempt = 1;
+        loop {
+            match set_cluster(client, service, name, cluster).await {
+                Err(ClientError::NotFound(_)) if attempt < ATTEMPTS => tokio::time::sleep(PAUSE).await,
+                done => break done?,
+            }
+            attempt += 1;
+        }
+    }
+    Ok(())
+}
+
+async fn set_cluster(client: &mut Client, service: &Service, name: &str, it: &ClusterSettings) -> Result<()> {
+    let (port, metadata) = (
+        it.check_port.to_string(),
+        serde_json::json!(it.metadata).to_string(),
+    );
+    let params = [
+        ("namespaceId", service.name.public_namespace()),
+        ("groupName", &service.name.group),
+        ("serviceName", &service.name.name),
+        ("clusterName", name),
+        ("healthChecker", &it.checker),
+        ("checkPort", &port),
+        ("useInstancePort4Check", flag(it.use_instance_port)),
+        ("metadata", &metadata),
+    ];
+    let paths = Paths {
+        v3: "/v3/admin/ns/cluster",
+        v1: "/v1/ns/cluster",
+    };
+    write(client, Method::PUT, paths, &params).await
+}
+
 /// Registers a persistent instance with all that is known of it.
 ///
 /// # Errors
 /// A refusal, or no answer.
 pub async fn set_instance(client: &mut Client, it: &Instance) -> Result<()> {
+    send_instance(client, Method::POST, it).await
+}
+
+/// Sets weight, state and metadata of an instance as an operator does. In Nacos 2 and 3 they win over each registration.
+///
+/// # Errors
+/// A refusal, or no answer.
+pub async fn override_instance(client: &mut Client, it: &Instance) -> Result<()> {
+    send_instance(client, Method::PUT, it).await
+}
+
+fn flag(is: bool) -> &'static str {
+    if is { "true" } else { "false" }
+}
+
+async fn send_instance(client: &mut Client, verb: Method, it: &Instance) -> Result<()> {
     let (port, weight) = (it.port.to_string(), it.weight.to_string());
     let metadata = serde_json::json!(it.metadata).to_string();
-    let flag = |is: bool| if is { "true" } else { "false" };
     let params = [
         ("namespaceId", it.name.public_namespace()),
         ("groupName", &it.name.group),
@@ -66,7 +129,7 @@ pub async fn set_instance(client: &mut Client, it: &Instance) -> Result<()> {
     ];
     write(
         client,
-        Method::POST,
+        verb,
         Paths {
             v3: "/v3/admin/ns/instance",
             v1: "/v1/ns/instance",

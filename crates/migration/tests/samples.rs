@@ -46,7 +46,7 @@ fn read(folder: &Path, name: &str, namespace: &str) -> Vec<Found> {
     };
     let path = folder.join(name);
     let read = if name.ends_with(".zip") {
-        read_archive(&path, namespace, each)
+        read_archive(&path, namespace, false, each)
     } else if path.is_dir() {
         read_folder(&path, each)
     } else {
@@ -176,7 +176,7 @@ fn users_and_instances_of_r_nacos_come_along() {
         let items = || {
             found.iter().filter_map(|one| match one {
                 Found::Item(item) => Some(item),
-                Found::Left(_) | Found::Configs(_) => None,
+                Found::Left(_) | Found::Configs(_) | Found::Notice(..) => None,
             })
         };
         let lines: Vec<_> = items().map(Item::label).collect();

@@ -22,7 +22,7 @@ pub fn check(data: &[u8]) {
             read_transfer(file, &mut |found| {
                 items.extend(match found {
                     Found::Item(item) => Some(item),
-                    Found::Left(_) | Found::Configs(_) => None,
+                    Found::Left(_) | Found::Configs(_) | Found::Notice(..) => None,
                 });
                 Ok(())
             })

@@ -46,7 +46,7 @@ fn import(call: Call<'_>) -> Result<Answer> {
             return Err(Error::Invalid(why));
         }
         let results = services.migration.importer.import(items, &options).await?;
-        Ok(json!({"results": results}))
+        Ok(json!({"results": results, "met": services.migration.importer.met()}))
     })
 }
 
@@ -84,12 +84,13 @@ fn job(call: Call<'_>) -> Result<Answer> {
 
 /// Has this node read another registry. Parameters: `from` is `nacos` or `r-nacos`; `url`, or a transfer file of r-nacos as
 /// `file`; `remoteUser` and `remotePassword`, or the backup token of r-nacos as `remoteToken`; `namespaces`, separated by
-/// commas; `users`; `policy` and `dryRun` as in [`import`].
+/// commas; `users`; `decrypt`; `policy` and `dryRun` as in [`import`].
 fn begin(call: Call<'_>) -> Result<Answer> {
     let source = source(&call)?;
     let namespaces = call.params.get("namespaces").unwrap_or_default().split(',');
     let namespaces = namespaces.map(str::trim).filter(|id| !id.is_empty());
     let wanted = Wanted::new(namespaces, !call.params.flag("users")?.unwrap_or(true));
+    let wanted = wanted.decrypted(call.params.flag("decrypt")?.unwrap_or(false));
     let options = options(&call, &format!("from {source}"))?;
     let services = Arc::clone(call.services);
     let begun = async move { services.migration.imports.begin(source, wanted, options).await };

@@ -38,8 +38,14 @@ fn get(call: Call<'_>) -> Result<Answer> {
     call.reply(NamespaceJson::with_public_id(namespace))
 }
 
-/// GET `/list`: all namespaces.
+/// GET `/list`: all namespaces; with `uncreated=true` instead those in use that nobody has created.
 fn list(call: Call<'_>) -> Result<Answer> {
+    if call.params.get("uncreated") == Some("true") {
+        return call.reply_blocking(|services| {
+            let all = services.namespaces.uncreated()?.into_iter();
+            Ok(all.map(NamespaceJson::with_public_id).collect::<Vec<_>>())
+        });
+    }
     let all = call.services.namespaces.all().into_iter();
     call.reply(all.map(NamespaceJson::with_public_id).collect::<Vec<_>>())
 }

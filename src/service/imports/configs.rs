@@ -1,17 +1,24 @@
 //! Configs of other registries, with their history and variants.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use client::Attributes;
-use migration::item::{Config, Operation, PastChange, Variant};
+use migration::item::{Config, Operation, PastChange, Variant, is_message_of_import};
 
 use super::{ImportOptions, Imported, Outcome, Step};
 use crate::service::config::{Configs, Name, NewConfig, NewGray};
+use crate::service::outcome::unreadable;
 use domain::config::{self, EarlierChange, RuleKind};
-use domain::model::Md5;
+use domain::model::{ConfigKey, Md5, NamespaceId, PageRequest};
 use domain::state::{EARLIER_MAX, LEVEL_3};
-use engine::error::Result;
+use engine::error::{Error, Result};
 
 /// MD5 that no content has: the config is only written if it does not exist.
 const NEW: &str = "0";
+
+/// Number of the newest changes of a config among which that of its beta variant is looked for.
+const CHANGES_SEARCHED: usize = 100;
 
 /// What differs from the version that is here; `None` if there is none.
 fn differences(here: Option<(Md5, Attributes)>, content: &str, wanted: &Attributes) -> Option<String> {
@@ -45,7 +52,66 @@ impl Configs {
         Some(entry.md5.to_string())
     }
 
-    pub(super) async fn import_config(&self, mut it: Config, options: &ImportOptions) -> Result<Imported> {
+    /// The names of all configs in these namespaces. Blocks.
+    pub(super) fn names_in(&self, namespaces: &BTreeSet<String>) -> Vec<migration::item::Name> {
+        let mut names = Vec::new();
+        for id in namespaces {
+            self.state.for_each_key(&NamespaceId::new(id), |key| {
+                names.push(migration::item::Name::new(id, key.group(), key.data_id()));
+            });
+        }
+        names
+    }
+
+    /// Takes over a config. A beta variant from an earlier import counts as a difference if the source has stopped it.
+    pub(super) async fn import_config(&self, it: Config, options: &ImportOptions) -> Result<Imported> {
+        let (key, has_no_beta) = (name(&it).key()?, it.has_no_beta);
+        let done = self.import_formal(it, options).await?;
+        let stopped = if has_no_beta {
+            self.imported_beta(&key).await?
+        } else {
+            None
+        };
+        let Some(beta) = stopped else { return Ok(done) };
+        let (outcome, why) = if options.overwrites {
+            options
+                .write(Outcome::Changed, self.remove(key, beta, &options.caller))
+                .await?;
+            (Outcome::Changed, "its beta is stopped, as in the source")
+        } else {
+            (
+                Outcome::Kept,
+                "its beta was stopped in the source, and still runs here",
+            )
+        };
+        let notes = [done.why.as_str(), why]
+            .into_iter()
+            .filter(|note| !note.is_empty());
+        Ok(Imported::new(outcome, notes.collect::<Vec<_>>().join("; ")))
+    }
+
+    /// The beta variant of a config, if an import has published it last.
+    async fn imported_beta(&self, key: &ConfigKey) -> Result<Option<config::Variant>> {
+        if self.beta(key).is_none() {
+            return Ok(None);
+        }
+        let (state, key) = (Arc::clone(&self.state), key.clone());
+        let page = PageRequest {
+            number: 1,
+            size: CHANGES_SEARCHED,
+        };
+        let changes = tokio::task::spawn_blocking(move || state.history(&key, page)).await;
+        let changes = changes
+            .map_err(|error| Error::Internal(error.to_string()))?
+            .map_err(unreadable)?;
+        let is_beta = |variant: &config::Variant| matches!(variant, config::Variant::Gray { name, .. } if &**name == "beta");
+        let newest = changes.items.into_iter().find(|change| is_beta(&change.variant));
+        Ok(newest
+            .filter(|change| is_message_of_import(&change.message))
+            .map(|change| change.variant))
+    }
+
+    async fn import_formal(&self, mut it: Config, options: &ImportOptions) -> Result<Imported> {
         let key = name(&it).key()?;
         let here = self.state.get(&key);
         let known = here.as_ref().map(|entry| Attributes::from(&*entry.attributes));

@@ -2,6 +2,7 @@
 //! console. There is one at a time. The newest one can be read until the next one begins, also after a restart: its report is
 //! kept in the data folder.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
@@ -239,9 +240,14 @@ impl Job {
         options: &ImportOptions,
     ) -> std::result::Result<(), String> {
         let (sender, receiver) = mpsc::channel(AHEAD);
+        let is_running = source.is_running();
         let reading = Box::pin(source.read(wanted, node, sender));
         let taking = Box::pin(self.take(importer, receiver, options));
         let (read, taken) = tokio::join!(reading, taking);
+        self.progress().intake.report.notices.remove(&importer.met());
+        if is_running && read.is_ok() && taken.is_ok() {
+            self.name_surplus(importer).await?;
+        }
         if !self.dry_run {
             self.compare(importer).await?;
         }
@@ -250,6 +256,26 @@ impl Job {
             Ok(()) | Err(SourceError::Stopped) => Ok(()),
             Err(error) => Err(error.to_string()),
         }
+    }
+
+    /// Names the configs that only this server has, in the namespaces in which the source has some.
+    async fn name_surplus(&self, importer: &Arc<Importer>) -> std::result::Result<(), String> {
+        let importer = Arc::clone(importer);
+        let ids: BTreeSet<_> = {
+            let progress = self.progress();
+            let ids: BTreeSet<_> = progress
+                .intake
+                .report
+                .md5s
+                .keys()
+                .map(|name| &name.namespace)
+                .collect();
+            ids.into_iter().cloned().collect()
+        };
+        let here = tokio::task::spawn_blocking(move || importer.configs.names_in(&ids));
+        let here = here.await.map_err(|error| error.to_string())?;
+        self.progress().intake.report.add_surplus_configs(here);
+        Ok(())
     }
 
     /// Compares the texts of all configs that the source has with those that are here now.

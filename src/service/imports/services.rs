@@ -2,12 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use client::{ClusterSettings, ServiceSettings};
 use migration::item::{Instance, Name, Service};
 
 use super::{ImportOptions, Imported, Outcome, Step};
-use crate::service::naming::{NewInstance, ServiceName, ServiceRegistry, check_metadata};
+use crate::service::naming::lists::{Described, unset_cluster};
+use crate::service::naming::{
+    NewInstance, ServiceName, ServiceRegistry, admin, check_cluster, check_metadata,
+};
 use domain::model::ServiceKey;
-use domain::naming::{Metadata, ServiceMetadata};
+use domain::naming::{ClusterMetadata, Metadata, ServiceMetadata};
 use engine::error::Result;
 
 fn key(name: &Name) -> Result<ServiceKey> {
@@ -23,44 +27,130 @@ fn metadata(pairs: BTreeMap<String, String>) -> Metadata {
     pairs.into_iter().collect()
 }
 
+/// The same settings as they are after an import, in which servers do not differ in the way they write JSON.
+fn comparable(cluster: &ClusterMetadata) -> ClusterMetadata {
+    let checker = serde_json::from_str(&cluster.checker).unwrap_or_default();
+    ClusterMetadata {
+        checker: ClusterSettings::checker_of(&checker).into(),
+        ..cluster.clone()
+    }
+}
+
+/// The settings of a service that an import compares.
+#[derive(Debug, Default, PartialEq)]
+struct Settings {
+    protect_threshold: f64,
+    selector: String,
+    metadata: Metadata,
+    /// Only those that are not the default ones.
+    clusters: BTreeMap<String, ClusterMetadata>,
+}
+
+impl Settings {
+    fn of(here: Described) -> Settings {
+        let clusters = here
+            .clusters
+            .iter()
+            .map(|(name, set)| (name.to_string(), comparable(set)));
+        Settings {
+            protect_threshold: here.set.protect_threshold,
+            selector: ServiceSettings::selector_of(
+                &serde_json::from_str(&here.set.selector).unwrap_or_default(),
+            ),
+            clusters: clusters.filter(|(_, set)| *set != unset_cluster()).collect(),
+            metadata: here.set.metadata,
+        }
+    }
+}
+
 impl ServiceRegistry {
-    pub(super) async fn import_service(&self, it: Service, options: &ImportOptions) -> Result<Imported> {
-        let service = key(&it.name)?;
-        let here = self.describe(&service).map(|here| here.set);
-        let wanted = ServiceMetadata {
-            ephemeral: here.as_ref().map_or(it.ephemeral, |here| here.ephemeral),
-            protect_threshold: it.protect_threshold,
-            awaits_instances: false,
-            selector: here
-                .as_ref()
-                .map(|here| here.selector.clone())
-                .unwrap_or_default(),
-            metadata: metadata(it.metadata),
-        };
-        check_metadata(&wanted.metadata, self.metadata_max())?;
-        let differences = here.map(|here| {
-            if here == wanted {
-                String::new()
-            } else {
-                "it has other settings here".to_owned()
-            }
+    /// Takes over the settings of a service and its clusters. With `may_await`, they stay until it has had an instance.
+    pub(super) async fn import_service(
+        &self,
+        it: Service,
+        may_await: bool,
+        options: &ImportOptions,
+    ) -> Result<Imported> {
+        let (service, ephemeral) = (key(&it.name)?, it.ephemeral);
+        let (mut wanted, mut notes) = self.wanted_settings(it)?;
+        let here = self.describe(&service).map(Settings::of);
+        // A service that exists through its instances has no settings that could be overwritten.
+        let set = here
+            .as_ref()
+            .filter(|here| **here != Settings::default() || **here == wanted);
+        let differences = set.map(|here| match *here == wanted {
+            true => String::new(),
+            false => "it has other settings here".to_owned(),
         });
-        match options.step(differences) {
-            Step::Stay(done) => Ok(done),
-            Step::Write(Outcome::Created) => {
-                options
-                    .write(
-                        Outcome::Created,
-                        self.create_service(service, wanted, &options.caller),
-                    )
-                    .await
-            }
-            Step::Write(outcome) => {
-                options
-                    .write(outcome, self.update_service(service, wanted, &options.caller))
-                    .await
+        let outcome = match options.step(differences) {
+            Step::Stay(done) if done.outcome == Outcome::Equal => Outcome::Equal,
+            Step::Stay(done) => return Ok(done),
+            Step::Write(outcome) => outcome,
+        };
+        if outcome != Outcome::Equal && ephemeral && !may_await {
+            notes.push(
+                "below feature level 4, its settings are removed after a minute without instances".to_owned(),
+            );
+        }
+        let done = Imported::new(outcome, notes.join("; "));
+        if outcome == Outcome::Equal || options.caller.routing.is_dry_run {
+            return Ok(done);
+        }
+        let set = ServiceMetadata {
+            ephemeral,
+            protect_threshold: wanted.protect_threshold,
+            selector: wanted.selector.into(),
+            metadata: wanted.metadata,
+            awaits_instances: may_await,
+        };
+        match here {
+            None => self.create_service(service.clone(), set, &options.caller).await?,
+            Some(here) => {
+                self.update_service(service.clone(), set, &options.caller).await?;
+                for name in here.clusters.into_keys() {
+                    wanted.clusters.entry(name).or_insert_with(unset_cluster);
+                }
             }
         }
+        for (name, set) in wanted.clusters {
+            self.update_cluster(service.clone(), &name, set, &options.caller)
+                .await?;
+        }
+        Ok(done)
+    }
+
+    /// The settings that this server can hold, and a note for each part that it cannot.
+    fn wanted_settings(&self, it: Service) -> Result<(Settings, Vec<String>)> {
+        let mut notes = Vec::new();
+        let mut wanted = Settings {
+            protect_threshold: it.protect_threshold,
+            metadata: metadata(it.metadata),
+            ..Settings::default()
+        };
+        check_metadata(&wanted.metadata, self.metadata_max())?;
+        match admin::selector(&it.selector) {
+            Ok(selector) => wanted.selector = selector.into(),
+            Err(error) => notes.push(format!("without its selector: {error}")),
+        }
+        for (name, cluster) in it.clusters {
+            match self.wanted_cluster(&name, cluster) {
+                Ok(set) => drop(wanted.clusters.insert(name, set)),
+                Err(error) => notes.push(format!("without the settings of the cluster {name}: {error}")),
+            }
+        }
+        Ok((wanted, notes))
+    }
+
+    fn wanted_cluster(&self, name: &str, it: ClusterSettings) -> Result<ClusterMetadata> {
+        check_cluster(name)?;
+        let set = ClusterMetadata {
+            check_port: it.check_port,
+            use_instance_port: it.use_instance_port,
+            checker: admin::checker(&it.checker)?,
+            metadata: metadata(it.metadata),
+        };
+        check_metadata(&set.metadata, self.metadata_max())?;
+        Ok(comparable(&set))
     }
 
     pub(super) async fn import_instance(&self, it: Instance, options: &ImportOptions) -> Result<Imported> {

@@ -67,6 +67,11 @@ impl Source {
         Source(From::File(Box::new(file)))
     }
 
+    /// Whether it is a running server, which lists all its configs.
+    pub(super) fn is_running(&self) -> bool {
+        matches!(self.0, From::Running(..))
+    }
+
     /// Hands over what is wanted, until nobody listens any more.
     pub(super) async fn read(self, wanted: &Wanted, node: &ThisNode, out: Sender<Found>) -> Result<()> {
         match self.0 {

@@ -28,14 +28,14 @@ fn unpack(archive: &Path, into: &Path) {
 }
 
 /// Runs an import or export, and returns its report.
-fn report(folder: &Path, arguments: &[&str]) -> Value {
+pub(super) fn report(folder: &Path, arguments: &[&str]) -> Value {
     let output = try_run(folder, &[arguments, &["--json"]].concat());
     let told = String::from_utf8_lossy(&output.stderr);
     serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("rnacos {arguments:?}: {told}"))
 }
 
 /// The items with this outcome.
-fn with<'a>(report: &'a Value, outcome: &str) -> Vec<&'a str> {
+pub(super) fn with<'a>(report: &'a Value, outcome: &str) -> Vec<&'a str> {
     let items = report["items"].as_array().expect("items").iter();
     let items = items.filter(|item| item["outcome"] == outcome);
     items.filter_map(|item| item["item"].as_str()).collect()
@@ -227,6 +227,11 @@ fn all_that_nacos_tells_arrives_in_another_one() {
         new.state().others.users = users;
         let done = report(folder, &["export", "nacos", &new.url]);
         assert_eq!(with(&done, "refused"), Vec::<&str>::new(), "{kind:?}: {done:#}");
+        let again = report(folder, &["export", "nacos", &new.url]);
+        let counts = ["created", "changed", "kept", "refused"].map(|outcome| &again["counts"][outcome]);
+        assert_eq!(counts, [0; 4], "{kind:?}: {again:#}");
+        assert!(with(&again, "equal").contains(&"user anna"), "{again:#}");
+        assert_eq!(again["onlyInTarget"], serde_json::json!([]));
         let (old, new) = (old.state(), new.state());
         assert_eq!(new.configs.all, old.configs.all, "{kind:?}");
         assert_eq!(new.variants, old.variants, "{kind:?}");
@@ -264,6 +269,7 @@ fn fill(state: &mut State) {
         is_ephemeral,
         threshold: 0.5,
         metadata: serde_json::json!({"team": "a"}),
+        selector: text("CONSUMER.label.site = PROVIDER.label.site"),
     };
     let set = &mut state.services.settings;
     set.insert(service("cart"), settings(false));
@@ -280,10 +286,24 @@ fn fill(state: &mut State) {
         });
     }
 
+    let http =
+        serde_json::json!({"type": "HTTP", "path": "/health", "headers": "", "expectedResponseCode": 204});
+    for (cluster, checker) in [("DEFAULT", http), ("east", serde_json::json!({"type": "NONE"}))] {
+        let set = (checker, serde_json::json!({"dc": "ä"}));
+        state
+            .services
+            .checks
+            .insert((service("cart"), text(cluster)), set);
+    }
+
     let hash = text("$2a$10$EuWPZHzz32dJN7jexM34MOeYirDdFAZm2kuWj7VEOJhhZkDrxfvUu");
     state.others.users.insert(text("anna"), hash);
     state.others.roles.push([text("readers"), text("anna")]);
     let permission = ["readers", "dev:*:*", "r"].map(text);
+    state.others.permissions.push(permission);
+    // Nacos 1 and 2 allow nothing for `public:`.
+    let public = if state.kind == Kind::Nacos3 { "public" } else { "" };
+    let permission = [text("readers"), format!("{public}:*:config/*"), text("r")];
     state.others.permissions.push(permission);
 }
 

@@ -5,7 +5,7 @@ import { Link } from 'react-router';
 import { remove } from '../../api';
 import { inOwnWords } from '../../i18n/server';
 import { type ItemKind, type Job, type Outcome, type Row, byKind, pathOfItem, percentOf } from '../../lib/imports';
-import { punct } from '../../lib/punctuation';
+import { inList, punct } from '../../lib/punctuation';
 import { useRefresh } from '../../session';
 import { useAttempt } from '../../ui/attempt';
 import { Time } from '../../ui/parts';
@@ -15,6 +15,8 @@ const isOfUser = (what: string): boolean => /^(user|role) /.test(what);
 
 /** Lists up to this length are open at first. */
 const OPEN_MAX = 5;
+/** Number of names below a notice. */
+const NAMES_MAX = 20;
 
 export function Progress({ job }: { job: Job }) {
   const { t } = useTranslation();
@@ -41,7 +43,7 @@ export function Progress({ job }: { job: Job }) {
 
 export function Report({ job }: { job: Job }) {
   const { t } = useTranslation();
-  const { dryRun, counts, items = [], leftOut = [], brokenOff, differing } = job.report;
+  const { dryRun, counts, items = [], leftOut = [], onlyInTarget = [], notices = [], brokenOff, differing } = job.report;
   const rows = (outcome: Outcome): Row[] => items.filter(one => one.outcome === outcome).map(one => ({ what: one.item, why: one.why }));
   const done = [
     { title: dryRun ? t('Would be created') : t('Created'), count: counts.created, rows: rows('created') },
@@ -52,6 +54,7 @@ export function Report({ job }: { job: Job }) {
     { title: dryRun ? t('Cannot be stored') : t('Could not be stored'), count: counts.refused, rows: rows('refused') },
     { title: t('Different here and left as they are'), count: counts.kept, rows: rows('kept') },
     { title: t('Not taken over'), count: job.leftOut, rows: leftOut },
+    { title: t('Only here'), count: onlyInTarget.length, rows: onlyInTarget },
   ].filter(list => list.count > 0);
   const isEmpty = done.length + complaints.length === 0;
   return (
@@ -65,6 +68,7 @@ export function Report({ job }: { job: Job }) {
       {brokenOff && <Warning text={`${t('It ended too early. Another import continues from there.')} ${inOwnWords(brokenOff)}`} />}
       {isEmpty && !brokenOff && <p>{t('Nothing was found there.')}</p>}
       {differing && job.configs > 0 && <Comparison job={job} differing={differing} />}
+      {notices.length > 0 && <Notices notices={notices} />}
       {done.map(list => (
         <List key={list.title} {...list} />
       ))}
@@ -79,6 +83,28 @@ export function Report({ job }: { job: Job }) {
           </Link>
         </div>
       )}
+    </section>
+  );
+}
+
+function Notices({ notices }: { notices: NonNullable<Job['report']['notices']> }) {
+  const { t } = useTranslation();
+  return (
+    <section className="stack" aria-label={t('Before you move')}>
+      <h3>{t('Before you move')}</h3>
+      <ul className="bullets">
+        {notices.map(({ topic, text, count, names }) => (
+          <li key={topic}>
+            {inOwnWords(text)}
+            {count > 0 && (
+              <p className="help">
+                {inList(names.slice(0, NAMES_MAX).map(inOwnWords))}
+                {count > NAMES_MAX && <> · {t('{{count}} more', { count: count - NAMES_MAX })}</>}
+              </p>
+            )}
+          </li>
+        ))}
+      </ul>
     </section>
   );
 }

@@ -9,13 +9,20 @@ use super::server::Server;
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub(crate) enum ImportCommand {
     /// Take over what a running Nacos 1, 2 or 3 holds: configs, namespaces, persistent instances, users.
+    ///
+    /// Begin with --dry-run, which ends with what you must know before applications move.
     Nacos {
         #[command(flatten)]
         remote: Remote,
+        /// Take over only this namespace, also if nobody has created it there; can be repeated [default: all].
+        #[arg(short, long = "namespace", value_name = "ID")]
+        namespaces: Vec<String>,
+        /// Store encrypted configs in plain text, as Nacos decrypts them. Otherwise they stay encrypted, or are left out.
+        #[arg(long)]
+        decrypt: bool,
         #[command(flatten)]
         how: How,
     },
-    #[cfg(feature = "mysql")]
     /// Take over what is in the MySQL database of a Nacos 1, 2 or 3: also the history, and all users and variants.
     Mysql {
         /// URL of the database, such as mysql://nacos@10.0.0.1:3306/nacos.
@@ -60,6 +67,9 @@ pub(crate) enum ImportCommand {
             default_value = "public"
         )]
         namespace: String,
+        /// Store configs named `cipher-…` that have no key in the file. Nacos writes them in plain text.
+        #[arg(long)]
+        decrypt: bool,
         #[command(flatten)]
         how: How,
     },
@@ -88,6 +98,9 @@ pub(crate) enum ExportCommand {
     Nacos {
         #[command(flatten)]
         remote: Remote,
+        /// Delete there the configs and beta variants that were deleted here. Otherwise they are only named.
+        #[arg(long)]
+        prune: bool,
         #[command(flatten)]
         how: How,
     },

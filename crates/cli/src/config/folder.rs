@@ -221,6 +221,10 @@ async fn pull_one(
             let Some(config) = context.client.config(key).await? else {
                 return Ok(());
             };
+            if config.is_decrypted {
+                let why = "it is encrypted there, and the file has it in plain text";
+                pulled.report.push_str(&format!("! {shown}: {why}\n"));
+            }
             (Some(config.content), config.attributes)
         }
     };

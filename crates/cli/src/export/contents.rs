@@ -110,6 +110,7 @@ fn config(detail: &Detail, history: Vec<PastChange>) -> Config {
         content: String::from_utf8_lossy(&entry.content).into_owned(),
         attributes: Attributes::from(&*entry.attributes),
         history,
+        has_no_beta: false,
     }
 }
 
@@ -126,7 +127,7 @@ fn variant(gray: &Gray) -> Variant {
             name: name(&gray.key),
             content: String::from_utf8_lossy(&gray.content).into_owned(),
             attributes: Attributes::from(&*gray.attributes),
-            history: Vec::new(),
+            ..Config::default()
         },
     }
 }

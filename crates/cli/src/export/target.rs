@@ -1,30 +1,38 @@
 //! A registry of another maker, into which items are written one by one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use super::accounts::Accounts;
+use super::instances::Registered;
+use super::surplus::newest_change;
 use crate::Failure;
-use client::{AccessList, Attributes, Audience, Client, ClientError, Condition, NewConfig};
+use client::{About, Attributes, Audience, Client, ClientError, Condition, NewConfig, ServiceSettings};
 use domain::ai::resource;
-use migration::item::{Config, Instance, Item, Namespace, Service, Variant, default_as_empty};
-use migration::report::{Imported, Outcome};
+use domain::model::Md5;
+use migration::item::{
+    Config, Item, Name, Namespace, Service, Variant, default_as_empty, is_message_of_import,
+};
+use migration::report::{Imported, Outcome, Report};
 use migration::running::Kind;
 use migration::writing;
-use serde_json::Value;
 
 pub(super) struct Target {
     pub(super) client: Client,
-    kind: Kind,
-    /// Whether the server lists variants by tag.
-    lists_tags: bool,
+    pub(super) kind: Kind,
+    /// The server of rnacos, for its history.
+    own: Client,
+    about: About,
     /// Whether the server has a place for prompts and skills.
     holds_resources: bool,
     /// Names of the namespaces by id.
     namespaces: BTreeMap<String, String>,
-    roles: Vec<Value>,
-    permissions: Vec<Value>,
+    accounts: Accounts,
+    registered: Registered,
+    /// The newest config that was missing there. The variants of a config follow it.
+    missing: Option<Name>,
 }
 
-const NO_HASHES: &str = "its API takes no hash of a password: create the user there";
+const ANOTHER: &str = "another one is there; --policy overwrite replaces it";
 
 type Written = Result<Imported, ClientError>;
 
@@ -33,7 +41,7 @@ fn refused(why: &str) -> Written {
 }
 
 /// What to do with something that may exist there. `differs` is `None` if it does not.
-fn step(differs: Option<bool>, overwrites: bool, what: &str) -> Result<Outcome, Imported> {
+pub(super) fn step(differs: Option<bool>, overwrites: bool, what: &str) -> Result<Outcome, Imported> {
     match differs {
         None => Ok(Outcome::Created),
         Some(false) => Err(Outcome::Equal.into()),
@@ -43,19 +51,15 @@ fn step(differs: Option<bool>, overwrites: bool, what: &str) -> Result<Outcome, 
 }
 
 impl Target {
-    pub(super) async fn open(mut client: Client, kind: Kind) -> Result<Target, Failure> {
+    pub(super) async fn open(mut client: Client, own: Client, kind: Kind) -> Result<Target, Failure> {
         let namespaces = client.namespaces().await?;
         let named = namespaces
             .into_iter()
             .map(|it| (default_as_empty(&it.id).to_owned(), it.name));
-        let (mut roles, mut permissions) = (Vec::new(), Vec::new());
+        let (mut about, mut accounts) = (About::default(), Accounts::default());
         if kind == Kind::Nacos {
-            // Without them, the attempt to add one says what is wrong.
-            roles = client.access_list(AccessList::Roles).await.unwrap_or_default();
-            permissions = client
-                .access_list(AccessList::Permissions)
-                .await
-                .unwrap_or_default();
+            about = client.about().await?;
+            accounts = Accounts::read(&mut client, about.clone()).await;
         }
         let holds_resources = kind == Kind::Nacos
             && match client.resource_names(resource::Kind::Prompt, "").await {
@@ -66,19 +70,23 @@ impl Target {
             };
         Ok(Target {
             holds_resources,
-            lists_tags: kind == Kind::Nacos && client.is_rnacos().await?,
             namespaces: named.collect(),
             client,
             kind,
-            roles,
-            permissions,
+            own,
+            about,
+            accounts,
+            registered: Registered::default(),
+            missing: None,
         })
     }
 
     /// The reason for which the registry has no place for such an item.
     pub(super) fn cannot_hold(&self, item: &Item) -> Option<&'static str> {
         match item {
-            Item::User(_) => Some(NO_HASHES),
+            Item::User(it) if !self.accounts.has_user(&it.user) => {
+                Some("it is missing there, and no API takes the hash of a password: create the user there")
+            }
             Item::Role(_) | Item::Permission(_) if self.kind == Kind::RNacos => {
                 Some("r-nacos has three fixed roles")
             }
@@ -89,19 +97,28 @@ impl Target {
         }
     }
 
-    /// Writes an item, unless this is a dry run.
+    /// Writes an item, unless this is a dry run. Without a result, [`Target::settle`] has it.
     pub(super) async fn put(
         &mut self,
         item: &Item,
         overwrites: bool,
         dry_run: bool,
-    ) -> Result<Imported, Failure> {
+    ) -> Result<Option<Imported>, Failure> {
         let done = match item {
             Item::Namespace(it) => self.namespace(it, dry_run).await,
             Item::Config(it) => self.config(it, overwrites, dry_run).await,
             Item::Variant(it) => self.variant(it, overwrites, dry_run).await,
             Item::Service(it) => self.service(it, overwrites, dry_run).await,
-            Item::Instance(it) => self.instance(it, overwrites, dry_run).await,
+            Item::Instance(it) => {
+                let done = self
+                    .registered
+                    .put(&mut self.client, it, overwrites, dry_run)
+                    .await;
+                let Some(done) = done.transpose() else {
+                    return Ok(None);
+                };
+                done
+            }
             Item::Resource(it) => {
                 match super::resources::put(&mut self.client, it, overwrites, dry_run).await {
                     // Permissions for the AI registry are given apart from all others.
@@ -109,37 +126,25 @@ impl Target {
                     done => done,
                 }
             }
-            Item::User(_) => refused(NO_HASHES),
-            Item::Role(it) if has(&self.roles, &[("role", &it.role), ("username", &it.user)]) => {
-                Ok(Outcome::Equal.into())
-            }
-            Item::Permission(it)
-                if has(
-                    &self.permissions,
-                    &[
-                        ("role", &it.role),
-                        ("resource", &it.resource),
-                        ("action", &it.action),
-                    ],
-                ) =>
-            {
-                Ok(Outcome::Equal.into())
-            }
-            Item::Role(_) | Item::Permission(_) if dry_run => Ok(Outcome::Created.into()),
-            Item::Role(it) => writing::add_role(&mut self.client, it)
-                .await
-                .map(|()| Outcome::Created.into()),
-            Item::Permission(it) => writing::add_permission(&mut self.client, it)
-                .await
-                .map(|()| Outcome::Created.into()),
+            Item::User(_) => Ok(Outcome::Equal.into()),
+            Item::Role(it) => self.accounts.role(&mut self.client, it, dry_run).await,
+            Item::Permission(it) => self.accounts.permission(&mut self.client, it, dry_run).await,
         };
         match done {
             Err(error @ (ClientError::Unreachable(_) | ClientError::NotAllowed(_))) => {
                 Err(Failure::NotDone(format!("{}: {error}", item.label())))
             }
-            Err(error) => Ok(Imported::new(Outcome::Refused, error.to_string())),
-            Ok(outcome) => Ok(outcome),
+            Err(error) => Ok(Some(Imported::new(Outcome::Refused, error.to_string()))),
+            Ok(outcome) => Ok(Some(outcome)),
         }
+    }
+
+    /// Adds the results that the registry shows only after a moment.
+    pub(super) async fn settle(&mut self, report: &mut Report) -> Result<(), Failure> {
+        Ok(self
+            .registered
+            .settle(&mut self.client, self.kind, report)
+            .await?)
     }
 
     async fn namespace(&mut self, it: &Namespace, dry_run: bool) -> Written {
@@ -157,12 +162,9 @@ impl Target {
     }
 
     async fn config(&mut self, it: &Config, overwrites: bool, dry_run: bool) -> Written {
-        let key = (
-            it.name.public_namespace(),
-            it.name.group.as_str(),
-            it.name.name.as_str(),
-        );
+        let key = it.name.key();
         let there = self.client.config(key).await?;
+        self.missing = there.is_none().then(|| it.name.clone());
         let mut lost = Vec::new();
         let attributes = match self.kind {
             Kind::Nacos => it.attributes.clone(),
@@ -178,13 +180,10 @@ impl Target {
                 kept
             }
         };
-        let differs = there.as_ref().map(|there| {
-            // r-nacos does not tell attributes.
-            let has_others =
-                self.kind == Kind::Nacos && !attributes.differences(&there.attributes).is_empty();
-            there.content != it.content || has_others
-        });
-        let done = match step(differs, overwrites, "another one is there") {
+        let differs = there
+            .as_ref()
+            .map(|there| !has_text(there, it) || self.has_other_attributes(there, it));
+        let done = match step(differs, overwrites, ANOTHER) {
             Ok(done) => done,
             Err(outcome) => return Ok(outcome),
         };
@@ -209,6 +208,18 @@ impl Target {
         Ok(Imported::new(done, why))
     }
 
+    /// Compares the attributes that the registry tells.
+    fn has_other_attributes(&self, there: &client::Config, it: &Config) -> bool {
+        let sorted = |tags: &str| tags.split(',').map(str::to_owned).collect::<BTreeSet<_>>();
+        let counts = |name: &&str| match *name {
+            "key" => !there.is_decrypted,
+            "tags" => sorted(&there.attributes.tags) != sorted(&it.attributes.tags),
+            "use" | "effect" | "schema" => self.about.release() < (3, 0),
+            _ => true,
+        };
+        self.kind == Kind::Nacos && it.attributes.differences(&there.attributes).iter().any(counts)
+    }
+
     async fn variant(&mut self, it: &Variant, overwrites: bool, dry_run: bool) -> Written {
         let audience = match it.rule.kind.as_str() {
             "beta" => Audience::Addresses(&it.rule.expression),
@@ -220,17 +231,27 @@ impl Target {
             }
         };
         let name = &it.config.name;
-        let key = (name.public_namespace(), name.group.as_str(), name.name.as_str());
+        let key = name.key();
         let there = self.client.variants(key).await?;
         let there = there.iter().find(|there| there.name == it.variant);
-        if there.is_none() && matches!(audience, Audience::Tag(_)) && !self.lists_tags && !overwrites {
+        if there.is_none() && matches!(audience, Audience::Tag(_)) && !self.about.is_rnacos() && !overwrites {
             let why = "Nacos does not tell whether it has one already: use `--policy overwrite`";
             return Ok(Imported::new(Outcome::Kept, why));
         }
+        if there.is_none()
+            && matches!(audience, Audience::Addresses(_))
+            && self.missing.as_ref() != Some(name)
+        {
+            let newest = newest_change(&mut self.own, key, true).await?;
+            if newest.is_some_and(|change| is_message_of_import(&change.message)) {
+                let why = "it was imported, and has been stopped there since; publish it again here to take it along";
+                return Ok(Imported::new(Outcome::Kept, why));
+            }
+        }
         let differs = there.map(|there| {
-            there.config.content != it.config.content || there.rule["expr"] != it.rule.expression.as_str()
+            !has_text(&there.config, &it.config) || there.rule["expr"] != it.rule.expression.as_str()
         });
-        let done = match step(differs, overwrites, "another one is there") {
+        let done = match step(differs, overwrites, ANOTHER) {
             Ok(done) => done,
             Err(outcome) => return Ok(outcome),
         };
@@ -246,63 +267,51 @@ impl Target {
     }
 
     async fn service(&mut self, it: &Service, overwrites: bool, dry_run: bool) -> Written {
-        let key = (
-            it.name.public_namespace(),
-            it.name.group.as_str(),
-            it.name.name.as_str(),
-        );
-        let there = self.client.service_settings(key).await?;
-        let differs = there.map(|there| {
-            there.protect_threshold.total_cmp(&it.protect_threshold).is_ne() || there.metadata != it.metadata
-        });
+        let there = self.client.service_settings(it.name.key()).await?;
+        // A service that exists through its instances has no settings that could be overwritten.
+        let set = there
+            .as_ref()
+            .filter(|there| !there.is_default() || has_settings(there, it));
+        let differs = set.map(|there| !has_settings(there, it));
         let done = match step(differs, overwrites, "it has other settings there") {
             Ok(done) => done,
-            Err(outcome) => return Ok(outcome),
+            Err(outcome) => {
+                // Nacos does not tell the settings of clusters without instances, so they may differ.
+                let is_untold = |name| {
+                    there
+                        .as_ref()
+                        .is_some_and(|there| !there.cluster_names.contains(name))
+                };
+                if outcome.outcome == Outcome::Equal && !dry_run && it.clusters.keys().any(is_untold) {
+                    writing::set_clusters(&mut self.client, it).await?;
+                }
+                return Ok(outcome);
+            }
         };
         if !dry_run {
-            writing::set_service(&mut self.client, it, differs.is_none()).await?;
+            writing::set_service(&mut self.client, it, there.is_none()).await?;
+            let mut all = it.clone();
+            for name in there.iter().flat_map(|there| there.clusters.keys()) {
+                all.clusters.entry(name.clone()).or_default();
+            }
+            writing::set_clusters(&mut self.client, &all).await?;
         }
-        Ok(Imported::new(done, ""))
-    }
-
-    async fn instance(&mut self, it: &Instance, overwrites: bool, dry_run: bool) -> Written {
-        let key = (
-            it.name.public_namespace(),
-            it.name.group.as_str(),
-            it.name.name.as_str(),
-        );
-        let there = match self.client.instances(key).await {
-            Err(ClientError::NotFound(_) | ClientError::Refused(_)) => Vec::new(),
-            there => there?,
-        };
-        let port = it.port.to_string();
-        let there = there.iter().find(|there| there.ip == it.ip && there.port == port);
-        let differs = there.map(|there| {
-            there
-                .weight
-                .parse::<f64>()
-                .ok()
-                .is_none_or(|weight| weight.total_cmp(&it.weight).is_ne())
-                || (there.enabled != "false") != it.enabled
-                || there.metadata != serde_json::json!(it.metadata)
-        });
-        let done = match step(
-            differs,
-            overwrites,
-            "it has another weight, state or metadata there",
-        ) {
-            Ok(done) => done,
-            Err(outcome) => return Ok(outcome),
-        };
-        if !dry_run {
-            writing::set_instance(&mut self.client, it).await?;
-        }
-        Ok(Imported::new(done, ""))
+        let is_empty = there.is_none() && it.ephemeral && self.about.release() >= (2, 0);
+        let why = "Nacos removes it after a minute unless an application registers; export again then";
+        Ok(Imported::new(done, if is_empty { why } else { "" }))
     }
 }
 
-/// Whether one of the rows has all these values.
-fn has(rows: &[Value], wanted: &[(&str, &String)]) -> bool {
-    let is_it = |row: &&Value| wanted.iter().all(|(name, value)| row[*name] == value.as_str());
-    rows.iter().any(|row| is_it(&row))
+/// Whether the registry has the text of a config. If it decrypts, only the MD5 shows the cipher text.
+fn has_text(there: &client::Config, it: &Config) -> bool {
+    there.has_md5(&Md5::of(it.content.as_bytes()).to_string())
+}
+
+/// Whether the registry has the settings of a service, as far as it tells them.
+fn has_settings(there: &ServiceSettings, it: &Service) -> bool {
+    let is_same = |name: &String| there.clusters.get(name) == it.clusters.get(name);
+    there.protect_threshold.total_cmp(&it.protect_threshold).is_eq()
+        && there.metadata == it.metadata
+        && there.selector == it.selector
+        && there.cluster_names.iter().all(is_same)
 }

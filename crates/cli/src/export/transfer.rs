@@ -84,7 +84,7 @@ async fn take(mut found: Receiver<Found>, file: &File) -> io::Result<Report> {
     while let Some(found) = found.recv().await {
         match found {
             Found::Left(left) => report.leave(left),
-            Found::Configs(_) => continue,
+            Found::Configs(_) | Found::Notice(..) => continue,
             Found::Item(item) => {
                 let shown = item.label();
                 if let Some(written) = writer.take(item)? {

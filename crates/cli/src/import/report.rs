@@ -1,10 +1,15 @@
 //! What came along and what did not, line by line.
 
 use migration::item::Left;
+use migration::notice::{Notices, Topic};
 use migration::report::{Imported, Outcome, Report};
 
+use super::sources::WITHOUT_MYSQL;
 use crate::Output;
 use crate::output::one_line;
+
+/// Number of names below a notice. The JSON has more.
+const NAMES_SHOWN: usize = 20;
 
 /// The sign of an outcome's lines, and how it is counted.
 fn words(outcome: Outcome) -> (char, &'static str) {
@@ -42,6 +47,9 @@ fn report_text(report: &Report, is_dry_run: bool) -> String {
     for Left { what, why, .. } in report.left() {
         line('-', what, why);
     }
+    for Left { what, why, .. } in report.surplus() {
+        line('?', what, why);
+    }
     let counts = Outcome::ALL.map(|outcome| (report.count(outcome), words(outcome).1));
     let mut counts: Vec<_> = counts
         .into_iter()
@@ -50,6 +58,9 @@ fn report_text(report: &Report, is_dry_run: bool) -> String {
         .collect();
     if !report.left().is_empty() {
         counts.push(format!("{} left out", report.left_count()));
+    }
+    if !report.surplus().is_empty() {
+        counts.push(format!("{} only in the target", report.surplus().len()));
     }
     if counts.is_empty() {
         counts.push("the source is empty".to_owned());
@@ -65,21 +76,54 @@ fn report_text(report: &Report, is_dry_run: bool) -> String {
             one_line(why)
         ));
     }
-    match &report.differing {
-        Some(_) if report.md5s.is_empty() => {}
-        Some(names) if names.is_empty() => {
-            text.push_str(&format!(
-                "All {} configs have the same MD5 on both sides.\n",
-                report.md5s.len()
-            ));
-        }
-        Some(names) => text.push_str(&format!(
-            "{} of {} configs are missing or differ: {}\n",
-            names.len(),
-            report.md5s.len(),
-            one_line(&names.join(", "))
-        )),
-        None => {}
-    }
+    text.push_str(&notices_text(&report.notices));
+    text.push_str(&comparison_text(report));
     text
+}
+
+fn notices_text(notices: &Notices) -> String {
+    let mut text = String::new();
+    for notice in notices.all() {
+        text.push_str(&format!("* {}.\n", notice.text));
+        let mut names: Vec<_> = notice.names.iter().take(NAMES_SHOWN).cloned().collect();
+        if notice.count > names.len() {
+            names.push(format!("and {} more", notice.count - names.len()));
+        }
+        if !names.is_empty() {
+            text.push_str(&format!("  {}\n", one_line(&names.join(", "))));
+        }
+        if notice.topic == Topic::Database && !cfg!(feature = "mysql") {
+            text.push_str(&format!("  ({WITHOUT_MYSQL})\n"));
+        }
+    }
+    if text.is_empty() {
+        return text;
+    }
+    format!("\nBefore you move:\n{text}")
+}
+
+fn comparison_text(report: &Report) -> String {
+    let count = report.md5s.len();
+    match &report.differing {
+        None => String::new(),
+        Some(_) if count == 0 => String::new(),
+        Some(names) if !names.is_empty() => {
+            let shown = one_line(&names.join(", "));
+            format!(
+                "{} of {count} configs are missing or differ: {shown}\n",
+                names.len()
+            )
+        }
+        Some(_) if report.notices.has(Topic::Decrypted) => {
+            format!(
+                "All {count} configs have the text that the source shows, the encrypted ones in plain text.\n"
+            )
+        }
+        Some(_) if report.left().iter().any(|left| left.is_failure) => {
+            format!(
+                "The {count} configs that came along have the same MD5 on both sides. See the lines with - for the rest.\n"
+            )
+        }
+        Some(_) => format!("All {count} configs have the same MD5 on both sides.\n"),
+    }
 }

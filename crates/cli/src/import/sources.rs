@@ -17,6 +17,10 @@ use migration::r_nacos::{fetch_backup, read_file, read_folder, read_transfer};
 use migration::running::{self, Kind};
 use migration::source::{SourceError, read_blocking};
 
+/// What a program without the feature says.
+pub(super) const WITHOUT_MYSQL: &str = "this program was built without `import mysql`: install a package of rnacos, or build it \
+                                        with `cargo build --release --features mysql`";
+
 /// What is imported.
 pub(super) enum Origin {
     /// A running server.
@@ -58,6 +62,25 @@ impl Origin {
             login(remote)?,
             Kind::Nacos,
         ))
+    }
+
+    #[cfg(feature = "mysql")]
+    #[expect(clippy::unnecessary_wraps, reason = "it fails without the feature")]
+    pub(super) fn mysql(
+        url: String,
+        user: Option<String>,
+        password: Option<String>,
+    ) -> Result<Origin, Failure> {
+        let password = password.unwrap_or_default();
+        Ok(Origin::Mysql(
+            url,
+            user.map(|user| migration::mysql::Login { user, password }),
+        ))
+    }
+
+    #[cfg(not(feature = "mysql"))]
+    pub(super) fn mysql(_: String, _: Option<String>, _: Option<String>) -> Result<Origin, Failure> {
+        Err(Failure::NotDone(WITHOUT_MYSQL.to_owned()))
     }
 
     pub(super) fn r_nacos(remote: &Remote) -> Result<Origin, Failure> {
@@ -104,8 +127,8 @@ impl Origin {
                 read_blocking(out, move |each| read_folder(&path, each)).await
             }
             Origin::Zip { file, namespace } => {
-                let (file, namespace) = (file.clone(), namespace.clone());
-                read_blocking(out, move |each| read_archive(&file, &namespace, each)).await
+                let (file, namespace, decrypts) = (file.clone(), namespace.clone(), wanted.decrypts());
+                read_blocking(out, move |each| read_archive(&file, &namespace, decrypts, each)).await
             }
         };
         match read {

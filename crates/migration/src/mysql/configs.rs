@@ -146,9 +146,9 @@ impl Reader<'_> {
             attributes.tags = tags.get(&name).map(|tags| tags.join(",")).unwrap_or_default();
             waiting.push(Config {
                 content,
-                history: Vec::new(),
                 attributes,
                 name,
+                ..Config::default()
             });
         }
         self.finish(&mut waiting, &mut wanted).await

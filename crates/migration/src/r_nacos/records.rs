@@ -130,6 +130,7 @@ fn config(key: &[u8], row: Config, each: Each<'_>) -> Result<()> {
         name,
         content: row.content,
         history: changes(row.versions, &attributes),
+        has_no_beta: false,
         attributes,
     }))))
 }

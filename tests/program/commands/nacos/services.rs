@@ -29,12 +29,18 @@ pub(crate) struct Settings {
     pub(crate) is_ephemeral: bool,
     pub(crate) threshold: f64,
     pub(crate) metadata: Value,
+    /// Expression of a selector by labels; empty for none.
+    pub(crate) selector: String,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Services {
     pub(crate) instances: Vec<Stored>,
     pub(crate) settings: BTreeMap<Key, Settings>,
+    /// Health checker and metadata of clusters.
+    pub(crate) checks: BTreeMap<(Key, String), (Value, Value)>,
+    /// Weight and state that an operator has set, by address. They win over each registration.
+    pub(crate) overrides: BTreeMap<String, (f64, bool)>,
 }
 
 impl Services {
@@ -51,7 +57,16 @@ impl Services {
     fn instances(&self, service: &Key, cluster: &str) -> Option<Vec<Value>> {
         let all = self.instances.iter();
         let all = all.filter(|it| it.service == *service && it.cluster == cluster);
-        let rows: Vec<_> = all.map(row).collect();
+        let overridden = |it: &Stored| {
+            let set = self.overrides.get(&it.address.0).copied();
+            let (weight, is_enabled) = set.unwrap_or((it.weight, it.is_enabled));
+            row(&Stored {
+                weight,
+                is_enabled,
+                ..it.clone()
+            })
+        };
+        let rows: Vec<_> = all.map(overridden).collect();
         (!rows.is_empty()).then_some(rows)
     }
 
@@ -61,8 +76,10 @@ impl Services {
         let all: BTreeSet<_> = used.chain(self.settings.keys()).collect();
         let rows = all.into_iter().filter_map(|(namespace, service)| {
             let (group, name) = service.split_once("@@").expect("a grouped name");
+            // The text is a regular expression, in which `$` is the end.
+            let part = asked.text("serviceNameParam");
             let is_wanted =
-                *namespace == self::namespace(asked) && name.contains(asked.text("serviceNameParam"));
+                *namespace == self::namespace(asked) && name.contains(part) && !part.contains('$');
             is_wanted.then(|| json!({"name": name, "groupName": group, "ipCount": 1}))
         });
         rows.collect()
@@ -73,6 +90,7 @@ impl Services {
             is_ephemeral: false,
             threshold: 0.0,
             metadata: json!({}),
+            selector: String::new(),
         };
         self.has(service)
             .then(|| self.settings.get(service).cloned().unwrap_or(none))
@@ -89,9 +107,64 @@ impl Services {
             is_ephemeral: known.unwrap_or(is_ephemeral),
             threshold: asked.text("protectThreshold").parse().expect("a number"),
             metadata: metadata(asked),
+            selector: parsed(asked, "selector")["expression"]
+                .as_str()
+                .unwrap_or_default()
+                .to_owned(),
         };
         self.settings.insert(service, settings);
         true
+    }
+
+    /// A service with its clusters, which have the names of API v1 and v3 for their own names.
+    fn described(&self, service: &Key) -> Option<(Value, Vec<Value>)> {
+        let set = self.settings(service)?;
+        let selector = match set.selector.as_str() {
+            "" => json!({"type": "none", "contextType": "NONE"}),
+            expression => json!({"type": "label", "expression": expression, "contextType": "CMDB"}),
+        };
+        let cluster = |name: &str| {
+            let set = self.checks.get(&(service.clone(), name.to_owned())).cloned();
+            let (checker, metadata) = set.unwrap_or((json!({"type": "TCP"}), json!({})));
+            json!({"name": name, "clusterName": name, "healthChecker": checker, "metadata": metadata})
+        };
+        let described =
+            json!({"protectThreshold": set.threshold, "metadata": set.metadata, "selector": selector});
+        Some((
+            described,
+            self.clusters(service).into_iter().map(cluster).collect(),
+        ))
+    }
+
+    fn set_cluster(&mut self, asked: &Asked) {
+        assert!(
+            self.has(&service(asked)) && asked.param("checkPort").is_some(),
+            "Nacos refuses this"
+        );
+        let set = (parsed(asked, "healthChecker"), metadata(asked));
+        self.checks.insert((service(asked), cluster(asked)), set);
+    }
+
+    fn set_instance(&mut self, asked: &Asked) {
+        let set = (
+            asked.text("weight").parse().expect("a number"),
+            asked.text("enabled") != "false",
+        );
+        self.overrides.insert(asked.text("ip").to_owned(), set);
+    }
+
+    /// The names of all services by namespace.
+    fn names(&self) -> BTreeMap<&str, BTreeSet<&str>> {
+        let mut names = BTreeMap::<_, BTreeSet<_>>::new();
+        for (namespace, name) in self
+            .instances
+            .iter()
+            .map(|it| &it.service)
+            .chain(self.settings.keys())
+        {
+            names.entry(namespace.as_str()).or_default().insert(name.as_str());
+        }
+        names
     }
 
     fn register(&mut self, asked: &Asked) {
@@ -140,7 +213,11 @@ fn cluster(asked: &Asked) -> String {
 }
 
 fn metadata(asked: &Asked) -> Value {
-    match asked.text("metadata") {
+    parsed(asked, "metadata")
+}
+
+fn parsed(asked: &Asked, name: &str) -> Value {
+    match asked.text(name) {
         "" => json!({}),
         text => serde_json::from_str(text).expect("JSON"),
     }
@@ -168,15 +245,28 @@ impl State {
                 services.deregister(asked);
                 success(&json!("ok"))
             }
-            ("GET", "/v3/admin/ns/service") => match services.settings(&service(asked)) {
-                None => failure(404, 20_004, "resource not found", "service is not found!"),
-                Some(set) => {
-                    let clusters = services.clusters(&service(asked)).into_iter();
-                    let clusters = clusters.map(|name| (name.to_owned(), json!({"clusterName": name})));
-                    success(
-                        &json!({"clusterMap": Value::Object(clusters.collect()), "ephemeral": set.is_ephemeral,
-                        "protectThreshold": set.threshold, "metadata": set.metadata}),
-                    )
+            ("PUT", "/v3/admin/ns/instance") => {
+                services.set_instance(asked);
+                success(&json!("ok"))
+            }
+            ("PUT", "/v3/admin/ns/cluster") => {
+                services.set_cluster(asked);
+                success(&json!("ok"))
+            }
+            // Each namespace has one client here.
+            ("GET", "/v3/admin/ns/client/list") => {
+                success(&json!(services.names().keys().collect::<Vec<_>>()))
+            }
+            ("GET", "/v3/admin/ns/client/publish/list") => {
+                success(&json!([{"namespaceId": asked.text("clientId")}]))
+            }
+            ("GET", "/v3/admin/ns/service") => match services.described(&service(asked)) {
+                None => failure(400, 21_008, "service not exist", "service not found"),
+                Some((mut found, clusters)) => {
+                    let named = |row: Value| (row["name"].as_str().expect("a name").to_owned(), row);
+                    found["clusterMap"] = Value::Object(clusters.into_iter().map(named).collect());
+                    found["ephemeral"] = json!(services.settings(&service(asked))?.is_ephemeral);
+                    success(&found)
                 }
             },
             ("POST", "/v3/admin/ns/service") if services.set(asked, true, is_ephemeral) => {
@@ -221,18 +311,23 @@ impl State {
                 json(&json!({"count": rows.len(), "serviceList": asked.page(&rows)}))
             }
             _ if is_r_nacos => return None,
-            ("GET", "/v1/ns/catalog/service") => {
-                let clusters = services.clusters(&service(asked)).into_iter();
-                json(&json!({"clusters": clusters.map(|name| json!({"name": name})).collect::<Vec<_>>()}))
+            ("PUT", "/v1/ns/instance") => {
+                services.set_instance(asked);
+                ok()
             }
+            ("PUT", "/v1/ns/cluster") => {
+                services.set_cluster(asked);
+                ok()
+            }
+            ("GET", "/v1/ns/service/names") => json(&json!({"META-INF/services": services.names()})),
+            ("GET", "/v1/ns/catalog/service") => match services.described(&service(asked)) {
+                None => (404, Vec::new(), "service is not found!".to_owned()),
+                Some((service, clusters)) => json(&json!({"service": service, "clusters": clusters})),
+            },
             ("GET", "/v1/ns/catalog/instances") => {
                 let rows = services.instances(&service(asked), asked.param("clusterName")?)?;
                 json(&json!({"count": rows.len(), "list": asked.page(&rows)}))
             }
-            ("GET", "/v1/ns/service") => match services.settings(&service(asked)) {
-                None => (500, Vec::new(), "service is not found!".to_owned()),
-                Some(set) => json(&json!({"protectThreshold": set.threshold, "metadata": set.metadata})),
-            },
             // It makes services for persistent instances only, whatever it is asked for.
             ("POST", "/v1/ns/service") if services.set(asked, true, false) => ok(),
             ("PUT", "/v1/ns/service") if services.set(asked, false, false) => ok(),

@@ -1,0 +1,137 @@
+//! Writes roles and permissions into a Nacos. Users are only looked up, because no API takes the hash of a password.
+
+use std::collections::BTreeSet;
+
+use client::{About, AccessList, Client, ClientError};
+use migration::item::{Permission, Role};
+use migration::report::{Imported, Outcome};
+use migration::writing;
+use serde_json::Value;
+
+/// The users, roles and permissions that the registry had at the beginning.
+#[derive(Default)]
+pub(super) struct Accounts {
+    users: Vec<Value>,
+    roles: Vec<Value>,
+    permissions: Vec<Value>,
+    about: About,
+    /// Roles that this export has given to users, or would have.
+    added_roles: BTreeSet<String>,
+}
+
+impl Accounts {
+    /// A list that cannot be read counts as empty. The attempt to add to it says what is wrong.
+    pub(super) async fn read(client: &mut Client, about: About) -> Accounts {
+        Accounts {
+            users: client.access_list(AccessList::Users).await.unwrap_or_default(),
+            roles: client.access_list(AccessList::Roles).await.unwrap_or_default(),
+            permissions: client
+                .access_list(AccessList::Permissions)
+                .await
+                .unwrap_or_default(),
+            about,
+            added_roles: BTreeSet::new(),
+        }
+    }
+
+    pub(super) fn has_user(&self, name: &str) -> bool {
+        self.users.iter().any(|row| row["username"] == name)
+    }
+
+    pub(super) async fn role(
+        &mut self,
+        client: &mut Client,
+        it: &Role,
+        dry_run: bool,
+    ) -> Result<Imported, ClientError> {
+        let is_it = |row: &Value| row["role"] == it.role.as_str() && row["username"] == it.user.as_str();
+        if self.roles.iter().any(is_it) {
+            return Ok(Outcome::Equal.into());
+        }
+        // A Nacos that tells its users has at least the one who asks.
+        if !self.users.is_empty() && !self.has_user(&it.user) {
+            let why = "its user is missing there: create the user, and export again";
+            return Ok(Imported::new(Outcome::Refused, why));
+        }
+        if !dry_run {
+            writing::add_role(client, it).await?;
+        }
+        self.added_roles.insert(it.role.clone());
+        Ok(Outcome::Created.into())
+    }
+
+    pub(super) async fn permission(
+        &self,
+        client: &mut Client,
+        it: &Permission,
+        dry_run: bool,
+    ) -> Result<Imported, ClientError> {
+        if it.action.chars().all(|action| self.allows(it, action)) {
+            return Ok(Outcome::Equal.into());
+        }
+        let has_role = self.added_roles.contains(&it.role)
+            || self.roles.iter().any(|row| row["role"] == it.role.as_str());
+        if !self.users.is_empty() && !has_role {
+            let why = "no user has its role there: create the users, and export again";
+            return Ok(Imported::new(Outcome::Refused, why));
+        }
+        let resources = self.spellings(&it.resource);
+        for resource in resources.iter().filter(|_| !dry_run) {
+            let resource = resource.clone();
+            writing::add_permission(
+                client,
+                &Permission {
+                    resource,
+                    ..it.clone()
+                },
+            )
+            .await?;
+        }
+        if resources == [it.resource.as_str()] {
+            return Ok(Outcome::Created.into());
+        }
+        Ok(Imported::new(
+            Outcome::Created,
+            format!("as {}", resources.join(" and ")),
+        ))
+    }
+
+    fn allows(&self, it: &Permission, action: char) -> bool {
+        let wanted = self.spellings(&it.resource).into_iter().next();
+        self.permissions.iter().any(|row| {
+            let text = |name: &str| row[name].as_str().unwrap_or_default();
+            let resource = if self.is_before_3() {
+                text("resource").to_owned()
+            } else {
+                with_public(text("resource"))
+            };
+            text("role") == it.role && Some(resource) == wanted && text("action").contains(action)
+        })
+    }
+
+    /// How a resource must be written there. Nacos 1 and 2 have an empty id for the default namespace.
+    fn spellings(&self, resource: &str) -> Vec<String> {
+        let whole = with_public(resource);
+        let Some(rest) = whole.strip_prefix("public:").filter(|_| self.is_before_3()) else {
+            return vec![whole];
+        };
+        let mut all = vec![format!(":{rest}")];
+        // Earlier versions of Nacos 2 check requests for services over gRPC against the id that the SDK sends.
+        if ((2, 0)..(2, 5)).contains(&self.about.release()) && !rest.contains(":config/") {
+            all.push(whole);
+        }
+        all
+    }
+
+    fn is_before_3(&self) -> bool {
+        matches!(self.about.release(), (1 | 2, _))
+    }
+}
+
+/// A resource with `public` for an empty namespace.
+pub(super) fn with_public(resource: &str) -> String {
+    if resource.starts_with(':') {
+        return format!("public{resource}");
+    }
+    resource.to_owned()
+}

@@ -1,0 +1,142 @@
+//! Writes persistent instances into another registry, and checks that it serves them as written.
+//!
+//! Nacos 2 and 3 store what an operator has set for an instance apart from its registration, and that wins. Such settings
+//! would also hide later registrations, so they are written only for instances whose registration had no effect.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use client::{Address, Client, ClientError, Instance as Listed};
+use migration::item::{Instance, Item};
+use migration::report::{Imported, Outcome, Report};
+use migration::running::Kind;
+use migration::writing;
+
+use super::target::step;
+
+/// Number of times that the lists are read until a registration counts as without effect. Nacos renews them after 0.5 s.
+const LOOKS_AFTER_REGISTERING: u32 = 6;
+/// The same after the settings of an operator were written.
+const LOOKS_AFTER_SETTING: u32 = 20;
+/// Pause between two of these.
+const PAUSE: Duration = Duration::from_millis(250);
+
+const DIFFERS: &str = "it has another cluster, weight, state or metadata there";
+
+/// Instances that were registered, each with the outcome that it has once the registry shows it.
+#[derive(Default)]
+pub(super) struct Registered(Vec<(Instance, Outcome)>);
+
+impl Registered {
+    /// Registers an instance if it is missing or may be replaced. Its result comes from [`Registered::settle`] then.
+    pub(super) async fn put(
+        &mut self,
+        client: &mut Client,
+        it: &Instance,
+        overwrites: bool,
+        dry_run: bool,
+    ) -> Result<Option<Imported>, ClientError> {
+        let mut there = client.instances(it.name.key()).await.or_else(none_if_missing)?;
+        there.retain(|there| is_at(there, it));
+        let differs = (!there.is_empty()).then(|| !there.iter().any(|there| is_same(there, it)));
+        let outcome = match step(differs, overwrites, DIFFERS) {
+            Ok(outcome) if dry_run => return Ok(Some(outcome.into())),
+            Ok(outcome) => outcome,
+            Err(done) => return Ok(Some(done)),
+        };
+        if differs.is_some() && there.iter().all(|there| there.cluster != it.cluster) {
+            let (ip, port) = (it.ip.as_str(), it.port.to_string());
+            client
+                .deregister(it.name.key(), Address { ip, port: &port })
+                .await?;
+        }
+        writing::set_instance(client, it).await?;
+        self.0.push((it.clone(), outcome));
+        Ok(None)
+    }
+
+    /// Adds the results of all registered instances to the report.
+    pub(super) async fn settle(
+        &mut self,
+        client: &mut Client,
+        kind: Kind,
+        report: &mut Report,
+    ) -> Result<(), ClientError> {
+        self.wait(client, kind, LOOKS_AFTER_REGISTERING, report).await?;
+        for (it, outcome) in std::mem::take(&mut self.0) {
+            match writing::override_instance(client, &it).await {
+                Ok(()) => self.0.push((it, outcome)),
+                Err(error @ ClientError::Unreachable(_)) => return Err(error),
+                Err(error) => report.add(label(it), Imported::new(Outcome::Refused, error.to_string())),
+            }
+        }
+        self.wait(client, kind, LOOKS_AFTER_SETTING, report).await?;
+        for (it, _) in self.0.drain(..) {
+            let why = "the registry has accepted it, but does not list it as written";
+            report.add(label(it), Imported::new(Outcome::Refused, why));
+        }
+        Ok(())
+    }
+
+    /// Reports and forgets the instances that the registry shows as written.
+    async fn wait(
+        &mut self,
+        client: &mut Client,
+        kind: Kind,
+        looks: u32,
+        report: &mut Report,
+    ) -> Result<(), ClientError> {
+        for look in 0..looks {
+            if look > 0 && !self.0.is_empty() {
+                tokio::time::sleep(PAUSE).await;
+            }
+            let mut lists = BTreeMap::new();
+            for (it, outcome) in std::mem::take(&mut self.0) {
+                if !lists.contains_key(&it.name) {
+                    let list = client.instances(it.name.key()).await.or_else(none_if_missing)?;
+                    lists.insert(it.name.clone(), list);
+                }
+                let mut there = lists
+                    .get(&it.name)
+                    .into_iter()
+                    .flatten()
+                    .filter(|there| is_at(there, &it));
+                let is_shown = match kind {
+                    // It lists no disabled instances.
+                    Kind::RNacos if !it.enabled => there.all(|there| is_same(there, &it)),
+                    _ => there.any(|there| is_same(there, &it)),
+                };
+                if is_shown {
+                    report.add(label(it), outcome.into());
+                } else {
+                    self.0.push((it, outcome));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn none_if_missing(error: ClientError) -> Result<Vec<Listed>, ClientError> {
+    match error {
+        ClientError::NotFound(_) | ClientError::Refused(_) => Ok(Vec::new()),
+        error => Err(error),
+    }
+}
+
+fn label(it: Instance) -> String {
+    Item::Instance(it).label()
+}
+
+fn is_at(there: &Listed, it: &Instance) -> bool {
+    there.ip == it.ip && there.port == it.port.to_string()
+}
+
+fn is_same(there: &Listed, it: &Instance) -> bool {
+    // r-nacos stores 32 bits.
+    let is_same_weight = |weight: f64| (weight - it.weight).abs() <= it.weight * f64::from(f32::EPSILON);
+    there.cluster == it.cluster
+        && there.weight.parse().is_ok_and(is_same_weight)
+        && (there.enabled != "false") == it.enabled
+        && there.metadata == serde_json::json!(it.metadata)
+}

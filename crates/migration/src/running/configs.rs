@@ -1,0 +1,120 @@
+//! The configs of a running server, with their variants.
+
+use client::{ClientError, is_cipher};
+
+use super::{Kind, Reader};
+use crate::item::{self, Config, Found, Item, Left, Name, Rule, Variant};
+use crate::left_behind;
+use crate::notice::Topic;
+use crate::source::Result;
+
+/// Number of attempts to read an encrypted config that is being changed.
+const ATTEMPTS: u32 = 3;
+
+impl Reader<'_> {
+    pub(super) async fn configs(&mut self, namespace: &str) -> Result<()> {
+        let mut variants = 0;
+        for listed in self.client.configs(namespace, "", "").await? {
+            let name = Name::new(namespace, &listed.group, &listed.data_id);
+            variants += self.config(name).await?;
+        }
+        if !self.is_rnacos {
+            return Ok(());
+        }
+        let id = item::default_as_public(namespace);
+        let counts = left_behind::holdings(self.client, id).await?;
+        let all = counts.and_then(|counts| counts.get("variant").copied());
+        match all.unwrap_or(0).saturating_sub(variants) {
+            0 => Ok(()),
+            count => {
+                let what = format!("variants of {id} without a formal config ({count})");
+                self.hand(Left::because(what, "its API lists them nowhere")).await
+            }
+        }
+    }
+
+    /// Hands over a config and its variants. Returns the number of variants.
+    async fn config(&mut self, name: Name) -> Result<usize> {
+        let (config, was_decrypted) = match self.stored(&name).await {
+            Ok(Some(read)) => read,
+            // It was deleted since.
+            Ok(None) => return Ok(0),
+            // Nacos lists configs with names that it refuses to read, such as those with blanks.
+            Err(ClientError::Refused(why) | ClientError::Conflict(why)) => {
+                if is_cipher(&name.name) {
+                    self.notice(Topic::LeftEncrypted, &name).await?;
+                }
+                self.hand(Left::failed(format!("config {name}"), why)).await?;
+                return Ok(0);
+            }
+            Err(error) => return Err(error.into()),
+        };
+        if config.is_decrypted {
+            self.notice(Topic::Decrypted, &name).await?;
+        }
+        let variants = match self.kind {
+            Kind::Nacos => self.client.variants(name.key()).await?,
+            Kind::RNacos => Vec::new(),
+        };
+        self.hand(Item::Config(Box::new(Config {
+            name: name.clone(),
+            content: config.content,
+            attributes: config.attributes,
+            history: Vec::new(),
+            has_no_beta: self.kind == Kind::Nacos && variants.iter().all(|it| it.name != "beta"),
+        })))
+        .await?;
+        let count = variants.len();
+        for mut it in variants {
+            // Not every version tells the MD5 of a variant, which shows whether it was decrypted.
+            if it.config.is_decrypted || was_decrypted {
+                let what = format!("variant {} of {name}", it.name);
+                if !self.decrypts {
+                    self.notice(Topic::LeftEncrypted, &what).await?;
+                    self.hand(Left::failed(what, "Nacos gives it only decrypted"))
+                        .await?;
+                    continue;
+                }
+                self.notice(Topic::Decrypted, &what).await?;
+                it.config.attributes.encrypted_data_key = Some(String::new());
+            }
+            self.hand(variant(name.clone(), it)).await?;
+        }
+        Ok(count)
+    }
+
+    /// A config as it is wanted, and whether the server decrypts it for operators.
+    async fn stored(&mut self, name: &Name) -> client::Result<Option<(client::Config, bool)>> {
+        let mut attempt = 1;
+        loop {
+            let Some(config) = self.client.config(name.key()).await? else {
+                return Ok(None);
+            };
+            let was_decrypted = config.is_decrypted;
+            if self.decrypts {
+                return Ok(Some((config, was_decrypted)));
+            }
+            match self.client.encrypted(name.key(), config).await {
+                Err(ClientError::Conflict(_)) if attempt < ATTEMPTS => attempt += 1,
+                read => return Ok(Some((read?, was_decrypted))),
+            }
+        }
+    }
+}
+
+fn variant(name: Name, it: client::Variant) -> Found {
+    let rule = match serde_json::from_value::<Rule>(it.rule) {
+        Ok(rule) => rule,
+        Err(error) => return Left::because(format!("variant {} of {name}", it.name), error.to_string()),
+    };
+    Found::Item(Item::Variant(Box::new(Variant {
+        variant: it.name,
+        rule,
+        config: Config {
+            name,
+            content: it.config.content,
+            attributes: it.config.attributes,
+            ..Config::default()
+        },
+    })))
+}
