@@ -103,7 +103,9 @@ def services(nacos: Registry, stack: ExitStack) -> None:
     register(nacos, stack, PROD, "database", ports[1], clusterName="BJ")
     register(nacos, stack, PROD, "database", ports[2], clusterName="BJ")
     register(nacos, stack, PUBLIC, "mail", ports[0], groupName="shop")
-    register(nacos, stack, PROD, "providers:com.shop.Legacy$Inner::", ports[1])
+    # Nacos 1 refuses such a name.
+    if nacos.major > 1:
+        register(nacos, stack, PROD, "providers:com.shop.Legacy$Inner::", ports[1])
     register(nacos, stack, UNCREATED, "database", ports[2])
     # An application, which needs no heartbeats during the test.
     patient = {"preserved.heart.beat.timeout": "86400000", "preserved.ip.delete.timeout": "86400000"}

@@ -77,7 +77,7 @@ def main() -> int:
     options = parser.parse_args()
     if options.mock or options.check_mock or options.case:
         return running.run(options)
-    if options.nacos:
+    if options.nacos or options.build:
         return move.run(options)
     binary = options.server.resolve()
     failed = 0

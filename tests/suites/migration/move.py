@@ -8,13 +8,16 @@ import tempfile
 from contextlib import ExitStack
 from pathlib import Path
 
+import applications
 import company
 import data
 import inventory
+import traffic
 from commands import must
 from findings import Findings
 from nodes import Cluster
 from registry import Registry
+from shop import Shop
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
@@ -25,10 +28,20 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     group.add_argument(
         "--database", metavar="URL", help="the database of the first, as mysql://USER:PASSWORD@HOST/NAME"
     )
+    group.add_argument(
+        "--console", metavar="URL", default="", help="the console of a Nacos 3 [its routes for operators]"
+    )
+    group.add_argument("--restart", metavar="COMMAND", help="kills Nacos with -9, and ends when it has started again")
+    group.add_argument("--seconds", type=int, default=600, help="duration of the traffic; 0 ends after the export")
+    group.add_argument("--build", action="store_true", help="only build the applications, which needs Maven Central")
 
 
 def run(options: argparse.Namespace) -> int:
     """Returns the exit code. The logs of a run that has failed are kept."""
+    if options.build:
+        for framework in applications.frameworks(1):
+            applications.build(framework, major=1)
+        return 0
     folder = Path(tempfile.mkdtemp(prefix="move-"))
     findings = Findings()
     try:
@@ -50,17 +63,27 @@ def steps(options: argparse.Namespace, folder: Path, findings: Findings) -> None
     nacos = Registry(options.nacos, *login)
     findings.figure("Nacos", nacos.version)
     with ExitStack() as stack:
-        company.fill(nacos, stack)
-        source = inventory.read(nacos)
         here = stack.enter_context(Cluster(binary, folder / "rnacos", 3))
-        data.check(nacos, here, source, findings)
-        remarks = data.take_over(nacos, here, source, findings)
-        if options.empty:
-            data.export(here, Registry(options.empty, *login), nacos, source, remarks, findings)
-        else:
-            findings.figure("export", "SKIPPED without --empty")
-        if options.database:
-            with Cluster(binary, folder / "from-database", 1) as other:
-                data.from_database(nacos, options.database, other, source, findings)
-        else:
-            findings.figure("import mysql", "SKIPPED without --database")
+        # The instances of the company end with this block. Otherwise `finish` would rightly refuse.
+        with ExitStack() as instances:
+            company.fill(nacos, instances)
+            source = inventory.read(nacos)
+            data.check(nacos, here, source, findings)
+            remarks = data.take_over(nacos, here, source, findings)
+            if options.empty:
+                data.export(here, Registry(options.empty, *login), nacos, source, remarks, findings)
+            else:
+                findings.figure("export", "SKIPPED without --empty")
+            if options.database:
+                with Cluster(binary, folder / "from-database", 1) as other:
+                    data.from_database(nacos, options.database, other, source, findings)
+            else:
+                findings.figure("import mysql", "SKIPPED without --database")
+            if options.seconds == 0:
+                return
+            shop = Shop(nacos, options.console.rstrip("/"), here, folder, stack)
+            traffic.follow(shop, findings)
+            traffic.move(shop, options.seconds, options.restart, findings)
+            data.check_secret(here, source, findings)
+        traffic.finish(shop, findings)
+        traffic.go_back(shop, findings)

@@ -53,10 +53,10 @@ class Node:
 
     def start(self) -> None:
         self.process = server.Process([str(self.binary)], self.log, self.environment)
-        self.is_running = True
+        self.is_serving = False
 
     def kill(self) -> None:
-        self.is_running = False
+        self.is_serving = False
         self.process.child.kill()
         self.process.child.wait()
 
@@ -66,6 +66,7 @@ class Node:
             return self.api.ask("GET", "/v2/console/health/readiness")
 
         wait(f"the node {self.api.url}", is_ready)
+        self.is_serving = True
 
     def is_leader(self) -> bool:
         return 'rnacos_raft_role{role="leader"} 1' in self.api.ask("GET", f"{self.api.url}/metrics")
@@ -106,15 +107,15 @@ class Cluster:
 
     @property
     def node(self) -> Node:
-        """A node that runs."""
-        return next(node for node in self.nodes if node.is_running)
+        """A node that serves."""
+        return next(node for node in self.nodes if node.is_serving)
 
     @property
     def api(self) -> Registry:
         return self.node.api
 
     def leader(self) -> Node | None:
-        return next((node for node in self.nodes if node.is_running and node.is_leader()), None)
+        return next((node for node in self.nodes if node.is_serving and node.is_leader()), None)
 
     def rnacos(self, *words: str, remote: Registry | None = None) -> Said:
         """Runs a command on the machine of a node, with the login of the other registry in its environment."""

@@ -132,12 +132,16 @@ class Registry:
             return list(self.json("GET", "/v3/admin/ns/instance/list", groupName=group, serviceName=service, **key))
         return self.pages("/v1/ns/catalog/instances", "list", serviceName=f"{group}@@{service}", **key)
 
+    def instance(self, namespace: str, service: str, cluster: str, port: int) -> Any:
+        for row in self.instances(namespace, GROUP, service, cluster):
+            if row["port"] == port:
+                return row
+        raise RuntimeError(f"the console of {self.url} does not list the port {port} of {service}")
+
     def edit(self, namespace: str, service: str, cluster: str, port: int, console: str = "", **change: Any) -> None:
         """Changes an instance as the console of Nacos does: it sends back all that it has listed."""
-        rows = [row for row in self.instances(namespace, GROUP, service, cluster) if row["port"] == port]
-        if not rows:
-            raise RuntimeError(f"the console of {self.url} does not list the port {port} of {service}")
-        fields = {name: rows[0][name] for name in ("ip", "port", "ephemeral", "weight", "enabled", "metadata")}
+        row = self.instance(namespace, service, cluster, port)
+        fields = {name: row[name] for name in ("ip", "port", "ephemeral", "weight", "enabled", "metadata")}
         key = {"namespaceId": namespace, "groupName": GROUP, "serviceName": service, "clusterName": cluster}
         path = f"{console}/v3/console/ns/instance" if console else self.route("/ns/instance", "/admin/ns/instance")
         self.json("PUT", path, None, **key, **(fields | change))

@@ -1,0 +1,171 @@
+"""The applications of a move: follow, move under traffic, finish, and go back."""
+
+import itertools
+import time
+from collections.abc import Callable
+from functools import partial
+
+from company import PROD, REVISED
+from findings import Findings
+from registry import wait
+from shop import CONFIG, Shop, Team
+from timeline import NACOS, RNACOS
+
+SIDES = (NACOS, RNACOS)
+
+
+def follow(shop: Shop, findings: Findings) -> None:
+    """The applications run at Nacos when following begins. Then a consumer of each framework starts at rnacos."""
+    shop.publish(NACOS)
+    for name in "abc":
+        shop.start(name, NACOS)
+    wait("the providers at Nacos", lambda: not differences(shop, NACOS))
+    consume(shop, NACOS)
+    began = time.monotonic()
+    said = shop.here.rnacos("follow", "nacos", shop.nacos.url, "--take-over", remote=shop.nacos)
+    findings.expect(said.code == 0, f"follow: {said}")
+    wait("the first copy", lambda: not differences(shop, RNACOS), within=120)
+    findings.figure("follow", f"consumers here get all providers after {time.monotonic() - began:.1f} s")
+    consume(shop, RNACOS)
+
+
+def move(shop: Shop, seconds: int, restart: str | None, findings: Findings) -> None:
+    """Goes through the round again and again until the time is over, and judges what the consumers got."""
+    until = time.monotonic() + seconds
+    actions = a_round(shop, restart)
+    if not restart:
+        findings.figure("move", "the restart of Nacos is SKIPPED without --restart")
+    done = 0
+    try:
+        with shop.watched():
+            shop.hold()
+            for action, side in zip(itertools.cycle(actions), itertools.cycle(SIDES)):
+                if time.monotonic() > until:
+                    break
+                action()
+                shop.publish(side)
+                shop.hold()
+                done += 1
+    finally:
+        findings.figure("move", f"{done} actions in {seconds} s; a round has {len(actions)}")
+        judge(shop, findings)
+
+
+def a_round(shop: Shop, restart: str | None) -> list[Callable[[], None]]:
+    """It begins and ends with all providers online at Nacos. At least one of them can always be called."""
+    edit, move = shop.edit, shop.move
+    return [
+        partial(edit, "a", NACOS, weight=3.0),
+        partial(edit, "a", RNACOS, enabled=False),
+        partial(edit, "a", NACOS, enabled=True),
+        # Consumers here have only copies.
+        shop.kill_leader,
+        partial(move, "a", RNACOS),
+        # Nacos keeps what its console has set for the copy, which must not hide later changes.
+        partial(edit, "a", NACOS, weight=2.0),
+        partial(edit, "a", RNACOS, enabled=False),
+        partial(edit, "a", RNACOS, enabled=True),
+        # A provider that is offline stays so when it moves, and when Nacos restarts.
+        partial(edit, "b", NACOS, enabled=False),
+        partial(move, "b", RNACOS),
+        *([partial(shop.kill_nacos, restart)] if restart else []),
+        partial(edit, "b", RNACOS, enabled=True),
+        partial(edit, "c", RNACOS, weight=4.0),
+        partial(move, "c", RNACOS),
+        partial(edit, "c", NACOS, enabled=False),
+        # Consumers there have only copies.
+        shop.kill_leader,
+        partial(edit, "c", NACOS, enabled=True),
+        partial(edit, "b", RNACOS, weight=5.0),
+        # The console of Nacos has stored the metadata of this provider's copy.
+        partial(move, "a", NACOS),
+        partial(edit, "b", RNACOS, enabled=False),
+        partial(move, "b", NACOS),
+        partial(edit, "b", NACOS, enabled=True),
+        partial(move, "c", NACOS),
+        partial(edit, "b", NACOS, weight=1.0),
+        partial(edit, "c", RNACOS, weight=1.0),
+    ]
+
+
+def judge(shop: Shop, findings: Findings) -> None:
+    timeline = shop.timeline
+    for span in timeline.restarts:
+        findings.figure("move", f"{span.what} was killed; all was right again after {span.ended - span.began:.1f} s")
+    timeline.judge_changes(findings)
+    for team, side in itertools.product(shop.teams, SIDES):
+        calls = list(team.hosts[side].calls)
+        timeline.judge_calls(f"{team.framework.name} at {side}", calls, findings)
+
+
+def finish(shop: Shop, findings: Findings) -> None:
+    """`finish` refuses while an application uses Nacos. Afterwards Nacos has no copies, and the calls here go on."""
+    began = time.time()
+    said = shop.here.rnacos("follow", "finish")
+    findings.expect(said.code != 0 and "stock" in said.out, f"finish, while applications use Nacos: {said}")
+    for name, provider in shop.teams[0].providers.items():
+        if not provider.enabled:
+            shop.edit(name, RNACOS, enabled=True)
+    shop.each(lambda team: team.hosts[NACOS].tell("stop", "consumer"))
+    for name, provider in shop.teams[0].providers.items():
+        if provider.side == NACOS:
+            shop.move(name, RNACOS)
+    shop.close_hosts(NACOS)
+    last = time.monotonic()
+    # Nacos remembers the subscribers of clients without gRPC for a while.
+    while (said := shop.here.rnacos("follow", "finish")).code != 0 and time.monotonic() < last + 120:
+        time.sleep(2)
+    findings.expect(said.code == 0, f"finish, two minutes after the last application has moved: {said}")
+    if said.code != 0:
+        shop.here.rnacos("follow", "finish", "--force")
+    findings.figure("finish", f"{time.monotonic() - last:.1f} s after the last application has moved")
+    services = [service for team in shop.teams for service in team.framework.services]
+    wait("the end of the copies", lambda: not any(shop.nacos.served(PROD, service) for service in services))
+    wait("the end of following", lambda: shop.here.rnacos("follow", "status", "--json").json is None, pause=1)
+    wrong = differences(shop, RNACOS)
+    findings.expect(not wrong, f"after the finish, rnacos has {wrong}")
+    expect_calls(shop, RNACOS, began, findings)
+
+
+def go_back(shop: Shop, findings: Findings) -> None:
+    """After the finish, an export takes the changes along, and applications start with the old address."""
+    shop.publish(RNACOS)
+    shop.here.api.json("DELETE", "/v3/admin/cs/config", None, **shop.here.api.config_key(*REVISED))
+    options = ("--policy", "overwrite", "--prune", "--without-users")
+    said = shop.here.rnacos("export", "nacos", shop.nacos.url, *options, remote=shop.nacos)
+    findings.expect(said.code == 0, f"the export on the way back: {said}")
+    wait("the changed config at Nacos", lambda: shop.read(NACOS, CONFIG) == shop.read(RNACOS, CONFIG))
+    wait("the deletion at Nacos", lambda: shop.nacos.config(*REVISED) is None)
+    shop.each(lambda team: team.hosts[RNACOS].tell("stop", "consumer"))
+    shop.open_hosts(NACOS)
+    shop.move("a", NACOS)
+    for team in shop.teams:
+        for service in team.framework.services:
+            wait(f"{service} at Nacos", partial(shop.nacos.served, PROD, service))
+    began = time.time()
+    consume(shop, NACOS)
+    expect_calls(shop, NACOS, began, findings)
+    findings.figure(
+        "go back", "Nacos has a change and a deletion of configs, and its consumers call a provider that has returned"
+    )
+
+
+def consume(shop: Shop, side: str) -> None:
+    shop.each(lambda team: team.hosts[side].tell("consume", "consumer", shop.servers(side)))
+
+
+def differences(shop: Shop, side: str) -> list[str]:
+    values = [(subject, shop.read(side, subject), all[-1].value) for subject, all in shop.timeline.changes.items()]
+    return [f"{subject} {found} instead of {right}" for subject, found, right in values if found != right]
+
+
+def expect_calls(shop: Shop, side: str, since: float, findings: Findings) -> None:
+    """The consumers of this side call on, and none of their calls has failed since that time."""
+
+    def results(team: Team, since: float) -> list[str]:
+        return [call.result for call in team.hosts[side].calls if call.began > since]
+
+    now = time.time()
+    wait(f"ten more calls at {side}", lambda: all(len(results(team, now)) >= 10 for team in shop.teams))
+    failed = [result for team in shop.teams for result in results(team, since) if not result.isdigit()]
+    findings.expect(not failed, f"{len(failed)} calls at {side} have failed, such as {failed[:1]}")
