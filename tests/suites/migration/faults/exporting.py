@@ -63,13 +63,13 @@ def permission_for_default_namespace(scene: Scene) -> Case:
     for resource in ":*:*", "public:*:*":
         path = scene.there.route("/auth/permissions", "/auth/permission")
         scene.there.later("DELETE", path, role=role, resource=resource, action="r")
-    scene.there.put(user, "1", PUBLIC)
+    scene.there.put(scene.namespace, "1", PUBLIC)
     yield
     reader = Registry(scene.there.url, user, PASSWORD, scene.there.major)
 
     def read() -> str | None:
         try:
-            return reader.config(PUBLIC, GROUP, user)
+            return reader.config(PUBLIC, GROUP, scene.namespace)
         except Refused as refusal:
             return str(refusal)
 

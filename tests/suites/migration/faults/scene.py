@@ -5,6 +5,7 @@ import socket
 import time
 from collections.abc import Callable, Generator
 from contextlib import ExitStack
+from functools import cached_property
 from typing import Any
 
 from mock.clients import Grpc, Http
@@ -124,7 +125,10 @@ class Scene:
         self.here = Side("rnacos", cluster.api, self.namespace, cleanup)
         self.there = Side("Nacos", nacos, self.namespace, cleanup)
         self.there.add_namespace(self.namespace)
-        self.relay = cleanup.enter_context(Relay(nacos.url))
+
+    @cached_property
+    def relay(self) -> Relay:
+        return self.cleanup.enter_context(Relay(self.there.url))
 
     def rnacos(self, *words: str) -> Said:
         return self.cluster.rnacos(*words, remote=self.there)

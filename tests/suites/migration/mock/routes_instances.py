@@ -94,6 +94,20 @@ def edit(request: Request) -> Any:
     return "ok"
 
 
+@route("naming", "DELETE /v1/ns/instance/metadata/batch", "DELETE /v3/admin/ns/instance/metadata/batch")
+def remove_metadata(request: Request) -> Any:
+    """Removes keys from the edits of listed instances. One without an edit gets an edit with the default values."""
+    service, updated = request.nacos.naming.or_empty(request.service()), []
+    listed = {one.place for one in service.hosts()}
+    for row in json.loads(request.need("instances")):
+        if (place := Place(row["ip"], row["port"], row.get("clusterName") or "DEFAULT")) in listed:
+            edit = service.edits.setdefault(place, Edit())
+            edit.metadata = {name: value for name, value in edit.metadata.items() if name not in request.metadata()}
+            service.changed()
+            updated.append(f"{place.ip}:{place.port}:unknown:{place.cluster}:ephemeral")
+    return {"updated": updated}
+
+
 @route("naming", "PUT /v1/ns/health/instance", "PUT /v3/admin/ns/health/instance")
 def set_health(request: Request) -> Any:
     service, place = request.nacos.naming.or_empty(request.service()), place_of(request)

@@ -100,6 +100,18 @@ def edits(pair: Pair) -> None:
     listed(pair, service)
 
 
+def removed_metadata(pair: Pair) -> None:
+    service = named(pair, "marked")
+    register(pair, service | FIRST | {"metadata": {"own": "1"}})
+    register(pair, service | SECOND | {"weight": 3, "enabled": False})
+    pair.ask(instance_route(pair, "PUT"), service | FIRST | {"weight": 2, "metadata": {"own": "2", "mark": "x"}})
+    listed(pair, service)
+    instances = [one | {"clusterName": "DEFAULT"} for one in (FIRST, SECOND, FIRST | {"port": 9})]
+    removal = {"consistencyType": "ephemeral", "instances": instances, "metadata": {"own": "", "mark": ""}}
+    pair.ask(f"{instance_route(pair, 'DELETE')}/metadata/batch", service | removal)
+    listed(pair, service)
+
+
 def beats(pair: Pair) -> None:
     service = named(pair, "beating")
     times = {
@@ -235,4 +247,4 @@ def end_of_edits(pair: Pair) -> None:
         listed(pair, service)
 
 
-SCRIPTS = [lists, edits, beats, settings, two_clients, notifications, end_of_edits]
+SCRIPTS = [lists, edits, removed_metadata, beats, settings, two_clients, notifications, end_of_edits]
