@@ -88,6 +88,33 @@ groups:
           summary: "changes in the followed registry do not arrive, or ours do not arrive there"
           description: "rnacos follow status has the reason"
           runbook: docs/operations.md#alarms
+      - alert: RnacosFollowDiffers
+        expr: "rnacos_follow_differences > 0"
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "applications get something else here than in the followed registry"
+          description: "rnacos follow status names the service and the reason"
+          runbook: docs/operations.md#alarms
+      - alert: RnacosFollowStandsStill
+        expr: "rnacos_follow_standstill_seconds > 0"
+        for: 10s
+        labels:
+          severity: warning
+        annotations:
+          summary: "nothing is copied from or to the followed registry"
+          description: "rnacos follow status has the reason"
+          runbook: docs/operations.md#alarms
+      - alert: RnacosFollowHalted
+        expr: "rnacos_follow_halted > 0"
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "following has paused by itself: the other site was restored, or another cluster has taken over"
+          description: "rnacos follow status says what to do"
+          runbook: docs/operations.md#alarms
       - alert: RnacosFollowStale
         expr: "rnacos_follow_stale_copies > 0"
         for: 1m

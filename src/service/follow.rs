@@ -4,33 +4,54 @@
 //!   kept equal.
 //! * The other registry is another site: a cluster of ours, of which this one has read-only copies (`site`).
 //!
-//! The replicated state holds the task and what is remembered (`domain::follow`, which also makes all decisions). The
-//! leader carries it out ([`run`]): it lists both sides, compares them, and copies what has changed.
+//! The replicated state holds the task and what is remembered. `domain::follow` makes all decisions. The leader carries them
+//! out ([`run`]), in these loops:
+//!
+//! | loop | does |
+//! |---|---|
+//! | `keeping`, once for `configs` and once for `instances` | reads what has changed, compares, and copies |
+//! | `watch`, for each of these | keeps the connections for notifications |
+//! | `alive` | sends beats for the copies there |
+//! | `check` | compares what applications get on both sides |
+//! | `seldom` | looks at variants, prompts, skills, and namespaces that nobody has created |
+//! | `progress` | stores the report |
 
 mod alive;
+mod beginning;
+mod check;
+mod claim;
 mod configs;
 mod copying;
 mod ending;
+mod error;
+mod follower;
 mod instances;
+mod keeping;
+mod keys;
 mod leader;
 mod memory;
+mod namespaces;
 pub mod notices;
-mod overrides;
-mod persistent;
+mod plans;
+mod pool;
+mod progress;
 mod relisting;
 mod report;
 mod resources;
+mod seldom;
 mod services;
 mod site;
-mod source;
 mod tallies;
 mod theirs;
+mod variants;
+mod watch;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::Serialize;
 
-pub use self::leader::{FollowerParts, run};
+pub use self::follower::FollowerParts;
+pub use self::leader::run;
 use self::notices::Changes;
 pub use self::report::{Removing, Report};
 pub use self::site::Site;
@@ -41,15 +62,12 @@ use super::node::ThisNode;
 use super::outcome::{unexpected, unreadable};
 use super::shared::Shared;
 use crate::service::caller::Caller;
-use domain::follow::{Edit, FollowRefusal, Followed, Note, address_to_store};
+use domain::follow::{Edit, FollowRefusal, Followed, Note};
 pub use domain::follow::{Phase, Side, Task};
-use domain::state::{Command, LEVEL_3, NAMING_BATCH_MAX, Outcome, Reader};
+use domain::state::{Command, NAMING_BATCH_MAX, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::metrics::{Page, names};
-
-/// Time after which copies here count as stale if the other registry does not answer, ms.
-const STALE_MS: i64 = 30_000;
 
 /// The task, and how far it is.
 #[derive(Debug)]
@@ -82,6 +100,10 @@ pub struct Status {
     pub namespaces: Vec<String>,
     /// Whether the other registry is another site, whose configs and persistent instances cannot be changed here.
     pub is_read_only: bool,
+    /// Whether configs that the other registry can decrypt are stored as plain text.
+    pub decrypts: bool,
+    /// Whether it has paused because the other site is another cluster now, probably one from a backup.
+    pub is_restored: bool,
     /// Time since both sides were compared completely, ms; `None`: not yet.
     pub lag_ms: Option<i64>,
     /// Whether the other registry has not answered for so long that copies of its instances may be outdated.
@@ -121,45 +143,15 @@ impl Follow {
         }
     }
 
-    /// Begins to follow another registry, or changes how it is followed. With `take_over`, a follower of another cluster
-    /// gives way.
-    ///
-    /// # Errors
-    /// The other registry does not answer or is followed by another cluster; this cluster follows another one already;
-    /// otherwise as for any write.
-    pub async fn begin(&self, mut task: Task, take_over: bool, caller: &Caller) -> Result<()> {
-        self.log
-            .needs_level(LEVEL_3, "following another registry needs")?;
-        let url = address_to_store(&task.url).map_err(|error| Error::Invalid(error.to_string()))?;
-        task.url = url.into();
-        // Nothing may be written there if this cluster refuses the task.
-        self.log.catch_up().await?;
-        if let Some((before, _)) = self.task()? {
-            // The state compares whole addresses, and version 0.3 may have stored this one with a login.
-            if before.public_url() == *task.url {
-                task.url.clone_from(&before.url);
-            }
-            let replaced = before.replaced_by(&task);
-            replaced.map_err(|refusal| Error::Invalid(refusal.to_string()))?;
-        }
-        let mut client = source::client(&task).map_err(refused)?;
-        if task.is_read_only {
-            let allowed = site::check(&mut client, &task, self.node.cluster_id()).await;
-            allowed.map_err(Error::Invalid)?;
-        } else {
-            if is_cluster(&mut client, self.node.cluster_id()).await {
-                return Err(Error::Invalid(format!("{} is this cluster", task.address())));
-            }
-            source::claim(&mut client, self.node.cluster_id(), take_over).await?;
-        }
-        self.edit(Edit::Begin(task), caller).await
-    }
-
-    /// Pauses or resumes the follower, or lets it end.
+    /// Pauses or resumes the follower, or lets it end. Whoever resumes it accepts another site that was restored.
     ///
     /// # Errors
     /// There is no task; otherwise as for any write.
     pub async fn turn(&self, phase: Phase, caller: &Caller) -> Result<()> {
+        let is_restored = |(_, report): (Task, Report)| report.kept.restored.is_some();
+        if phase == Phase::Running && self.task()?.is_some_and(is_restored) {
+            self.confirm(caller).await?;
+        }
         self.edit(Edit::Turn(phase), caller).await
     }
 
@@ -183,31 +175,13 @@ impl Follow {
         self.note(notes).await
     }
 
-    /// Names everything that still uses the other registry.
-    ///
-    /// # Errors
-    /// There is no task, or the other registry does not answer.
-    pub async fn remaining(&self) -> Result<Vec<ending::User>> {
-        let Some((task, _)) = self.task()? else {
-            return Err(Error::NotFound(FollowRefusal::Nothing.to_string()));
-        };
-        // Another site goes on, whether it is followed or not.
-        if task.is_read_only {
-            return Ok(Vec::new());
-        }
-        let mut client = source::client(&task).map_err(refused)?;
-        ending::users(&mut client, &task, self.node.cluster_id())
-            .await
-            .map_err(refused)
-    }
-
     /// The task and how far it is; `None` if nothing is followed. Reads the tables, so it must be called where blocking is
     /// allowed.
     ///
     /// # Errors
     /// The tables cannot be read.
     pub fn status(&self) -> Result<Option<Status>> {
-        let Some((task, report)) = self.task()? else {
+        let Some((task, mut report)) = self.task()? else {
             return Ok(None);
         };
         let mut lost = Vec::new();
@@ -232,6 +206,8 @@ impl Follow {
             },
             namespaces: task.namespaces.iter().map(ToString::to_string).collect(),
             is_read_only: task.is_read_only,
+            decrypts: task.decrypts,
+            is_restored: std::mem::take(&mut report.kept).restored.is_some(),
             lag_ms: report.lag_ms(now_ms),
             is_stale: report.stale(task.is_read_only, now_ms) > 0,
             report,
@@ -302,15 +278,18 @@ impl Follow {
         let report = seen.map(|(_, report)| report);
         page.number(&names::FOLLOW_LAG, &[], lag_s);
         let report = report.unwrap_or_default();
+        let is_halted = report.kept.restored.is_some() || !report.displaced_by.is_empty();
         let stale = report.stale(is_read_only, now_ms);
         page.count(&names::FOLLOW_COPIES, &[("side", "here")], report.copies_here);
         page.count(&names::FOLLOW_COPIES, &[("side", "there")], report.copies_there);
         page.count(&names::FOLLOW_WAITING, &[], report.removals());
         page.count(&names::FOLLOW_STALE, &[], stale);
+        page.count(&names::FOLLOW_DIFFERENCES, &[], report.difference_count);
+        page.number(
+            &names::FOLLOW_STANDSTILL,
+            &[],
+            report.standstill_ms as f64 / 1_000.0,
+        );
+        page.count(&names::FOLLOW_HALTED, &[], u64::from(is_halted));
     }
-}
-
-/// The error for an answer of the other registry.
-fn refused(error: client::ClientError) -> Error {
-    Error::Invalid(format!("the followed registry: {error}"))
 }

@@ -164,7 +164,10 @@ impl Releases {
             self.log.check_owned_here(caller, &put.key.namespace)?;
         }
         for step in &mut release.steps {
-            self.log.check_owned_here(caller, &step.key().namespace_id())?;
+            // A variant from before must not hide a read-only copy for ever.
+            if !step.removes_variant() {
+                self.log.check_owned_here(caller, &step.key().namespace_id())?;
+            }
             let StepChange::Publish(publish) = &mut step.change else {
                 continue;
             };

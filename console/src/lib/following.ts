@@ -20,6 +20,18 @@ export interface Status {
   /** Time since both sides were compared; `null`: not yet. */
   lagMs: number | null;
   isStale: boolean;
+  /** Configs that the other registry can decrypt are stored as plain text. */
+  decrypts?: boolean;
+  /** It has paused, because the other site is another cluster now. */
+  isRestored?: boolean;
+  /** Waiting does not help against `error`. */
+  needsOperator?: boolean;
+  /** Time for which copying has stood still; 0 below five seconds. */
+  standstillMs?: number;
+  /** Services and configs of which applications get something else on the two sides. */
+  differenceCount?: number;
+  /** The first of them, each as `what: why`. */
+  differences?: string[];
   configs: number;
   copiesHere: number;
   copiesThere: number;
@@ -40,7 +52,7 @@ export interface Status {
 export interface User {
   /** Namespace, group and name; empty for an application that is only connected. */
   service: string;
-  /** `instance`, `subscriber` or `connection`. */
+  /** `instance`, `subscriber` or `connection`. With `difference`, `service` is what differs and `who` is the reason. */
   kind: string;
   who: string;
 }

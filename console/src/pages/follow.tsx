@@ -15,6 +15,7 @@ import { NamespaceName, useNamespaceName } from '../ui/namespace';
 import { Dialog, FormDialog } from '../ui/parts';
 import { Begin } from './follow/begin';
 import { Finish } from './follow/finish';
+import { Reasons } from './follow/reasons';
 import { Remaining } from './follow/remaining';
 import { FOLLOW, useFollow } from './follow/status';
 
@@ -64,9 +65,11 @@ function Followed({ status }: { status: Status }) {
             <button type="button" className="button" onClick={() => setAsked('change')}>
               {t('Change…')}
             </button>
-            <button type="button" className="button" onClick={() => turn(phase === 'paused' ? 'resume' : 'pause')}>
-              {phase === 'paused' ? t('Resume') : t('Pause')}
-            </button>
+            {!status.isRestored && (
+              <button type="button" className="button" onClick={() => turn(phase === 'paused' ? 'resume' : 'pause')}>
+                {phase === 'paused' ? t('Resume') : t('Pause')}
+              </button>
+            )}
             <button type="button" className="button" onClick={() => setAsked('finish')}>
               {t('Finish…')}
             </button>
@@ -94,13 +97,15 @@ function Facts({ status }: { status: Status }) {
       ? t('Ending: the copies are withdrawn')
       : phase === 'paused'
         ? t('Paused: nothing is copied, and existing copies stay')
-        : status.error
+        : status.error || status.standstillMs
           ? t('Interrupted')
           : lagMs === null
             ? t('The first copy is under way')
-            : status.isReadOnly
-              ? t('This cluster has read-only copies')
-              : t('Both sides are kept equal');
+            : status.differenceCount
+              ? t('The sides differ')
+              : status.isReadOnly
+                ? t('This cluster has read-only copies')
+                : t('Both sides are kept equal');
   const facts: [string, string][] = [
     [t('State'), state],
     [t('Compared'), lagMs === null ? t('not yet') : t('{{seconds}} s ago', { seconds: Math.round(lagMs / 1_000) })],
@@ -133,17 +138,7 @@ function LeftOut({ all }: { all: string[] }) {
   return (
     <details className="bar">
       <summary>{t('Never copied: {{count}}', { count: all.length })}</summary>
-      <ul className="bullets">
-        {all.map(line => {
-          const [what = '', ...why] = line.split(': ');
-          return (
-            <li key={line}>
-              {inOwnWords(what)}
-              <span className="under">{inOwnWords(why.join(': '))}</span>
-            </li>
-          );
-        })}
-      </ul>
+      <Reasons lines={all} />
     </details>
   );
 }
@@ -152,7 +147,7 @@ function LeftOut({ all }: { all: string[] }) {
 function Problems({ status }: { status: Status }) {
   const { t } = useTranslation();
   const turn = useTurn();
-  const [asks, setAsks] = useState(false);
+  const [asks, setAsks] = useState<'remove' | 'accept' | null>(null);
   const { unconfirmed, waiting } = removalsOf(status);
   return (
     <div style={{ display: 'grid', gap: 2 }}>
@@ -161,10 +156,38 @@ function Problems({ status }: { status: Status }) {
           <p>{t('Paused: the rnacos cluster {{id}} follows that registry now.', { id: status.displacedBy })}</p>
         </div>
       )}
+      {status.isRestored && (
+        <div className="note bad" role="alert">
+          <p>
+            <strong>{t('Paused: the other site is another cluster now, probably one from a backup.')}</strong> {t('This site may have the only newer data. Export it before you go on.')}
+          </p>
+          <button type="button" className="button danger" onClick={() => setAsks('accept')}>
+            {t('Follow it anyway…')}
+          </button>
+        </div>
+      )}
+      {asks === 'accept' && (
+        <FormDialog title={t('Follow the restored site?')} action={t('Resume')} danger onClose={() => setAsks(null)} onDo={() => Promise.resolve(turn('resume'))}>
+          <p className="second">{t('Its configs replace those here, and newer ones are deleted. They stay in the history.')}</p>
+        </FormDialog>
+      )}
+      {(status.differenceCount ?? 0) > 0 && (
+        <div className="note bad" role="alert">
+          <div>
+            <strong>{t('Applications get something else on the two sides: {{count}}', { count: status.differenceCount })}</strong>
+            <Reasons lines={status.differences ?? []} />
+          </div>
+        </div>
+      )}
+      {!status.error && (status.standstillMs ?? 0) > 0 && (
+        <div className="note bad" role="alert">
+          <p>{t('Copying has stood still for {{seconds}} s.', { seconds: Math.round((status.standstillMs ?? 0) / 1_000) })}</p>
+        </div>
+      )}
       {status.error && (
         <div className="note bad" role="alert">
           <p>
-            <strong>{t('The other registry cannot be followed at the moment.')}</strong> {inOwnWords(status.error)}
+            <strong>{status.needsOperator ? t('The other registry cannot be followed until this is mended.') : t('The other registry cannot be followed at the moment.')}</strong> {inOwnWords(status.error)}
           </p>
         </div>
       )}
@@ -178,13 +201,13 @@ function Problems({ status }: { status: Status }) {
           <p>
             <strong>{t('More than half is missing on one side.')}</strong> {t('{{count}} configs and instances wait to be removed on the other side. Look at the other registry first.', { count: unconfirmed })}
           </p>
-          <button type="button" className="button danger" onClick={() => setAsks(true)}>
+          <button type="button" className="button danger" onClick={() => setAsks('remove')}>
             {t('Remove them…')}
           </button>
         </div>
       )}
-      {asks && (
-        <FormDialog title={t('Remove {{count}} configs and instances?', { count: unconfirmed })} action={t('Remove them')} danger onClose={() => setAsks(false)} onDo={() => Promise.resolve(turn('confirm', 'resume'))}>
+      {asks === 'remove' && (
+        <FormDialog title={t('Remove {{count}} configs and instances?', { count: unconfirmed })} action={t('Remove them')} danger onClose={() => setAsks(null)} onDo={() => Promise.resolve(turn('confirm', 'resume'))}>
           <p className="second">{t('They are missing on one side, and are removed on the other one. Configs can be restored from their history.')}</p>
         </FormDialog>
       )}

@@ -20,12 +20,14 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
             configs,
             namespaces,
             take_over,
+            decrypt,
             server,
         } => {
             let mut context = Context::open(server, settings)?;
             let more = [
                 ("configs", configs.as_str()),
                 ("namespaces", namespaces),
+                ("decrypt", if *decrypt { "true" } else { "false" }),
                 ("takeOver", if *take_over { "true" } else { "false" }),
             ];
             begin(&mut context, remote, &more).await
@@ -85,8 +87,8 @@ async fn begin(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) ->
     context.confirm_write(&format!("follow {registry}"))?;
     let login = [
         ("url", registry.as_str()),
-        ("username", &remote.remote_user),
-        ("password", &remote.remote_password),
+        ("remoteUser", &remote.remote_user),
+        ("remotePassword", &remote.remote_password),
     ];
     let params = [&login[..], more].concat();
     context.client.own(Method::POST, ROUTE, &params).await?;
@@ -110,7 +112,10 @@ async fn finish(context: &mut Context, force: bool) -> CommandResult {
         .iter()
         .map(|user| ["service", "kind", "who"].map(|name| text(user, name)))
         .collect();
-    let head = ["STILL USED THERE", "AS", "BY"];
+    let head = match remaining.iter().all(|user| text(user, "kind") == "difference") {
+        true => ["NOT EQUAL", "AS", "REASON"],
+        false => ["STILL USED THERE", "AS", "BY"],
+    };
     Ok(Output::table(context.json, &remaining, head, &rows).no_if(true))
 }
 
@@ -153,6 +158,7 @@ fn status_text(status: &Value) -> String {
         lines.push(("read-only copies of the namespaces", namespaces.join(", ")));
         lines.push(("instances copied from there", number("/copiesHere").to_string()));
         lines.extend(problems(status));
+        lines.extend(named(status));
         return rendered(&lines);
     }
     lines.extend([
@@ -174,6 +180,7 @@ fn status_text(status: &Value) -> String {
         ),
     ]);
     lines.extend(problems(status));
+    lines.extend(named(status));
     rendered(&lines)
 }
 
@@ -197,7 +204,24 @@ fn problems(status: &Value) -> Vec<(&'static str, String)> {
     }
     let error = text(status, "error");
     if !error.is_empty() {
-        lines.push(("problem", error));
+        let is_passing = status.get("needsOperator").and_then(Value::as_bool) != Some(true);
+        let what = if is_passing {
+            "it is tried again"
+        } else {
+            "an operator must act"
+        };
+        lines.push(("problem", format!("{error}; {what}")));
+    }
+    if number("/standstillMs") > 0 {
+        lines.push((
+            "stands still",
+            format!("for {} s", number("/standstillMs") / 1_000),
+        ));
+    }
+    if status.get("isRestored").and_then(Value::as_bool) == Some(true) {
+        let why = "the other site is another cluster now, probably one from a backup. This site may have the only newer \
+                   data: save it with `rnacos export`. `rnacos follow resume` then replaces it with the data from there";
+        lines.push(("paused because", why.to_owned()));
     }
     let other = text(status, "displacedBy");
     if !other.is_empty() {
@@ -210,6 +234,12 @@ fn problems(status: &Value) -> Vec<(&'static str, String)> {
         let what = "the other registry does not answer, so copies here may be outdated";
         lines.push(("stale", what.to_owned()));
     }
+    lines
+}
+
+/// The services, configs and other things that need attention.
+fn named(status: &Value) -> Vec<(&'static str, String)> {
+    let mut lines = Vec::new();
     let list = |name: &str| {
         status
             .get(name)
@@ -217,6 +247,17 @@ fn problems(status: &Value) -> Vec<(&'static str, String)> {
             .cloned()
             .unwrap_or_default()
     };
+    let differences = list("differences");
+    for difference in &differences {
+        lines.push(("differs", one_line(difference.as_str().unwrap_or_default())));
+    }
+    let more = status["differenceCount"]
+        .as_u64()
+        .unwrap_or_default()
+        .saturating_sub(differences.len() as u64);
+    if more > 0 {
+        lines.push(("differs", format!("{more} more")));
+    }
     for failure in list("failures") {
         lines.push(("not copied", one_line(failure.as_str().unwrap_or_default())));
     }

@@ -1,13 +1,13 @@
 //! What the follower of a registry needs: all instances of a namespace at once, and instances that are kept alive by
 //! beats. Beats work with every version; over gRPC, a connection to Nacos 2 keeps one instance of each service.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::try_join_all;
 use http::Method;
 use serde_json::{Value, json};
 
-use super::{Client, ClientError, Key, Result, rows, text};
+use super::{Client, ClientError, Key, Product, Result, rows, text};
 
 /// Number of services per page. Their instances are in the answer.
 const SERVICES: usize = 200;
@@ -48,7 +48,7 @@ pub struct FullInstance {
 }
 
 impl FullInstance {
-    fn of(group: &str, service: &str, cluster: &str, row: &Value) -> FullInstance {
+    pub(super) fn of(group: &str, service: &str, cluster: &str, row: &Value) -> FullInstance {
         let flag = |name: &str| row.get(name).and_then(Value::as_bool);
         let metadata = row.get("metadata").and_then(Value::as_object);
         let metadata = metadata.into_iter().flatten().map(|(name, value)| {
@@ -98,7 +98,7 @@ impl FullInstance {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct AllServices {
     /// Group and name of each service, also of those without instances.
-    pub names: Vec<(String, String)>,
+    pub names: BTreeSet<(String, String)>,
     /// The instances of all services.
     pub instances: Vec<FullInstance>,
 }
@@ -135,6 +135,15 @@ fn named(service: &Value) -> (String, String) {
     (text(service, &["groupName"]), name.to_owned())
 }
 
+/// The regular expression that finds a text.
+fn literal(text: &str) -> String {
+    let escaped = text.chars().flat_map(|one| {
+        let escape = r"\.^$|?*+()[]{}".contains(one).then_some('\\');
+        escape.into_iter().chain([one])
+    });
+    escaped.collect()
+}
+
 /// Whether this is the client version of a cluster that follows a registry.
 fn is_follower(version: &str) -> bool {
     version.starts_with(FOLLOWER)
@@ -145,39 +154,31 @@ impl Client {
     ///
     /// # Errors
     /// A refusal, or no answer. There is no result for a part of the list.
-    pub async fn all_instances(&mut self, namespace: &str) -> Result<Vec<FullInstance>> {
-        Ok(self.all_services(namespace).await?.instances)
-    }
-
-    /// The same, with the names of all services.
-    ///
-    /// # Errors
-    /// A refusal, or no answer. There is no result for a part of the list.
-    pub async fn all_services(&mut self, namespace: &str) -> Result<AllServices> {
-        self.services_like(namespace, "", "").await
+    pub async fn all_services(&mut self, namespace: &str, product: Product) -> Result<AllServices> {
+        self.services_like((namespace, "", ""), product).await
     }
 
     /// The same for one service.
     ///
     /// # Errors
     /// A refusal, or no answer.
-    pub async fn all_of_service(&mut self, key: Key<'_>) -> Result<Vec<FullInstance>> {
+    pub async fn all_of_service(&mut self, key: Key<'_>, product: Product) -> Result<Vec<FullInstance>> {
         let (namespace, group, service) = key;
-        match self.instances_of_service(key).await {
-            Ok(rows) => {
-                let rows = rows.iter();
-                Ok(rows
-                    .map(|row| FullInstance::of(group, service, "", row))
-                    .collect())
-            }
-            Err(error @ (ClientError::Unreachable(_) | ClientError::NotAllowed(_))) => Err(error),
-            // Nacos 1 and 2 refuse a request that names no cluster.
-            Err(_) => {
-                let mut found = self.services_like(namespace, group, service).await?.instances;
-                found.retain(|one| one.group == group && one.service == service);
-                Ok(found)
-            }
+        if matches!(product, Product::Own | Product::RNacos) {
+            let rows = match self.instances_of_service(key).await {
+                Err(ClientError::NotFound(_)) => Vec::new(),
+                rows => rows?,
+            };
+            return Ok(rows
+                .iter()
+                .map(|row| FullInstance::of(group, service, "", row))
+                .collect());
         }
+        // The lists of instances of Nacos have only one cluster each.
+        let like = (namespace, &*literal(group), &*literal(service));
+        let mut found = self.services_like(like, product).await?.instances;
+        found.retain(|one| one.group == group && one.service == service);
+        Ok(found)
     }
 
     /// Number of services of a namespace.
@@ -199,11 +200,16 @@ impl Client {
         Ok(rows(&page).1)
     }
 
-    /// The services whose group and name contain these texts.
-    async fn services_like(&mut self, namespace: &str, group: &str, service: &str) -> Result<AllServices> {
+    /// The services whose group and name contain these regular expressions.
+    async fn services_like(
+        &mut self,
+        (namespace, group, service): Key<'_>,
+        product: Product,
+    ) -> Result<AllServices> {
         let size = SERVICES.to_string();
-        let (mut names, mut found, mut helpers) = (Vec::new(), Vec::new(), Vec::new());
-        for number in 1_u64.. {
+        let (mut names, mut found, mut helpers) = (BTreeSet::new(), Vec::new(), Vec::new());
+        // Nacos 1 counts the pages of this list from 0.
+        for number in u64::from(product != Product::Nacos1).. {
             let number = number.to_string();
             let params = [
                 ("namespaceId", namespace),
@@ -229,10 +235,13 @@ impl Client {
                 Value::Array(services) => (services, u64::MAX),
                 page => rows(&page),
             };
-            let mut without = Vec::new();
+            let (mut without, known) = (Vec::new(), names.len());
             for service in &services {
                 let (group, name) = named(service);
-                names.push((group.clone(), name.clone()));
+                // A page beyond the last one can repeat the first.
+                if !names.insert((group.clone(), name.clone())) {
+                    continue;
+                }
                 if let Some(clusters) = service.get("clusterMap").and_then(Value::as_object) {
                     for (cluster, shown) in clusters {
                         let hosts = shown.get("hosts").and_then(Value::as_array);
@@ -247,7 +256,7 @@ impl Client {
                 helpers.resize_with(HELPERS, || self.clone());
                 found.extend(instances_of_each(&mut helpers, namespace, &without).await?);
             }
-            if services.is_empty() || names.len() as u64 >= total {
+            if names.len() == known || names.len() as u64 >= total {
                 break;
             }
         }
@@ -358,6 +367,39 @@ impl Client {
             .await
     }
 
+    /// Removes metadata from what an operator has edited of an ephemeral instance in Nacos 2 or later.
+    ///
+    /// # Errors
+    /// A refusal, or no answer.
+    pub async fn remove_from_edit(
+        &mut self,
+        namespace: &str,
+        one: &FullInstance,
+        names: &[&str],
+    ) -> Result<()> {
+        let chosen = json!([{"ip": one.ip, "port": one.port, "clusterName": one.cluster}]).to_string();
+        let metadata = json!(names.iter().map(|name| (*name, "")).collect::<BTreeMap<_, _>>()).to_string();
+        let mut params = vec![
+            ("namespaceId", namespace),
+            ("consistencyType", "ephemeral"),
+            ("instances", &chosen),
+            ("metadata", &metadata),
+        ];
+        let apart = [
+            &params[..],
+            &[("groupName", &*one.group), ("serviceName", &*one.service)],
+        ]
+        .concat();
+        let path = "/v3/admin/ns/instance/metadata/batch";
+        if self.modern(Method::DELETE, path, &apart).await?.is_none() {
+            let grouped = one.grouped();
+            params.push(("serviceName", &grouped));
+            self.old(Method::DELETE, "/v1/ns/instance/metadata/batch", &params)
+                .await?;
+        }
+        Ok(())
+    }
+
     async fn send_instance(
         &mut self,
         verb: Method,
@@ -387,7 +429,7 @@ impl Client {
     ///
     /// # Errors
     /// A refusal, or no answer.
-    pub async fn beat(&mut self, namespace: &str, one: &FullInstance) -> Result<bool> {
+    pub async fn beat(&mut self, namespace: &str, one: &FullInstance, product: Product) -> Result<bool> {
         let port = one.port.to_string();
         let params = [
             ("namespaceId", namespace),
@@ -405,7 +447,6 @@ impl Client {
             Err(ClientError::Refused(_) | ClientError::NotFound(_)) => return Ok(false),
             Err(error) => return Err(error),
         }
-        // A beat with all data: without them r-nacos creates an unknown instance that has no metadata.
         let grouped = one.grouped();
         let beat = json!({
             "ip": one.ip,
@@ -425,8 +466,10 @@ impl Client {
             ("port", &port),
             ("clusterName", &one.cluster),
             ("ephemeral", "true"),
-            ("beat", &beat),
         ];
+        // With data, a server registers an unknown instance as enabled. Without them, r-nacos registers one without metadata.
+        let data = (one.enabled || product == Product::RNacos).then_some(("beat", beat.as_str()));
+        let params = [&params[..], data.as_slice()].concat();
         let answer = self
             .old_json(Method::PUT, "/v1/ns/instance/beat", &params)
             .await?;

@@ -5,6 +5,7 @@
 
 mod attributes;
 mod configs;
+mod consumer;
 mod details;
 mod encrypted;
 mod followed;
@@ -19,6 +20,7 @@ mod lists;
 mod namespaces;
 #[cfg(not(feature = "grpc"))]
 mod no_grpc;
+mod product;
 mod refusals;
 mod releases;
 mod resources;
@@ -36,6 +38,7 @@ use tokio::time::Instant;
 
 pub use self::attributes::Attributes;
 pub use self::configs::{Condition, Config, NewConfig};
+pub use self::consumer::Consumed;
 pub use self::details::{AccessList, Variant};
 pub use self::encrypted::is_cipher;
 pub use self::followed::{AllServices, Connected, FullInstance};
@@ -49,6 +52,7 @@ pub use self::lists::Listed;
 pub use self::namespaces::Namespace;
 #[cfg(not(feature = "grpc"))]
 use self::no_grpc as grpc;
+pub use self::product::Product;
 pub use self::releases::{Released, Route, TakenBack, Undo, Undone};
 pub use self::service_settings::{ClusterSettings, ServiceSettings};
 pub use self::services::{Address, Instance, Placed, Service};

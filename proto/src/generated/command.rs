@@ -168,6 +168,9 @@ pub struct FollowTask {
     /// The other registry is another site: configs and persistent instances are copied from there, and cannot be changed here.
     #[prost(bool, tag = "8")]
     pub read_only: bool,
+    /// Configs that the other registry can decrypt are stored as plain text. Feature level 4.
+    #[prost(bool, tag = "9")]
+    pub decrypts: bool,
 }
 /// See FollowEdit.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -25,9 +25,10 @@ fn status(call: Call<'_>) -> Result<Answer> {
     call.reply_blocking(|services| services.migration.follow.status())
 }
 
-/// Parameters: `url`, and optionally `username`, `password`, `configs` (`theirs` or `ours`: the side that wins),
+/// Parameters: `url`, and optionally `remoteUser`, `remotePassword`, `decrypt`, `configs` (`theirs` or `ours`: the side that wins),
 /// `namespaces` separated by commas, and `takeOver`. With `readOnly=true`, the other registry is another site, and this
-/// cluster gets read-only copies of these namespaces.
+/// cluster gets read-only copies of these namespaces. Version 0.3 named the login `username` and `password`, which is
+/// also tried as a login here.
 fn begin(call: Call<'_>) -> Result<Answer> {
     let given = |name| call.params.get(name).map(str::trim).unwrap_or_default();
     let url = given("url");
@@ -43,10 +44,17 @@ fn begin(call: Call<'_>) -> Result<Answer> {
         }
     };
     let namespaces = given("namespaces").split(',').map(str::trim);
+    let either = |name, older| {
+        call.params
+            .get(name)
+            .or(call.params.get(older))
+            .unwrap_or_default()
+    };
     let task = Task {
         url: url.into(),
-        user: given("username").into(),
-        password: call.params.get("password").unwrap_or_default().into(),
+        user: either("remoteUser", "username").trim().into(),
+        password: either("remotePassword", "password").into(),
+        decrypts: call.params.flag("decrypt")?.unwrap_or(false),
         decides,
         namespaces: namespaces
             .filter(|id| !id.is_empty())
@@ -96,14 +104,15 @@ fn remaining(call: Call<'_>) -> Result<Answer> {
     call.reply_later(async move { services.migration.follow.remaining().await })
 }
 
-/// Ends following. With `force`, also if somebody still uses the other registry, or if it does not answer.
+/// Ends following. With `force`, also if somebody still uses the other registry, if the sides differ, or if it does not
+/// answer.
 fn finish(call: Call<'_>) -> Result<Answer> {
     let force = call.params.flag("force")?.unwrap_or(false);
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_later(async move {
         let remaining = match force {
             true => Vec::new(),
-            false => services.migration.follow.remaining().await?,
+            false => services.migration.follow.obstacles().await?,
         };
         if remaining.is_empty() {
             let phase = if force { Phase::Dropping } else { Phase::Ending };

@@ -5,10 +5,13 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::sleep_until;
 
-use super::configs::share_login;
-use super::leader::Follower;
-use client::{Client, ClientError};
-use domain::follow::Registered;
+use super::error::{Result, of_one};
+use super::follower::Follower;
+use super::pool::Pool;
+use super::progress::Part;
+use super::services::full;
+use client::{Client, Product};
+use domain::follow::{Registered, without_beat_times};
 use domain::model::{Endpoint, ServiceKey};
 use engine::clock;
 
@@ -20,101 +23,90 @@ const BEATS_MAX: usize = 100;
 const WORKERS_MAX: usize = 64;
 
 impl Follower {
-    /// Sends beats for all copies there, again and again.
+    /// Sends beats for all copies there, from now on: they may be about to expire.
     pub(super) async fn keep_alive(&self) {
-        let mut clients = Vec::new();
-        let mut next = clock::now() + BEAT_EVERY;
+        let mut pool = Pool::default();
         loop {
-            sleep_until(next).await;
-            next = clock::now() + BEAT_EVERY;
-            self.beat_with(&mut clients).await;
-        }
-    }
-
-    /// Sends one beat for each copy there.
-    pub(super) async fn beat_all(&self) {
-        self.beat_with(&mut Vec::new()).await;
-    }
-
-    async fn beat_with(&self, clients: &mut Vec<Client>) {
-        // Copies end when another cluster has taken over.
-        if !self.report().displaced_by.is_empty() {
-            return;
-        }
-        let copies: Vec<(ServiceKey, Endpoint)> = {
-            let memory = self.memory();
-            let copies = memory.made.iter();
-            copies
-                .flat_map(|(service, copies)| {
-                    copies.keys().map(|endpoint| (service.clone(), endpoint.clone()))
-                })
-                .collect()
-        };
-        if copies.is_empty() {
-            return;
-        }
-        let workers = copies.len().div_ceil(BEATS_MAX).min(WORKERS_MAX);
-        if let Err(why) = self.connect(clients, workers) {
-            return self.failed(why);
-        }
-        let share = copies.len().div_ceil(workers);
-        // The first beat renews the login if it has expired. Servers limit the number of logins.
-        if let (Some(first), Some((service, endpoint))) = (clients.first_mut(), copies.first())
-            && let Err(error @ ClientError::Unreachable(_)) = self.beat_one(first, service, endpoint).await
-        {
-            return self.failed(error.to_string());
-        }
-        share_login(clients);
-        let parts = copies.chunks(share).zip(clients);
-        let done = join_all(parts.map(|(part, client)| async move {
-            let mut refused = Ok(());
-            for (service, endpoint) in part {
-                match self.beat_one(client, service, endpoint).await {
-                    Ok(()) => {}
-                    Err(error @ ClientError::Unreachable(_)) => return Err(error),
-                    // The other copies must stay alive.
-                    Err(error) => refused = Err(error),
-                }
+            let mut next = clock::now() + BEAT_EVERY;
+            if let Err(error) = self.beat_all(&mut pool).await {
+                self.failed(Part::Beats, &error);
+                pool.after(&error);
+                next = next.min(clock::now() + error.pause());
             }
-            refused
-        }));
-        match done.await.into_iter().collect::<Result<Vec<()>, _>>() {
-            Ok(_) => self.heard(),
-            Err(error) => self.failed(error.to_string()),
+            sleep_until(next).await;
         }
     }
 
-    async fn beat_one(
+    async fn beat_all(&self, pool: &mut Pool) -> Result<()> {
+        // Copies end when another cluster has taken over.
+        let is_displaced = !self.report().displaced_by.is_empty();
+        let copies: Vec<_> = self.memory().copies_there().collect();
+        let Some((first, others)) = copies.split_at_checked(1).filter(|_| !is_displaced) else {
+            self.progress().forget(Part::Beats);
+            return Ok(());
+        };
+        pool.connect(&self.task).await?;
+        // The first beat renews the login if it has expired.
+        let product = pool.product;
+        self.beat_some(pool.first()?, product, first).await?;
+        let (workers, mut sent) = (others.len().div_ceil(BEATS_MAX).min(WORKERS_MAX), Vec::new());
+        for (client, part) in pool.share(others, workers) {
+            sent.push(self.beat_some(client, product, part));
+        }
+        join_all(sent).await.into_iter().collect::<Result<()>>()?;
+        self.got_on(Part::Beats);
+        Ok(())
+    }
+
+    async fn beat_some(
         &self,
         client: &mut Client,
+        product: Product,
+        copies: &[(ServiceKey, Endpoint)],
+    ) -> Result<()> {
+        for (service, endpoint) in copies {
+            if let Err(error) = of_one(self.beat(client, product, service, endpoint).await)? {
+                let failure = format!("{endpoint}: {error}");
+                self.memory().set_service_failure(service, Some(failure));
+            }
+        }
+        Ok(())
+    }
+
+    async fn beat(
+        &self,
+        client: &mut Client,
+        product: Product,
         service: &ServiceKey,
         endpoint: &Endpoint,
-    ) -> Result<(), ClientError> {
-        // Since this round began, the application may have registered there itself.
-        let wrote = {
+    ) -> Result<()> {
+        let _beating = self.beating.read().await;
+        let known = {
             let memory = self.memory();
-            let copy = memory.made.get(service).and_then(|copies| copies.get(endpoint));
+            let copy = memory
+                .services
+                .get(service)
+                .and_then(|it| it.copy_there(endpoint));
+            // Since this round began, the copy may have ended.
             let Some(copy) = copy else { return Ok(()) };
-            copy.wrote.clone()
+            copy.cloned()
         };
         let discovery = &self.parts.registry.discovery;
         let seen = discovery.with_registry(|registry, _| registry.instance(service, endpoint));
-        let seen = seen.map(|seen| Registered {
-            instance: seen.instance,
-            healthy: seen.healthy,
-        });
-        let is_healthy = seen.as_ref().is_none_or(|seen| seen.healthy);
-        let Some(registered) = seen.or(wrote) else {
-            // It is gone here, or this node does not know it yet. A beat without data cannot make it again.
+        // Without its application, a copy must end even during a pause.
+        let Some(seen) = seen.filter(|seen| !seen.is_copy) else {
             return Ok(());
         };
-        let copy = self.copy_of(service, endpoint, &registered);
-        let namespace = service.namespace_id();
-        let namespace = namespace.as_public_str();
+        let content = Registered {
+            instance: known.map_or_else(|| without_beat_times(&seen.instance), |known| known.instance),
+            healthy: seen.healthy,
+        };
+        let (id, mut copy) = (service.namespace_id(), full(service, endpoint, &content, true));
+        self.mark(&mut copy);
         // A beat would make it healthy again.
-        if is_healthy && client.beat(namespace, &copy).await? {
-            return Ok(());
+        if !(content.healthy && client.beat(id.as_public_str(), &copy, product).await?) {
+            client.register_instance(id.as_public_str(), &copy).await?;
         }
-        client.register_instance(namespace, &copy).await
+        Ok(())
     }
 }

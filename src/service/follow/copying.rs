@@ -3,16 +3,19 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use super::Side;
 use super::configs::{Notes, Work};
-use super::leader::Follower;
-use super::memory::{About, Pair};
+use super::error::{Result, of_one};
+use super::follower::Follower;
+use super::keys::name;
+use super::memory::Pair;
+use super::progress::Part;
 use crate::service::caller::Caller;
 use crate::service::config::{Name, NewConfig, NewGray};
-use client::{Attributes, Client, ClientError, Condition, NewConfig as TheirNewConfig};
+use client::{Attributes, Client, ClientError, Condition, Config, NewConfig as TheirNewConfig};
 use domain::config::Variant;
+use domain::follow::Side;
 use domain::follow::{Agreed, COPIED_FROM, LOST_FROM, MAPPING_GROUP, Step, merged};
-use domain::model::{ConfigKey, Md5, NamespaceId};
+use domain::model::{ConfigKey, Md5};
 use engine::error::Error;
 
 /// Number of copied configs that are remembered with one command.
@@ -30,44 +33,36 @@ enum Done {
     Gone,
 }
 
-type Result<T> = std::result::Result<T, String>;
-
-fn error_text(error: &dyn std::fmt::Display) -> String {
-    error.to_string()
-}
-
 impl Follower {
     /// Carries out the steps, and remembers the results. Returns what the other side has afterwards.
     pub(super) async fn copy_configs(
         &self,
         client: &mut Client,
         work: &[Work],
-    ) -> Vec<(ConfigKey, Option<Md5>)> {
+    ) -> Result<Vec<(ConfigKey, Option<Md5>)>> {
         let mut now_there = Vec::new();
         for part in work.chunks(NOTED_TOGETHER) {
             let mut notes: Notes = Vec::new();
             for (key, step, pair) in part {
-                let about = About::Config(key.clone());
-                match self.copy_config(client, key, *step, *pair).await {
+                let done = of_one(self.copy_config(client, key, *step, *pair).await)?;
+                self.got_on(Part::Configs);
+                match done {
                     Ok(Done::Later) => {}
                     Ok(Done::Equal(agreed, lost)) => notes.push((key.clone(), Some((agreed, lost)))),
                     Ok(Done::Gone) => notes.push((key.clone(), None)),
-                    Err(why) => {
-                        self.memory().fail(about, *pair, why);
+                    Err(error) => {
+                        self.memory().config_failed(key.clone(), *pair, &error);
                         continue;
                     }
                 }
-                self.memory().succeed(&about);
+                self.memory().config_done(key);
             }
             let there = notes.iter();
             now_there.extend(there.map(|(key, note)| (key.clone(), note.map(|(agreed, _)| agreed.theirs))));
-            if let Err(error) = self.note_configs(notes).await {
-                // The next comparison finds them equal and remembers them.
-                tracing::debug!(error, "copied configs are remembered later");
-            }
+            self.note_configs(notes).await?;
             self.count_equal();
         }
-        now_there
+        Ok(now_there)
     }
 
     async fn copy_config(
@@ -84,6 +79,15 @@ impl Follower {
         {
             return self.merge(client, key, pair).await;
         }
+        if let (Step::Settle(_), Some(ours)) = (step, pair.1)
+            && client::is_cipher(key.data_id())
+            && let Some(there) = client.config(name(key)).await?
+            && there.has_md5(&ours.to_string())
+        {
+            // One side has it encrypted, and the other the same in plain text.
+            let theirs = Md5::from_hex(&there.md5).unwrap_or(ours);
+            return Ok(Done::Equal(Agreed { theirs, ours }, None));
+        }
         match step {
             Step::CopyTo(Side::Ours) => self.copy_here(client, key, pair, None).await,
             Step::CopyTo(Side::Theirs) => self.copy_there(client, key, pair, None).await,
@@ -99,30 +103,21 @@ impl Follower {
                     return Ok(Done::Later);
                 }
                 // A list of several pages can lack a config while others are deleted.
-                let there = client
-                    .config(name(key))
-                    .await
-                    .map_err(|error| error_text(&error))?;
+                let there = client.config(name(key)).await?;
                 if there.is_some() {
                     return Ok(Done::Later);
                 }
                 let caller = Caller::follower();
                 let removed = self.parts.configs.remove(key.clone(), Variant::Formal, &caller);
-                removed.await.map_err(|error| error_text(&error))?;
+                removed.await?;
                 Ok(Done::Gone)
             }
             Step::RemoveFrom(Side::Theirs) => {
-                let there = client
-                    .config(name(key))
-                    .await
-                    .map_err(|error| error_text(&error))?;
+                let there = client.config(name(key)).await?;
                 if there.is_some_and(|there| Md5::from_hex(&there.md5) != pair.0) {
                     return Ok(Done::Later);
                 }
-                client
-                    .delete_config(name(key))
-                    .await
-                    .map_err(|error| error_text(&error))?;
+                client.delete_config(name(key)).await?;
                 Ok(Done::Gone)
             }
             Step::Nothing | Step::Agree(_) | Step::Forget | Step::OnlyHere => Ok(Done::Later),
@@ -136,11 +131,7 @@ impl Follower {
         (_, ours): Pair,
         lost: Option<Md5>,
     ) -> Result<Done> {
-        let there = client
-            .config(name(key))
-            .await
-            .map_err(|error| error_text(&error))?;
-        let Some(there) = there else {
+        let Some(there) = self.read_config(client, key, ours).await? else {
             return Ok(Done::Later);
         };
         let md5 = Md5::of(there.content.as_bytes());
@@ -153,6 +144,23 @@ impl Follower {
         }
         let theirs = Md5::from_hex(&there.md5).unwrap_or(md5);
         Ok(Done::Equal(Agreed { theirs, ours: md5 }, lost))
+    }
+
+    /// A config there as it may be stored here. What Nacos has decrypted is read again as cipher text, unless an operator wants
+    /// plain text, or this cluster has that text already.
+    async fn read_config(
+        &self,
+        client: &mut Client,
+        key: &ConfigKey,
+        ours: Option<Md5>,
+    ) -> Result<Option<Config>> {
+        let Some(there) = client.config(name(key)).await? else {
+            return Ok(None);
+        };
+        if self.task.decrypts || ours == Some(Md5::of(there.content.as_bytes())) {
+            return Ok(Some(there));
+        }
+        Ok(Some(client.encrypted(name(key), there).await?))
     }
 
     /// Publishes a config here if it still is as it was compared. Returns whether it was.
@@ -173,16 +181,14 @@ impl Follower {
             ..NewConfig::copy(Name::of(key), Cow::Owned(content), &attributes)
         };
         let configs = &self.parts.configs;
-        let publication = configs
-            .prepare(new, &Caller::follower())
-            .map_err(|error| error_text(&error))?;
+        let publication = configs.prepare(new, &Caller::follower())?;
         match configs
             .publish(publication.into_copy(), &Caller::follower())
             .await
         {
             Ok(_) => Ok(true),
             Err(Error::CasMismatch) => Ok(false),
-            Err(error) => Err(error_text(&error)),
+            Err(error) => Err(error.into()),
         }
     }
 
@@ -195,9 +201,7 @@ impl Follower {
     ) -> Result<Done> {
         let (state, wanted) = (Arc::clone(&self.parts.configs.state), key.clone());
         let here = tokio::task::spawn_blocking(move || state.detail(&wanted)).await;
-        let here = here
-            .map_err(|error| error_text(&error))?
-            .map_err(|error| error_text(&error))?;
+        let here = here??;
         let Some(here) = here else {
             return Ok(Done::Later);
         };
@@ -219,10 +223,7 @@ impl Follower {
 
     /// Merges the lists of applications of an interface.
     async fn merge(&self, client: &mut Client, key: &ConfigKey, pair: Pair) -> Result<Done> {
-        let there = client
-            .config(name(key))
-            .await
-            .map_err(|error| error_text(&error))?;
+        let there = client.config(name(key)).await?;
         let here = self.parts.configs.state.get(key);
         let (Some(there), Some(here)) = (there, here) else {
             return Ok(Done::Later);
@@ -253,11 +254,9 @@ impl Follower {
 
     /// Puts their content into the history here. It is published for no client, as a variant, and removed again.
     async fn keep_lost(&self, client: &mut Client, key: &ConfigKey) -> Result<()> {
-        let there = client
-            .config(name(key))
-            .await
-            .map_err(|error| error_text(&error))?;
-        let Some(there) = there else { return Ok(()) };
+        let Some(there) = self.read_config(client, key, None).await? else {
+            return Ok(());
+        };
         let attributes = there.attributes.stored(key.data_id());
         let message = format!("{LOST_FROM}{}", self.task.public_url());
         let new = NewConfig {
@@ -272,29 +271,17 @@ impl Follower {
             ..NewConfig::copy(Name::of(key), Cow::Owned(there.content), &attributes)
         };
         let configs = &self.parts.configs;
-        let publication = configs
-            .prepare(new, &Caller::follower())
-            .map_err(|error| error_text(&error))?;
+        let publication = configs.prepare(new, &Caller::follower())?;
         configs
             .publish(publication.into_copy(), &Caller::follower())
-            .await
-            .map_err(|error| error_text(&error))?;
+            .await?;
         let variant = Variant::Gray {
             name: LOST.into(),
             rule: domain::config::GrayRule::beta("nobody"),
         };
         let removed = configs.remove(key.clone(), variant, &Caller::follower()).await;
-        removed.map_err(|error| error_text(&error))
+        Ok(removed?)
     }
-}
-
-/// Namespace, group and data id, for the client.
-pub(super) fn name(key: &ConfigKey) -> (&str, &str, &str) {
-    let namespace = match key.namespace() {
-        "" => NamespaceId::PUBLIC,
-        namespace => namespace,
-    };
-    (namespace, key.group(), key.data_id())
 }
 
 /// Publishes a config there if it still has the expected MD5. Returns whether it had.
@@ -315,6 +302,6 @@ async fn publish_there(
     match client.publish(name(key), new).await {
         Ok(()) => Ok(true),
         Err(ClientError::Conflict(_)) => Ok(false),
-        Err(error) => Err(error_text(&error)),
+        Err(error) => Err(error.into()),
     }
 }

@@ -6,13 +6,20 @@ use futures_util::future::try_join_all;
 use serde::Serialize;
 use tokio::time::sleep;
 
-use super::leader::{AGAIN_AFTER, Follower};
-use super::notices::FOLLOWERS;
-use super::services::{is_copy, withdraw};
-use super::{Edit, Phase, Task, source};
+use super::error::Result;
+use super::follower::Follower;
+use super::keys::named;
+use super::pool::Pool;
+use super::progress::Part;
+use super::services::{endpoint_of, has_mark};
+use super::watch::FOLLOWERS;
+use super::{Edit, Follow, Followed, Phase, Task, claim};
 use crate::service::caller::Caller;
-use client::{Client, ClientError, FullInstance};
+use client::{Client, FullInstance};
+use domain::follow::{Comparison, FollowRefusal, Target};
 use domain::model::{NamespaceId, ServiceKey};
+use domain::naming::Sides;
+use engine::error::Error;
 
 /// Number of services whose subscribers are asked for at the same time.
 const ASKED_TOGETHER: usize = 16;
@@ -23,29 +30,90 @@ const ASKED_TOGETHER: usize = 16;
 pub struct User {
     /// Namespace, group and name of a service; empty for an application that is only connected.
     pub service: String,
-    /// `instance`, `subscriber` or `connection`.
+    /// `instance`, `subscriber` or `connection`. With `difference`, `service` is what differs and `who` is the reason.
     pub kind: &'static str,
     /// Address and, if known, application and SDK.
     pub who: String,
 }
 
-/// Everyone who is registered there, subscribes to a service there, or is connected for something else.
-pub(super) async fn users(client: &mut Client, task: &Task, cluster: &str) -> Result<Vec<User>, ClientError> {
-    let mut users = BTreeSet::new();
-    let mut services = Vec::new();
-    for namespace in client.namespaces().await? {
-        let id = NamespaceId::new(&namespace.id);
-        if !task.covers(&id) {
-            continue;
+impl Follow {
+    /// Names everything that still uses the other registry.
+    ///
+    /// # Errors
+    /// There is no task, or the other registry does not answer.
+    pub async fn remaining(&self) -> engine::error::Result<Vec<User>> {
+        let Some((task, _)) = self.task()? else {
+            return Err(Error::NotFound(FollowRefusal::Nothing.to_string()));
+        };
+        // Another site goes on, whether it is followed or not.
+        if task.is_read_only {
+            return Ok(Vec::new());
         }
-        let instances = client.all_instances(id.as_public_str()).await?;
-        let named: BTreeSet<_> = instances
-            .iter()
-            .map(|one| ServiceKey::new(&id, &one.group, &one.service))
-            .collect();
-        services.extend(named);
-        add_registered(client, &id, &instances, cluster, &mut users).await?;
+        Ok(users(self, &task).await?)
     }
+
+    /// Names what speaks against finishing: the same, and what the follower has found wrong.
+    ///
+    /// # Errors
+    /// As [`Follow::remaining`].
+    pub async fn obstacles(&self) -> engine::error::Result<Vec<User>> {
+        let mut found = self.remaining().await?;
+        let Some((task, report)) = self.task()? else {
+            return Ok(found);
+        };
+        // A site that is lost cannot become equal any more.
+        if task.is_read_only && Pool::default().connect(&task).await.is_err() {
+            return Ok(found);
+        }
+        let seconds = report.standstill_ms / 1_000;
+        let standstill = (seconds > 0).then(|| format!("copying: it has stood still for {seconds} s"));
+        for line in report.differences.iter().chain(&standstill) {
+            let (what, why) = line.split_once(": ").unwrap_or(("", line));
+            found.push(User {
+                service: what.to_owned(),
+                kind: "difference",
+                who: why.to_owned(),
+            });
+        }
+        Ok(found)
+    }
+
+    /// Everything that has a note in the replicated state.
+    async fn noted(&self) -> Result<BTreeSet<Followed>> {
+        let state = std::sync::Arc::clone(&self.state);
+        let noted = tokio::task::spawn_blocking(move || {
+            let mut noted = BTreeSet::new();
+            let read = state.for_each_followed(|about, _| noted.extend([about]));
+            read.map(|()| noted)
+        });
+        Ok(noted.await??)
+    }
+}
+
+/// Everyone who is registered there, subscribes to a service there, or is connected for something else.
+async fn users(follow: &Follow, task: &Task) -> Result<Vec<User>> {
+    let (mut pool, noted) = (Pool::default(), follow.noted().await?);
+    pool.connect(task).await?;
+    let (product, client) = (pool.product, pool.first()?);
+    let mut namespaces = BTreeSet::from_iter(task.namespaces.iter().cloned());
+    if namespaces.is_empty() {
+        let created = client.namespaces().await?;
+        let uncreated = client.uncreated_namespaces(&created).await?.ids;
+        let ids = created.into_iter().map(|one| one.id).chain(uncreated);
+        namespaces.extend(ids.map(|id| NamespaceId::new(&id)));
+    }
+    let (mut users, mut services) = (BTreeSet::new(), BTreeSet::new());
+    for id in namespaces {
+        let mut instances = client.all_services(id.as_public_str(), product).await?.instances;
+        instances.retain(|one| {
+            let service = ServiceKey::new(&id, &one.group, &one.service);
+            services.insert(service.clone());
+            let is_noted = noted.contains(&Followed::Copy(service, endpoint_of(one)));
+            !(one.is_copy || (is_noted && has_mark(one, follow.node.cluster_id())))
+        });
+        add_registered(client, &id, &instances, &mut users).await?;
+    }
+    let services = Vec::from_iter(services);
     // r-nacos does not tell which subscriber is a follower, but each of these also subscribes to this name.
     let followers = client.subscribers_of(FOLLOWERS).await?;
     let share = services.len().div_ceil(ASKED_TOGETHER).max(1);
@@ -58,7 +126,7 @@ pub(super) async fn users(client: &mut Client, task: &Task, cluster: &str) -> Re
     Ok(users.into_iter().collect())
 }
 
-async fn subscribers(mut client: Client, services: &[ServiceKey]) -> Result<Vec<User>, ClientError> {
+async fn subscribers(mut client: Client, services: &[ServiceKey]) -> Result<Vec<User>> {
     let mut users = Vec::new();
     for service in services {
         let id = service.namespace_id();
@@ -73,25 +141,15 @@ async fn subscribers(mut client: Client, services: &[ServiceKey]) -> Result<Vec<
     Ok(users)
 }
 
-/// Namespace, group and name of a service.
-fn named(service: &ServiceKey) -> String {
-    let id = service.namespace_id();
-    format!("{id}/{}/{}", service.group(), service.name())
-}
-
 /// Adds the applications that are registered in a namespace.
 async fn add_registered(
     client: &mut Client,
     id: &NamespaceId,
     instances: &[FullInstance],
-    cluster: &str,
     users: &mut BTreeSet<User>,
-) -> Result<(), ClientError> {
+) -> Result<()> {
     let mut kinds = BTreeMap::new();
     for one in instances {
-        if one.is_copy || is_copy(one, cluster) {
-            continue;
-        }
         let service = ServiceKey::new(id, &one.group, &one.service);
         let known = one.ephemeral.or_else(|| kinds.get(&service).copied());
         let is_ephemeral = match known {
@@ -115,7 +173,7 @@ async fn add_registered(
 }
 
 /// Adds the connected applications of which nothing else is known. They probably only read configs.
-async fn add_connected(client: &mut Client, users: &mut BTreeSet<User>) -> Result<(), ClientError> {
+async fn add_connected(client: &mut Client, users: &mut BTreeSet<User>) -> Result<()> {
     let is_of = |user: &User, ip: &str| {
         let rest = user.who.strip_prefix(ip);
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with([':', ' ']))
@@ -137,48 +195,51 @@ async fn add_connected(client: &mut Client, users: &mut BTreeSet<User>) -> Resul
 impl Follower {
     /// Withdraws the copies on both sides and forgets the task. Repeats it until it succeeds.
     pub(super) async fn end(&self) {
-        while let Err(why) = self.try_to_end().await {
-            self.failed(why);
-            sleep(AGAIN_AFTER).await;
+        while let Err(error) = self.try_to_end().await {
+            self.failed(Part::Ending, &error);
+            sleep(error.pause()).await;
         }
         tracing::info!(url = %self.task.public_url(), "no longer following another registry");
     }
 
-    async fn try_to_end(&self) -> Result<(), String> {
+    async fn try_to_end(&self) -> Result<()> {
         if !self.task.is_read_only
             && let Err(error) = self.leave_there().await
         {
             if self.task.phase != Phase::Dropping {
-                return Err(error.to_string());
+                return Err(error);
             }
             tracing::warn!(%error, "copies at the registry that was followed end by themselves: it cannot be asked");
         }
         self.remove_copies(&self.list_here()).await?;
         let follow = &self.parts.follow;
-        let state = std::sync::Arc::clone(&follow.state);
-        let notes = tokio::task::spawn_blocking(move || {
-            let mut notes = Vec::new();
-            let read = state.for_each_followed(|about, _| notes.push((about, None)));
-            read.map(|()| notes)
-        });
-        let notes = notes.await.map_err(|error| error.to_string())?;
-        let notes = notes.map_err(|error| error.to_string())?;
-        follow.note(notes).await.map_err(|error| error.to_string())?;
-        follow
-            .edit(Edit::End, &Caller::follower())
-            .await
-            .map_err(|error| error.to_string())
+        let noted = follow.noted().await?.into_iter();
+        follow.note(noted.map(|about| (about, None)).collect()).await?;
+        Ok(follow.edit(Edit::End, &Caller::follower()).await?)
     }
 
-    async fn leave_there(&self) -> Result<(), ClientError> {
-        let mut client = source::client(&self.task)?;
-        for namespace in client.namespaces().await? {
-            for copy in client.all_instances(&namespace.id).await? {
-                if is_copy(&copy, self.cluster()) {
-                    withdraw(&mut client, &namespace.id, copy).await?;
-                }
-            }
+    /// Ends the copies there as if their applications had stopped.
+    async fn leave_there(&self) -> Result<()> {
+        let mut pool = Pool::default();
+        pool.connect(&self.task).await?;
+        let services: BTreeSet<ServiceKey> =
+            self.memory().copies_there().map(|(service, _)| service).collect();
+        let (services, product) = (Vec::from_iter(services), pool.product);
+        let listed = self.read_there(pool.first()?, product, &services).await?;
+        let mut plans = Vec::new();
+        for (service, there) in services.into_iter().zip(&listed) {
+            let mut known = self.memory().services.get(&service).cloned().unwrap_or_default();
+            let mut plan = known.compare(Comparison {
+                now_ms: self.now_ms(),
+                there,
+                here: &Sides::default(),
+                rules: self.rules(product),
+            });
+            plan.writes.retain(|write| write.target == Target::Copy);
+            plan.removed.clear();
+            plans.push((service, plan));
         }
-        source::release(&mut client, self.cluster()).await
+        self.change_there(&mut pool, plans).await?;
+        claim::release(pool.first()?, self.cluster()).await
     }
 }

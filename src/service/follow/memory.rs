@@ -1,67 +1,67 @@
 //! What the leader knows while it follows. The part that another node needs is in the replicated state.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::fmt;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-use domain::follow::{Agreed, Copy, Followed, Note, Removals, Side};
+use super::error::FollowError;
+use super::keys::{named, path};
+use domain::follow::{Agreed, Followed, Note, Removals, ServiceMemory, Side, Target};
 use domain::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey};
 use engine::clock;
 
-/// Time after which something that could not be copied is tried again, unless it changes before.
-const AGAIN_AFTER: Duration = Duration::from_secs(60);
-
+/// Time after which a config that could not be copied is tried again, unless it changes before. It doubles with each failure.
+const AGAIN_MIN: Duration = Duration::from_secs(1);
+/// The longest of these times.
+const AGAIN_MAX: Duration = Duration::from_mins(1);
 /// Maximum length of a failure in a report, in characters.
 const FAILURE_MAX: usize = 200;
-
-/// Something that could not be copied.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum About {
-    Namespace(NamespaceId),
-    Config(ConfigKey),
-    /// The ephemeral instances of a service.
-    Service(ServiceKey),
-    /// A persistent instance.
-    Persistent(ServiceKey, Endpoint),
-}
-
-impl fmt::Display for About {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            About::Namespace(id) => write!(f, "namespace {id}"),
-            About::Config(key) => key.fmt(f),
-            About::Service(service) => write!(f, "service {service}"),
-            About::Persistent(service, endpoint) => write!(f, "instance {endpoint} of {service}"),
-        }
-    }
-}
 
 /// The MD5s of both sides.
 pub(super) type Pair = (Option<Md5>, Option<Md5>);
 
+/// A kind of failures that is replaced as a whole.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Topic {
+    Namespaces,
+    Uncreated,
+    Resources,
+    Variants,
+    Check,
+}
+
+/// Why a config could not be copied.
+#[derive(Debug)]
+struct Failure {
+    /// Both sides at that time.
+    pair: Pair,
+    why: String,
+    at: Instant,
+    /// The pause before the next attempt.
+    pause: Duration,
+}
+
 /// Everything that the leader knows.
 #[derive(Debug, Default)]
 pub(super) struct Memory {
+    /// The namespaces that are followed.
+    pub(super) namespaces: BTreeSet<NamespaceId>,
     /// Configs that were equal on both sides.
     pub(super) configs: HashMap<ConfigKey, Agreed>,
-    /// Persistent instances that were.
-    pub(super) persistent: BTreeMap<ServiceKey, BTreeMap<Endpoint, Agreed>>,
-    /// Copies there.
-    pub(super) made: BTreeMap<ServiceKey, BTreeMap<Endpoint, Copy>>,
+    /// What is known of each service.
+    pub(super) services: HashMap<ServiceKey, ServiceMemory>,
+    /// Whether services there are for ephemeral instances, where their lists do not tell.
+    pub(super) kinds: HashMap<ServiceKey, bool>,
     /// Removals of configs, by the side from which they are removed.
     pub(super) config_removals: BothSides<Removals<ConfigKey>>,
     /// The same for persistent instances.
     pub(super) persistent_removals: BothSides<Removals<(ServiceKey, Endpoint)>>,
     /// Removals of copies here.
     pub(super) copy_removals: Removals<(ServiceKey, Endpoint)>,
-    /// Services that have persistent instances on one side and ephemeral ones on the other.
-    pub(super) skipped: BTreeSet<ServiceKey>,
-    /// Prompts and skills that could not be copied, each with the reason.
-    pub(super) resource_failures: Vec<String>,
-    /// What could not be copied: the state of both sides, the time and the reason.
-    failures: HashMap<About, (Pair, Instant, String)>,
+    config_failures: HashMap<ConfigKey, Failure>,
+    service_failures: HashMap<ServiceKey, String>,
+    other_failures: BTreeMap<Topic, Vec<String>>,
 }
 
 /// A value for each side.
@@ -83,22 +83,17 @@ impl<T> BothSides<T> {
 impl Memory {
     /// Takes over what is remembered in the replicated state.
     pub(super) fn restore(&mut self, about: Followed, note: Note) {
-        match (about, note) {
+        let (service, target, endpoint) = match (about, note) {
             (Followed::Config(key), Note::Agreed { agreed, .. }) => {
                 self.configs.insert(key, agreed);
+                return;
             }
-            (Followed::Persistent(service, endpoint), Note::Agreed { agreed, .. }) => {
-                self.persistent
-                    .entry(service)
-                    .or_default()
-                    .insert(endpoint, agreed);
-            }
-            (Followed::Copy(service, endpoint), _) => {
-                let copies = self.made.entry(service).or_default();
-                copies.insert(endpoint, Copy::default());
-            }
-            (Followed::Config(_) | Followed::Persistent(..), Note::Made) => {}
-        }
+            (Followed::Config(_), Note::Made) => return,
+            (Followed::Persistent(service, endpoint), _) => (service, Target::Persistent, endpoint),
+            (Followed::Copy(service, endpoint), _) => (service, Target::Copy, endpoint),
+        };
+        let known = self.services.entry(service).or_default();
+        known.noted(target, &endpoint, Some(note));
     }
 
     /// Number of configs that are equal on both sides.
@@ -116,83 +111,72 @@ impl Memory {
 
     /// Configs that could not be copied.
     pub(super) fn failed_configs(&self) -> impl Iterator<Item = ConfigKey> {
-        self.failures.keys().filter_map(|about| match about {
-            About::Config(key) => Some(key.clone()),
-            _ => None,
+        self.config_failures.keys().cloned()
+    }
+
+    /// The copies there.
+    pub(super) fn copies_there(&self) -> impl Iterator<Item = (ServiceKey, Endpoint)> {
+        self.services.iter().flat_map(|(service, known)| {
+            let copies = known.copies_there();
+            copies.map(|endpoint| (service.clone(), endpoint.clone()))
         })
-    }
-
-    /// Services with something that could not be copied, or whose removal waits.
-    pub(super) fn unfinished_services(&self) -> BTreeSet<ServiceKey> {
-        let failed = self.failures.keys().filter_map(|about| match about {
-            About::Service(service) | About::Persistent(service, _) => Some(service),
-            _ => None,
-        });
-        let BothSides { theirs, ours } = &self.persistent_removals;
-        let removals = [theirs, ours, &self.copy_removals].into_iter();
-        let waiting = removals.flat_map(Removals::waiting).map(|(service, _)| service);
-        failed.chain(waiting).cloned().collect()
-    }
-
-    /// Number of copies there.
-    pub(super) fn made_count(&self) -> u64 {
-        self.made.values().map(|copies| copies.len() as u64).sum()
     }
 
     /// Whether a config could not be copied a moment ago and neither side has changed since.
     pub(super) fn has_just_failed(&self, key: &ConfigKey, pair: Pair) -> bool {
-        let failed = (!self.failures.is_empty()).then(|| self.failures.get(&About::Config(key.clone())));
-        failed
-            .flatten()
-            .is_some_and(|(before, at, _)| *before == pair && clock::now() < *at + AGAIN_AFTER)
+        let failure = self.config_failures.get(key);
+        failure.is_some_and(|failure| failure.pair == pair && failure.at.elapsed() < failure.pause)
     }
 
-    /// Records why something could not be copied.
-    pub(super) fn fail(&mut self, about: About, pair: Pair, why: String) {
-        self.failures.insert(about, (pair, clock::now(), why));
+    /// Records why a config could not be copied.
+    pub(super) fn config_failed(&mut self, key: ConfigKey, pair: Pair, error: &FollowError) {
+        let before = self
+            .config_failures
+            .get(&key)
+            .filter(|before| before.pair == pair);
+        let failure = Failure {
+            pair,
+            why: error.to_string(),
+            at: clock::now(),
+            pause: before.map_or(AGAIN_MIN, |before| (before.pause * 2).min(AGAIN_MAX)),
+        };
+        self.config_failures.insert(key, failure);
     }
 
-    /// Records that it was copied.
-    pub(super) fn succeed(&mut self, about: &About) {
-        self.failures.remove(about);
-    }
-
-    /// The same, for each of many things.
-    pub(super) fn succeed_with(&mut self, about: impl FnOnce() -> About) {
-        if !self.failures.is_empty() {
-            self.failures.remove(&about());
+    /// Records that there is nothing left to copy of a config.
+    pub(super) fn config_done(&mut self, key: &ConfigKey) {
+        if !self.config_failures.is_empty() {
+            self.config_failures.remove(key);
         }
     }
 
-    /// Replaces the failures of namespaces.
-    pub(super) fn fail_namespaces(&mut self, failures: Vec<(NamespaceId, String)>) {
-        self.forget_failures(|about| matches!(about, About::Namespace(_)));
-        for (id, why) in failures {
-            self.fail(About::Namespace(id), (None, None), why);
-        }
+    /// Records why something of a service could not be copied, or that everything was.
+    pub(super) fn set_service_failure(&mut self, service: &ServiceKey, why: Option<String>) {
+        match why {
+            Some(why) => self.service_failures.insert(service.clone(), why),
+            None => self.service_failures.remove(service),
+        };
     }
 
-    /// Forgets failures that no longer matter: what they are about is gone, or has nothing left to copy.
-    pub(super) fn forget_failures(&mut self, is_over: impl Fn(&About) -> bool) {
-        self.failures.retain(|about, _| !is_over(about));
+    pub(super) fn failure_of_service(&self, service: &ServiceKey) -> Option<String> {
+        self.service_failures.get(service).cloned()
+    }
+
+    /// Replaces the failures of a topic. Each names what it is about.
+    pub(super) fn name_failures(&mut self, topic: Topic, failures: Vec<String>) {
+        self.other_failures.insert(topic, failures);
     }
 
     /// The failures, for operators.
     pub(super) fn failures(&self, most: usize) -> Vec<String> {
-        let named = self.failures.iter();
-        let mut named: Vec<String> = named
-            .map(|(about, (_, _, why))| format!("{about}: {why}").chars().take(FAILURE_MAX).collect())
-            .collect();
-        let skipped = self.skipped.iter();
-        named.extend(skipped.map(|service| {
-            format!(
-                "service {service}: it has persistent instances on one side and ephemeral ones on the other"
-            )
-        }));
-        let resources = self.resource_failures.iter();
-        named.extend(resources.map(|failure| failure.chars().take(FAILURE_MAX).collect::<String>()));
-        named.sort_unstable();
-        named.truncate(most);
-        named
+        let configs = self.config_failures.iter();
+        let configs = configs.map(|(key, failure)| format!("config {}: {}", path(key), failure.why));
+        let services = self.service_failures.iter();
+        let services = services.map(|(service, why)| format!("service {}: {why}", named(service)));
+        let all = configs
+            .chain(services)
+            .chain(self.other_failures.values().flatten().cloned());
+        let lines: BTreeSet<String> = all.map(|line| line.chars().take(FAILURE_MAX).collect()).collect();
+        lines.into_iter().take(most).collect()
     }
 }

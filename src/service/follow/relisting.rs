@@ -1,7 +1,6 @@
 //! When complete lists of the other registry are read again. They are read beside everything else, so that no change waits
 //! for them.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::sync::Notify;
@@ -29,7 +28,6 @@ pub(super) struct Pauses {
 #[derive(Debug, Default)]
 pub(super) struct Relisting {
     wanted: Notify,
-    is_notified: AtomicBool,
 }
 
 impl Relisting {
@@ -38,19 +36,9 @@ impl Relisting {
         self.wanted.notify_one();
     }
 
-    /// Notes whether the other registry sends notifications.
-    pub(super) fn set_notified(&self, is_notified: bool) {
-        self.is_notified.store(is_notified, Ordering::Release);
-    }
-
-    /// Whether the other registry sends notifications.
-    pub(super) fn is_notified(&self) -> bool {
-        self.is_notified.load(Ordering::Acquire)
-    }
-
     /// Waits until the next list must be read. The last one took this time.
-    pub(super) async fn rest(&self, took: Duration, pauses: Pauses) {
-        let pause = match self.is_notified() {
+    pub(super) async fn rest(&self, took: Duration, pauses: Pauses, is_notified: bool) {
+        let pause = match is_notified {
             true => (took * 99)
                 .clamp(NOTIFIED_PAUSE_MIN, NOTIFIED_PAUSE_MAX)
                 .max(took * 9),
@@ -77,7 +65,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn lists_are_rare_while_there_are_notifications() {
         let relisting = Relisting::default();
-        let rested = async |took: u64| {
+        let rested = async |took: u64, is_notified| {
             let began = Instant::now();
             relisting
                 .rest(
@@ -86,20 +74,31 @@ mod tests {
                         factor: 9,
                         max: Duration::from_secs(30),
                     },
+                    is_notified,
                 )
                 .await;
             began.elapsed().as_millis()
         };
         assert_eq!(
-            (rested(10).await, rested(2_000).await, rested(9_000).await),
+            (
+                rested(10, false).await,
+                rested(2_000, false).await,
+                rested(9_000, false).await
+            ),
             (500, 18_000, 30_000)
         );
-        relisting.set_notified(true);
         assert_eq!(
-            (rested(10).await, rested(2_000).await, rested(9_000).await),
+            (
+                rested(10, true).await,
+                rested(2_000, true).await,
+                rested(9_000, true).await
+            ),
             (5_000, 60_000, 81_000)
         );
         relisting.want();
-        assert_eq!((rested(2_000).await, rested(2_000).await), (2_000, 60_000));
+        assert_eq!(
+            (rested(2_000, true).await, rested(2_000, true).await),
+            (2_000, 60_000)
+        );
     }
 }

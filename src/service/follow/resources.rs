@@ -3,74 +3,39 @@
 //! Nothing is remembered of them, so a removal cannot be told from an addition on the other side. Therefore nothing is
 //! removed, and nothing is written there.
 
-use std::time::Duration;
-
-use tokio::time::sleep;
-
-use super::configs::first;
-use super::leader::Follower;
+use super::error::{FollowError, Result, of_one};
+use super::follower::Follower;
+use super::memory::Topic;
 use super::report::NAMES_MAX;
 use crate::service::caller::Caller;
-use client::{Client, ClientError};
+use client::Client;
 use domain::ai::copy::VersionCopy;
 use domain::ai::resource::{Kind, State};
 use domain::kinds::Copier;
 use domain::model::NamespaceId;
-use engine::clock;
 use migration::left_behind;
 
-/// Shortest pause between two comparisons.
-const PAUSE: Duration = Duration::from_secs(10);
-/// A pause is at least this many times as long as the comparison before it.
-const PAUSE_FACTOR: u32 = 9;
-
 impl Follower {
-    /// Compares prompts and skills until the future is dropped.
-    pub(super) async fn follow_resources(&self) {
-        let mut clients = Vec::new();
-        loop {
-            let began = clock::now();
-            if let Err(why) = self.compare_all_resources(&mut clients).await {
-                // The follower of the configs reports a registry that does not answer.
-                tracing::debug!(why, "prompts and skills are compared later");
-            }
-            sleep(PAUSE.max(began.elapsed() * PAUSE_FACTOR)).await;
-        }
-    }
-
-    async fn compare_all_resources(&self, clients: &mut Vec<Client>) -> Result<(), String> {
-        self.connect(clients, 1)?;
-        let client = first(clients)?;
-        if self.task.is_read_only {
-            super::site::check(client, &self.task, self.cluster()).await?;
-        }
-        let theirs = client.namespaces().await.map_err(|error| error.to_string())?;
-        let theirs = theirs.iter().map(|namespace| NamespaceId::new(&namespace.id));
-        let mut namespaces: Vec<_> = theirs
-            .chain([NamespaceId::default()])
-            .filter(|id| self.task.covers(id))
-            .collect();
-        namespaces.sort_unstable();
-        namespaces.dedup();
+    /// Compares prompts and skills once.
+    pub(super) async fn compare_all_resources(&self, client: &mut Client) -> Result<()> {
+        let namespaces = self.memory().namespaces.clone();
         let (mut failures, mut left) = (Vec::new(), vec![left_behind::of_cluster(Copier::Follow)]);
         for namespace in &namespaces {
             for kind in Kind::ALL {
-                match self
+                let compared = self
                     .compare_resources(client, kind, namespace, &mut failures)
-                    .await
-                {
-                    Ok(()) => {}
-                    Err(ClientError::Unreachable(why)) => return Err(why),
-                    Err(error) => failures.push(format!("{}s of {namespace}: {error}", kind.as_str())),
+                    .await;
+                if let Err(error) = of_one(compared)? {
+                    failures.push(format!("{}s of {namespace}: {error}", kind.as_str()));
                 }
                 failures.truncate(NAMES_MAX);
             }
             let named =
                 left_behind::of_namespace(client, namespace.as_public_str(), Copier::Follow, &[]).await;
-            left.extend(named.map_err(|error| error.to_string())?);
+            left.extend(named?);
             left.truncate(NAMES_MAX);
         }
-        self.memory().resource_failures = failures;
+        self.memory().name_failures(Topic::Resources, failures);
         self.report().left_out = left.iter().map(ToString::to_string).collect();
         Ok(())
     }
@@ -81,7 +46,7 @@ impl Follower {
         kind: Kind,
         namespace: &NamespaceId,
         failures: &mut Vec<String>,
-    ) -> Result<(), ClientError> {
+    ) -> Result<()> {
         let id = namespace.as_public_str();
         let mut ours: std::collections::BTreeMap<_, _> =
             self.parts.resources.list(kind, namespace).into_iter().collect();
@@ -122,23 +87,18 @@ impl Follower {
 
     /// Adds a version here. A read-only copy also takes over the state, labels and settings of one that is here. No
     /// content is replaced: no history would keep it.
-    async fn copy_version(&self, client: &mut Client, mut copy: VersionCopy) -> Result<(), String> {
+    async fn copy_version(&self, client: &mut Client, mut copy: VersionCopy) -> Result<()> {
         let (resources, overwrites) = (&self.parts.resources, self.task.is_read_only);
-        match resources
-            .differences(&copy, copy.md5)
-            .map_err(|error| error.to_string())?
-        {
+        match resources.differences(&copy, copy.md5)? {
             Some(differences) if differences.is_empty() => return Ok(()),
             Some(differences) if !overwrites || differences.contains(&"content") => {
-                return Err(format!("it differs here: {}", differences.join(", ")));
+                let why = format!("it differs here: {}", differences.join(", "));
+                return Err(FollowError::NeedsOperator(why));
             }
             _ => {}
         }
-        copy.content = client
-            .resource_content(&copy)
-            .await
-            .map_err(|error| error.to_string())?;
+        copy.content = client.resource_content(&copy).await?;
         let taken = resources.take(copy, overwrites, &Caller::follower()).await;
-        taken.map(drop).map_err(|error| error.to_string())
+        Ok(taken.map(drop)?)
     }
 }

@@ -1,159 +1,115 @@
-//! The services of both sides.
+//! Reads the services of both sides.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use futures_util::future::try_join_all;
-
-use super::configs::share_login;
-use super::leader::Follower;
-use client::{Client, ClientError, FullInstance};
-use domain::follow::{Listed, Made, Registered};
+use super::error::Result;
+use super::follower::Follower;
+use client::{Client, FullInstance, Product};
+use domain::follow::{Listed, Made, Registered, There};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{Instance, Sides};
 
 /// Metadata by which a copy there is recognized. Its value is the id of the cluster that made it.
-const MARK: &str = "rnacos.follow";
+pub(super) const MARK: &str = "rnacos.follow";
 /// Number of services that are read under one lock of the registry.
 const READ_TOGETHER: usize = 16;
 
-/// A service as the other registry lists it.
-#[derive(Debug, Default, PartialEq)]
-pub(super) struct There {
-    /// The service's ephemeral instances.
-    pub(super) ephemeral: Vec<Listed>,
-    /// The service's persistent instances.
-    pub(super) persistent: BTreeMap<Endpoint, Registered>,
-}
-
-impl There {
-    /// Whether it has no instances.
-    pub(super) fn is_empty(&self) -> bool {
-        self.ephemeral.is_empty() && self.persistent.is_empty()
-    }
-
-    /// Servers list the same instances in another order each time.
-    fn sort(&mut self) {
-        self.ephemeral
-            .sort_by(|one, other| one.endpoint.cmp(&other.endpoint));
-    }
-}
-
-/// What was read before, so that it need not be read again.
-#[derive(Debug, Default)]
-pub(super) struct Cache {
-    /// Whether services there are for ephemeral instances.
-    kinds: HashMap<ServiceKey, bool>,
-    /// Changes of operators that were sent there.
-    pub(super) sent_changes: HashMap<(ServiceKey, Endpoint), Registered>,
-}
-
 impl Follower {
-    /// Everything that the other registry lists.
+    /// Everything that the other registry lists in a namespace.
     pub(super) async fn list_there(
         &self,
         client: &mut Client,
-        namespaces: &[NamespaceId],
-        cache: &mut Cache,
-    ) -> Result<BTreeMap<ServiceKey, There>, ClientError> {
-        let mut found = BTreeMap::new();
-        for id in namespaces {
-            let listed = client.all_services(id.as_public_str()).await?;
-            let names = listed.names.iter();
-            found.extend(names.map(|(group, name)| (ServiceKey::new(id, group, name), There::default())));
-            self.sort(client, id, listed.instances, cache, &mut found).await?;
+        product: Product,
+        id: &NamespaceId,
+    ) -> Result<BTreeMap<ServiceKey, There>> {
+        let listed = client.all_services(id.as_public_str(), product).await?;
+        let mut instances = BTreeMap::<ServiceKey, Vec<FullInstance>>::new();
+        for (group, name) in &listed.names {
+            instances.insert(ServiceKey::new(id, group, name), Vec::new());
         }
-        found.values_mut().for_each(There::sort);
-        // A service that is empty may be used for the other kind later.
-        cache
-            .kinds
-            .retain(|key, _| found.get(key).is_some_and(|there| !there.is_empty()));
+        for one in listed.instances {
+            let service = ServiceKey::new(id, &one.group, &one.service);
+            instances.entry(service).or_default().push(one);
+        }
+        let mut found = BTreeMap::new();
+        for (service, listed) in instances {
+            let there = self.sorted(client, &service, listed).await?;
+            found.insert(service, there);
+        }
         Ok(found)
     }
 
-    /// Reads some services of the other registry again.
-    pub(super) async fn read_again(
-        &self,
-        clients: &mut [Client],
-        services: &BTreeSet<ServiceKey>,
-        cache: &mut Cache,
-        there: &mut BTreeMap<ServiceKey, There>,
-    ) -> Result<(), ClientError> {
-        if services.is_empty() {
-            return Ok(());
-        }
-        share_login(clients);
-        let services: Vec<&ServiceKey> = services.iter().collect();
-        let share = services.len().div_ceil(clients.len().max(1)).max(1);
-        let parts = services.chunks(share).zip(&mut *clients);
-        let read = try_join_all(parts.map(|(part, client)| async move {
-            let mut read = Vec::with_capacity(part.len());
-            for service in part {
-                let id = service.namespace_id();
-                let key = (id.as_public_str(), service.group(), service.name());
-                read.push((*service, id.clone(), client.all_of_service(key).await?));
-            }
-            Ok::<_, ClientError>(read)
-        }));
-        let read = read.await?;
-        let Some(client) = clients.first_mut() else {
-            return Ok(());
-        };
-        for (service, id, listed) in read.into_iter().flatten() {
-            if listed.is_empty() {
-                cache.kinds.remove(service);
-            }
-            there.insert(service.clone(), There::default());
-            self.sort(client, &id, listed, cache, there).await?;
-            if let Some(there) = there.get_mut(service) {
-                there.sort();
-            }
-        }
-        Ok(())
-    }
-
-    /// Adds instances to their services.
-    async fn sort(
+    /// Some services of the other registry, in this order.
+    pub(super) async fn read_there(
         &self,
         client: &mut Client,
-        id: &NamespaceId,
+        product: Product,
+        services: &[ServiceKey],
+    ) -> Result<Vec<There>> {
+        let mut read = Vec::with_capacity(services.len());
+        for service in services {
+            let id = service.namespace_id();
+            let key = (id.as_public_str(), service.group(), service.name());
+            let listed = client.all_of_service(key, product).await?;
+            read.push(self.sorted(client, service, listed).await?);
+        }
+        Ok(read)
+    }
+
+    /// The instances of a service by their kind.
+    async fn sorted(
+        &self,
+        client: &mut Client,
+        service: &ServiceKey,
         listed: Vec<FullInstance>,
-        cache: &mut Cache,
-        found: &mut BTreeMap<ServiceKey, There>,
-    ) -> Result<(), ClientError> {
-        let namespace = id.as_public_str();
-        for instance in listed {
-            let key = ServiceKey::new(id, &instance.group, &instance.service);
-            let endpoint = Endpoint::new(&instance.ip, instance.port, &instance.cluster);
-            if !key.is_storable() || endpoint.ip.is_empty() || endpoint.ip.contains('\0') {
+    ) -> Result<There> {
+        let mut there = There::default();
+        let Some(first) = listed.first().filter(|_| service.is_storable()) else {
+            // A service that is empty may be used for the other kind later.
+            self.memory().kinds.remove(service);
+            return Ok(there);
+        };
+        let known = first
+            .ephemeral
+            .or_else(|| self.memory().kinds.get(service).copied());
+        let is_ephemeral = match known {
+            Some(is_ephemeral) => is_ephemeral,
+            None => {
+                let id = service.namespace_id();
+                let Some(is_ephemeral) = client.is_ephemeral(id.as_public_str(), first).await? else {
+                    // It is gone by now.
+                    return Ok(there);
+                };
+                self.memory().kinds.insert(service.clone(), is_ephemeral);
+                is_ephemeral
+            }
+        };
+        for one in listed {
+            let endpoint = endpoint_of(&one);
+            if endpoint.ip.is_empty() || endpoint.ip.contains('\0') {
                 continue;
             }
-            let ephemeral = match instance.ephemeral.or_else(|| cache.kinds.get(&key).copied()) {
-                Some(ephemeral) => ephemeral,
-                None => match client.is_ephemeral(namespace, &instance).await? {
-                    Some(ephemeral) => ephemeral,
-                    // It is gone by now.
-                    None => continue,
-                },
-            };
-            cache.kinds.insert(key.clone(), ephemeral);
-            let there = found.entry(key).or_default();
-            let (registered, made) = self.read(instance);
-            if ephemeral {
-                there.ephemeral.push(Listed {
+            let is_ephemeral = one.ephemeral.unwrap_or(is_ephemeral);
+            let (registered, made) = self.read(one);
+            match is_ephemeral {
+                true => there.ephemeral.push(Listed {
                     endpoint,
                     registered,
                     made,
-                });
-            } else {
-                there.persistent.insert(endpoint, registered);
+                }),
+                false => drop(there.persistent.insert(endpoint, registered)),
             }
         }
-        Ok(())
+        // Servers list the same instances in another order each time.
+        there
+            .ephemeral
+            .sort_by(|one, other| one.endpoint.cmp(&other.endpoint));
+        Ok(there)
     }
 
     /// The content of an instance there without the mark of a copy, and who has registered it.
-    fn read(&self, instance: FullInstance) -> (Registered, Made) {
+    pub(super) fn read(&self, instance: FullInstance) -> (Registered, Made) {
         let mut metadata = instance.metadata;
         let made = match metadata.remove(MARK) {
             _ if instance.is_copy => Made::ByAnother,
@@ -179,9 +135,12 @@ impl Follower {
     }
 
     /// These services here, with everyone who has registered their instances.
-    pub(super) fn sides_of(&self, names: &BTreeSet<ServiceKey>) -> BTreeMap<ServiceKey, Sides> {
+    pub(super) fn sides_of<'a>(
+        &self,
+        names: impl IntoIterator<Item = &'a ServiceKey>,
+    ) -> BTreeMap<ServiceKey, Sides> {
         let mut found = BTreeMap::new();
-        let names: Vec<&ServiceKey> = names.iter().collect();
+        let names: Vec<&ServiceKey> = names.into_iter().collect();
         for part in names.chunks(READ_TOGETHER) {
             self.parts.registry.discovery.with_registry(|registry, _| {
                 for name in part {
@@ -214,34 +173,24 @@ impl Follower {
         found
     }
 
-    /// A copy of an instance, as it is registered there.
-    pub(super) fn copy_of(
-        &self,
-        service: &ServiceKey,
-        endpoint: &Endpoint,
-        registered: &Registered,
-    ) -> FullInstance {
-        let mut copy = full(service, endpoint, registered, true);
+    /// Marks an instance as a copy of this cluster.
+    pub(super) fn mark(&self, copy: &mut FullInstance) {
         copy.metadata.insert(MARK.to_owned(), self.cluster().to_owned());
-        copy
     }
 }
 
-/// Whether the cluster with this id has made a copy there.
-pub(super) fn is_copy(instance: &FullInstance, cluster: &str) -> bool {
+/// Whether an instance there has the mark of the cluster with this id.
+pub(super) fn has_mark(instance: &FullInstance, cluster: &str) -> bool {
     instance.metadata.get(MARK).is_some_and(|made| made == cluster)
 }
 
-/// Deregisters a copy there. r-nacos keeps the metadata of an address, and gives them to the next instance there. So the
-/// mark is taken back first: otherwise an application that returns would look like its copy.
-pub(super) async fn withdraw(
-    client: &mut Client,
-    namespace: &str,
-    mut copy: FullInstance,
-) -> Result<(), ClientError> {
+/// Replaces the mark by one that says that the copy has ended.
+pub(super) fn unmark(copy: &mut FullInstance) {
     copy.metadata.insert(MARK.to_owned(), String::new());
-    client.register_instance(namespace, &copy).await?;
-    client.deregister_instance(namespace, &copy).await
+}
+
+pub(super) fn endpoint_of(instance: &FullInstance) -> Endpoint {
+    Endpoint::new(&instance.ip, instance.port, &instance.cluster)
 }
 
 /// An instance as the client sends it.

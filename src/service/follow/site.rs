@@ -6,16 +6,13 @@
 use http::Method;
 use serde::{Deserialize, Serialize};
 
+use super::error::{FollowError, Result};
 use super::{Follow, Task};
 use client::{Client, ClientError};
 use domain::model::NamespaceId;
 
 /// The route by which a site tells [`Site`].
 const ROUTE: &str = "/v3/console/rnacos/follow/site";
-
-/// Why a config or an instance is not copied.
-pub(super) const ONLY_HERE: &str =
-    "it exists only here; it stays, and cannot be changed while the namespace is a read-only copy";
 
 /// What a cluster tells another one that copies from it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,34 +61,40 @@ pub(in crate::service) async fn is_cluster(client: &mut Client, id: &str) -> boo
     ask(client).await.is_ok_and(|site| site.cluster_id == id)
 }
 
-async fn ask(client: &mut Client) -> Result<Site, ClientError> {
+async fn ask(client: &mut Client) -> client::Result<Site> {
     let answer = client.own(Method::GET, ROUTE, &[]).await?;
     serde_json::from_value(answer).map_err(|error| ClientError::Refused(error.to_string()))
 }
 
-/// Makes sure that the cluster `id` can copy the namespaces of a task.
+/// Makes sure that the cluster `id` can copy the namespaces of a task. Returns the id of the other site.
 ///
 /// # Errors
 /// The other registry does not answer, is not a cluster of this version, or does not own a namespace.
-pub(super) async fn check(client: &mut Client, task: &Task, id: &str) -> Result<(), String> {
+pub(super) async fn check(client: &mut Client, task: &Task, id: &str) -> Result<String> {
+    let wrong = |why: String| Err(FollowError::NeedsOperator(why));
     if task.namespaces.is_empty() {
-        return Err("name the namespaces of which this cluster gets read-only copies".to_owned());
+        return wrong("name the namespaces of which this cluster gets read-only copies".to_owned());
     }
     let from = task.address();
-    let site = ask(client)
-        .await
-        .map_err(|error| format!("{from} cannot be followed as another site: {error}"))?;
+    let site = ask(client).await.map_err(|error| {
+        let why = format!("{from} cannot be followed as another site: {error}");
+        match error {
+            ClientError::Unreachable(_) => FollowError::Silent(why),
+            ClientError::NotAllowed(_) => FollowError::NeedsOperator(why),
+            _ => FollowError::TryAgain(why),
+        }
+    })?;
     if site.cluster_id == id {
-        return Err(format!("{from} is this cluster"));
+        return wrong(format!("{from} is this cluster"));
     }
     let copied = site.copies.iter();
     let mut copied = copied.filter(|copied| task.covers(&NamespaceId::new(&copied.namespace_id)));
     match copied.next() {
-        None => Ok(()),
+        None => Ok(site.cluster_id.clone()),
         Some(Copied {
             namespace_id,
             from: owner,
-        }) => Err(format!(
+        }) => wrong(format!(
             "namespace {namespace_id} of {from} is a read-only copy: follow {owner} instead"
         )),
     }

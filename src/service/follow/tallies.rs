@@ -1,9 +1,8 @@
-//! Numbers of instances for the report. They are kept for each service, so that a change does not count everything again.
+//! Numbers of instances. They are kept for each service, so that a change does not count everything again.
 
 use std::collections::HashMap;
 
-use super::services::There;
-use domain::follow::Made;
+use domain::follow::Plan;
 use domain::model::ServiceKey;
 use domain::naming::Sides;
 
@@ -16,6 +15,8 @@ pub(super) struct Tally {
     pub(super) here: u64,
     /// Registered there by applications.
     pub(super) there: u64,
+    /// Persistent instances here.
+    pub(super) persistent: u64,
 }
 
 /// The numbers of all services.
@@ -27,15 +28,12 @@ pub(super) struct Tallies {
 
 impl Tallies {
     /// Counts a service anew.
-    pub(super) fn set(&mut self, service: &ServiceKey, ours: Option<&Sides>, theirs: Option<&There>) {
-        let by_application = |there: &There| {
-            let listed = there.ephemeral.iter();
-            listed.filter(|listed| listed.made == Made::ByApplication).count()
-        };
+    pub(super) fn set(&mut self, service: &ServiceKey, ours: &Sides, plan: &Plan) {
         let now = Tally {
-            copies: ours.map_or(0, |sides| sides.copies.len()) as u64,
-            here: ours.map_or(0, |sides| sides.clients.len()) as u64,
-            there: theirs.map_or(0, by_application) as u64,
+            copies: ours.copies.len() as u64,
+            here: ours.clients.len() as u64,
+            there: plan.applications as u64,
+            persistent: ours.persistent.len() as u64,
         };
         let before = match now == Tally::default() {
             true => self.services.remove(service),
@@ -46,6 +44,7 @@ impl Tallies {
         total.copies = total.copies + now.copies - before.copies;
         total.here = total.here + now.here - before.here;
         total.there = total.there + now.there - before.there;
+        total.persistent = total.persistent + now.persistent - before.persistent;
     }
 
     /// The numbers of all services together.

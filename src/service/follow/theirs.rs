@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::source;
+use super::keys::MARKER;
 use domain::model::{ConfigKey, Md5, NamespaceId};
 
 /// All configs of the followed namespaces.
@@ -38,7 +38,7 @@ pub(super) enum Counted {
 
 impl Theirs {
     /// An empty list for each of these namespaces.
-    pub(super) fn of(namespaces: Vec<NamespaceId>) -> Theirs {
+    pub(super) fn of(namespaces: &[NamespaceId]) -> Theirs {
         let lists = namespaces.iter().map(|id| (id.as_str().into(), List::default()));
         Theirs {
             lists: lists.collect(),
@@ -48,24 +48,6 @@ impl Theirs {
     /// The followed namespaces.
     pub(super) fn namespaces(&self) -> Vec<NamespaceId> {
         self.lists.keys().map(|id| NamespaceId::new(id)).collect()
-    }
-
-    /// Replaces the namespaces. Returns whether there are others than before.
-    pub(super) fn follow(&mut self, namespaces: &[NamespaceId]) -> bool {
-        if self
-            .lists
-            .keys()
-            .map(|id| &**id)
-            .eq(namespaces.iter().map(NamespaceId::as_str))
-        {
-            return false;
-        }
-        let mut before = std::mem::take(&mut self.lists);
-        let lists = namespaces.iter().map(NamespaceId::as_str);
-        self.lists = lists
-            .map(|id| (id.into(), before.remove(id).unwrap_or_default()))
-            .collect();
-        true
     }
 
     /// Whether a config belongs to a followed namespace.
@@ -128,7 +110,7 @@ impl Theirs {
     }
 
     /// Takes over the counts of a newer complete list. Returns the names of which it says something else.
-    pub(super) fn differences(&mut self, newer: &Theirs) -> Vec<ConfigKey> {
+    pub(super) fn changed_in(&mut self, newer: &Theirs) -> Vec<ConfigKey> {
         let mut found = Vec::new();
         for (id, list) in &mut self.lists {
             let Some(newer) = newer.lists.get(id) else {
@@ -149,7 +131,7 @@ impl Theirs {
 
 /// The marker is different on both sides.
 pub(super) fn is_followed(key: &ConfigKey) -> bool {
-    key.is_storable() && !(key.data_id() == source::MARKER && key.group() == source::MARKER_GROUP)
+    key.is_storable() && !(key.data_id() == MARKER.2 && key.group() == MARKER.1)
 }
 
 #[cfg(test)]
@@ -161,7 +143,7 @@ mod tests {
     }
 
     fn listed(names: &[(&str, u8)]) -> Theirs {
-        let mut theirs = Theirs::of(vec![NamespaceId::default()]);
+        let mut theirs = Theirs::of(&[NamespaceId::default()]);
         for (name, content) in names {
             theirs.put(key(name), Some(Md5([*content; 16])));
         }
@@ -173,18 +155,15 @@ mod tests {
     fn a_newer_list_names_what_notifications_have_missed() {
         let mut theirs = listed(&[("a", 1), ("b", 1), ("c", 1)]);
         let newer = listed(&[("a", 1), ("b", 2), ("d", 1)]);
-        assert_eq!(theirs.differences(&newer), [key("b"), key("d"), key("c")]);
-        assert_eq!(theirs.differences(&listed(&[("a", 1), ("b", 1), ("c", 1)])), []);
+        assert_eq!(theirs.changed_in(&newer), [key("b"), key("d"), key("c")]);
+        assert_eq!(theirs.changed_in(&listed(&[("a", 1), ("b", 1), ("c", 1)])), []);
     }
 
     #[test]
     fn a_count_tells_of_new_configs() {
         let public = NamespaceId::default();
         let mut theirs = listed(&[("a", 1)]);
-        theirs.put(
-            ConfigKey::new(&public, source::MARKER_GROUP, source::MARKER),
-            Some(Md5([1; 16])),
-        );
+        theirs.put(ConfigKey::new(&public, MARKER.1, MARKER.2), Some(Md5([1; 16])));
         assert_eq!(theirs.configs().count(), 1, "the marker only counts");
         assert_eq!(theirs.count(&public, 2), Counted::Same);
         assert_eq!(theirs.count(&public, 4), Counted::New(2));

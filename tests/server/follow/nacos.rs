@@ -1,8 +1,11 @@
-//! A small Nacos 2 with API v1. Two habits of its registry matter to a follower:
+//! A small Nacos 2 with API v1. Three habits of its registry matter to a follower:
 //!
 //! * Each client has one instance of a service: a second registration replaces the first. An HTTP client is an address
 //!   and a port.
 //! * Clients know nothing of each other. If two of them register the same address, it is listed twice.
+//! * A weight that an operator has set hides that of later registrations.
+//!
+//! `tests/suites/migration/mock` has all its habits, and is compared with the real server.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -33,6 +36,8 @@ pub(crate) struct State {
     /// Instances by client and service.
     pub(crate) clients: BTreeMap<(String, String), Registered>,
     beaten: BTreeMap<String, Instant>,
+    /// Weights that operators have set, by port.
+    weights: BTreeMap<u16, f64>,
     /// Addresses that are listed twice, and since when.
     doubled: BTreeMap<(String, String, u16), Instant>,
     /// The longest time for which one was.
@@ -112,9 +117,7 @@ impl Nacos {
 
     /// An operator changes the weight of an instance.
     pub(crate) fn weigh(&self, port: u16, weight: f64) {
-        let mut state = self.state();
-        let mut all = state.clients.values_mut();
-        all.find(|it| it.port == port).expect("it is registered").weight = weight;
+        self.state().weights.insert(port, weight);
     }
 
     /// Number of beats that have kept an instance alive.
@@ -129,7 +132,7 @@ impl Nacos {
         state.expire();
         let clients = state.clients.iter().filter(|((_, name), _)| *name == grouped);
         clients
-            .map(|(_, it)| (format!("{}:{}", it.ip, it.port), it.weight))
+            .map(|(_, it)| (format!("{}:{}", it.ip, it.port), state.weight(it)))
             .collect()
     }
 
@@ -188,6 +191,13 @@ fn read(reader: &mut BufReader<&TcpStream>) -> Option<(String, String, Params)> 
 }
 
 impl State {
+    fn weight(&self, instance: &Registered) -> f64 {
+        self.weights
+            .get(&instance.port)
+            .copied()
+            .unwrap_or(instance.weight)
+    }
+
     fn note_doubled(&mut self) {
         let mut seen = BTreeMap::new();
         for ((_, service), it) in &self.clients {
@@ -266,6 +276,12 @@ impl State {
                 self.register(client, params, is_ephemeral);
                 (200, "ok".to_owned())
             }
+            ("PUT", "/v1/ns/instance") => {
+                let (port, weight) = (text("port").parse(), text("weight").parse());
+                self.weights
+                    .insert(port.expect("a port"), weight.expect("a weight"));
+                (200, "ok".to_owned())
+            }
             ("DELETE", "/v1/ns/instance") => {
                 self.clients.remove(&client);
                 (200, "ok".to_owned())
@@ -324,7 +340,7 @@ impl State {
         let mut services: BTreeMap<&str, Vec<Value>> = BTreeMap::new();
         for ((_, service), it) in &self.clients {
             services.entry(service).or_default().push(json!({
-                "valid": true, "ip": it.ip, "port": it.port, "weight": it.weight, "enabled": true, "metadata": it.metadata,
+                "valid": true, "ip": it.ip, "port": it.port, "weight": self.weight(it), "enabled": true, "metadata": it.metadata,
             }));
         }
         let rows = services.into_iter().map(|(grouped, hosts)| {

@@ -39,7 +39,11 @@ async fn first_site() -> Door {
     let ports = std::iter::repeat_with(ports::free);
     // A follower looks for gRPC 1,000 ports above HTTP, as SDKs do.
     let mut pairs = ports.filter(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port + 1_000)).is_ok());
-    let port = pairs.next().expect("a pair of ports").to_string();
+    site_at(pairs.next().expect("a pair of ports")).await
+}
+
+async fn site_at(port: u16) -> Door {
+    let port = port.to_string();
     let first = Door::open(&[
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ("RNACOS_HTTP_PORT", port.as_str()),
@@ -216,6 +220,8 @@ async fn what_was_here_before_is_not_lost() {
     let second = open().await;
     request(&second, "POST", &format!("{CONFIG}=a&content=other")).await;
     request(&second, "POST", &format!("{CONFIG}=old&content=1")).await;
+    let beta = "/nacos/v3/admin/cs/config?namespaceId=dev&groupName=g&dataId=a&content=beta&betaIps=10.9.9.9";
+    request(&second, "POST", beta).await;
     // Clients can use a namespace that nobody has created.
     let elsewhere = "/nacos/v1/cs/configs?tenant=unnamed&group=g&dataId=a";
     request(&first, "POST", &format!("{elsewhere}&content=1")).await;
@@ -232,11 +238,13 @@ async fn what_was_here_before_is_not_lost() {
     .await;
     until("what exists only here is named", async || {
         let failures = data(second.address(), ROUTE).await["failures"].to_string();
-        failures.contains("old") && failures.contains("only here")
+        failures.contains("old") && failures.contains("only here") && failures.contains("variant beta")
     })
     .await;
     let status = data(second.address(), ROUTE).await;
     assert_eq!(status["lost"][0]["dataId"], "a", "{status}");
+    let stop = "/nacos/v3/admin/cs/config/beta?namespaceId=dev&groupName=g&dataId=a";
+    request(&second, "DELETE", stop).await;
     request(&first, "POST", &format!("{CONFIG}=later&content=1")).await;
     until("another comparison", async || {
         second.get(&format!("{CONFIG}=later")).await.body == "1"
@@ -245,4 +253,80 @@ async fn what_was_here_before_is_not_lost() {
     assert_eq!(second.get(&format!("{CONFIG}=old")).await.body, "1");
     first.close().await;
     second.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_cluster_at_the_address_is_followed_only_when_an_operator_says_so() {
+    let (first, second) = (first_site().await, open().await);
+    request(&first, "POST", &format!("{CONFIG}=a&content=newer")).await;
+    until("it follows", async || {
+        ask(second.address(), "POST", &following(&first, "dev"))
+            .await
+            .status
+            == 200
+    })
+    .await;
+    let text = async || second.get(&format!("{CONFIG}=a")).await.body;
+    until("the config is copied", async || text().await == "newer").await;
+    let port = first.address().port();
+    first.close().await;
+    let restored = site_at(port).await;
+    until("it pauses", async || {
+        let status = data(second.address(), ROUTE).await;
+        status["isRestored"] == true && status["phase"] == "paused"
+    })
+    .await;
+    assert_eq!(text().await, "newer");
+    assert!(
+        second
+            .get("/metrics")
+            .await
+            .body
+            .contains("\nrnacos_follow_halted 1")
+    );
+    request(&second, "PUT", &format!("{ROUTE}?action=resume")).await;
+    until("the older text is taken", async || text().await == "1").await;
+    restored.close().await;
+    second.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn any_node_of_the_other_site_will_do() {
+    let (mut main, second, stranger) = (
+        Cluster::of(3, Tuning::default()).await,
+        open().await,
+        first_site().await,
+    );
+    let nodes = main.http();
+    let begin = async |url: String| {
+        let target = format!("{ROUTE}?readOnly=true&namespaces=dev&url={url}");
+        ask(second.address(), "POST", &target).await
+    };
+    let arrives = async |text: &str| {
+        until("the text arrives", async || {
+            ask(nodes[0], "POST", &format!("{CONFIG}=a&content={text}")).await;
+            second.get(&format!("{CONFIG}=a")).await.body == text
+        })
+        .await;
+    };
+    until("it follows", async || {
+        begin(format!("{},{}", nodes[2], nodes[1])).await.status == 200
+    })
+    .await;
+    arrives("1").await;
+    main.take(3).stop().await;
+    arrives("2").await;
+    let refused = begin(stranger.address().to_string()).await;
+    assert!(refused.body.contains("finish that first"), "{}", refused.body);
+    let refused = begin(format!("{},{}", nodes[0], stranger.address())).await;
+    assert!(
+        refused.body.contains("not a node of the same"),
+        "{}",
+        refused.body
+    );
+    assert_eq!(begin(nodes[0].to_string()).await.status, 200);
+    arrives("3").await;
+    stranger.close().await;
+    second.close().await;
+    main.stop().await;
 }

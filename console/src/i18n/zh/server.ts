@@ -1,5 +1,6 @@
 import { registry } from './registry';
 import { ofAi } from './server_ai';
+import { ofFollowing } from './server_follow';
 
 /**
  * Messages of the server. `{}` stands for a value; `{1}` is the first one. Values can be messages themselves.
@@ -8,6 +9,7 @@ import { ofAi } from './server_ai';
 export const server: Record<string, string> = {
   ...registry,
   ...ofAi,
+  ...ofFollowing,
   'others must approve this change first: propose it in the console, or add --propose to the command; --emergency needs the role ROLE_EMERGENCY': '此变更须先经他人审批：请在控制台提交审批',
   'undo needs either releases or reason': '撤销需要指定 releases 或 reason 之一',
   'a change has no field {}': '变更中没有字段 {}',

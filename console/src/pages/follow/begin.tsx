@@ -19,7 +19,7 @@ const TAKEN = /follows that registry already/;
 export function Begin({ now, onDone }: { now?: Status; onDone?: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
-  const [typed, setTyped] = useState({ url: now?.url ?? '', user: now?.user ?? '', password: '', configs: now?.decides ?? 'theirs', namespaces: now?.namespaces.join(', ') ?? '', takeOver: false });
+  const [typed, setTyped] = useState({ url: now?.url ?? '', user: now?.user ?? '', password: '', configs: now?.decides ?? 'theirs', namespaces: now?.namespaces.join(', ') ?? '', takeOver: false, decrypt: now?.decrypts ?? false });
   const [busy, setBusy] = useState(false);
   const [said, setSaid] = useState('');
   const [asks, setAsks] = useState(false);
@@ -40,8 +40,8 @@ export function Begin({ now, onDone }: { now?: Status; onDone?: () => void }) {
   const begin = (): Promise<void> => {
     setBusy(true);
     setSaid('');
-    const { url, user, password, configs, namespaces, takeOver } = typed;
-    return post(FOLLOW, { url: url.trim(), username: user.trim(), password, configs, namespaces: idsOf(namespaces), takeOver, readOnly: now?.isReadOnly ?? false })
+    const { url, user, password, configs, namespaces, takeOver, decrypt } = typed;
+    return post(FOLLOW, { url: url.trim(), remoteUser: user.trim(), remotePassword: password, decrypt, configs, namespaces: idsOf(namespaces), takeOver, readOnly: now?.isReadOnly ?? false })
       .then(refresh)
       .then(onDone)
       .catch((error: unknown) => setSaid(error instanceof Refusal ? error.said : String(error)))
@@ -49,8 +49,8 @@ export function Begin({ now, onDone }: { now?: Status; onDone?: () => void }) {
   };
   return (
     <form className="stack" ref={form} onSubmit={submit} aria-label={t('Follow another registry')}>
-      <Field name={t('Address')} help={t('Such as http://10.0.0.1:8848. The nodes of this cluster must reach it.')} error={about === 'address' ? words : ''}>
-        <input className="mono" required inputMode="url" readOnly={now !== undefined} value={typed.url} aria-invalid={about === 'address'} onChange={event => change({ url: event.target.value })} />
+      <Field name={t('Address')} help={t('Such as http://10.0.0.1:8848; several nodes with commas between them. The nodes of this cluster must reach them.')} error={about === 'address' ? words : ''}>
+        <input className="mono" required inputMode="url" value={typed.url} aria-invalid={about === 'address'} onChange={event => change({ url: event.target.value })} />
       </Field>
       <Login {...typed} isAgain={!!now?.user && typed.user !== ''} choose={change} error={about === 'login' ? words : ''} />
       {!now?.isReadOnly && (
@@ -64,6 +64,12 @@ export function Begin({ now, onDone }: { now?: Status; onDone?: () => void }) {
       <Field name={t('Only these namespaces')} help={t('IDs, separated by commas. Leave empty for all.')}>
         <input className="mono" value={typed.namespaces} onChange={event => change({ namespaces: event.target.value })} />
       </Field>
+      {!now?.isReadOnly && (
+        <label className="pick">
+          <input type="checkbox" checked={typed.decrypt} onChange={event => change({ decrypt: event.target.checked })} />
+          {t('Store encrypted configs in plain text')}
+        </label>
+      )}
       {(isTaken || typed.takeOver) && (
         <div className="stack" role="alert">
           <p>{t('Another rnacos cluster follows that registry. Only one can.')}</p>

@@ -4,6 +4,7 @@ import { remove } from '../../api';
 import type { User } from '../../lib/following';
 import { useRefresh } from '../../session';
 import { FormDialog, STAY } from '../../ui/parts';
+import { Reasons } from './reasons';
 import { Users } from './remaining';
 import { FOLLOW } from './status';
 
@@ -13,6 +14,8 @@ export function Finish({ onClose }: { onClose: () => void }) {
   const refresh = useRefresh();
   const [remaining, setRemaining] = useState<User[]>([]);
   const [force, setForce] = useState(false);
+  const users = remaining.filter(one => one.kind !== 'difference');
+  const differences = remaining.filter(one => one.kind === 'difference').map(one => `${one.service}: ${one.who}`);
   return (
     <FormDialog
       title={t('Finish?')}
@@ -29,8 +32,10 @@ export function Finish({ onClose }: { onClose: () => void }) {
     >
       {remaining.length > 0 ? (
         <>
-          <p role="alert">{t('These still use the other registry. If you finish now, they no longer find the applications here, and are not found by them.')}</p>
-          <Users users={remaining} />
+          {users.length > 0 && <p role="alert">{t('These still use the other registry. If you finish now, they no longer find the applications here, and are not found by them.')}</p>}
+          {users.length > 0 && <Users users={users} />}
+          {differences.length > 0 && <p role="alert">{t('The sides are not equal. If you finish now, they stay so.')}</p>}
+          {differences.length > 0 && <Reasons lines={differences} />}
         </>
       ) : (
         <>

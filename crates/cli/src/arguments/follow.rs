@@ -19,6 +19,9 @@ pub(crate) enum FollowCommand {
         /// Follow it even if another cluster does. That one stops.
         #[arg(long)]
         take_over: bool,
+        /// Store encrypted configs as plain text, where Nacos can decrypt them.
+        #[arg(long)]
+        decrypt: bool,
         #[command(flatten)]
         server: Server,
     },
@@ -53,7 +56,7 @@ pub(crate) enum FollowCommand {
         #[command(flatten)]
         server: Server,
     },
-    /// Withdraw the copies and end. If anyone still uses the other registry, name them instead.
+    /// Withdraw the copies and end. If anyone still uses the other registry, or the sides differ, name that instead.
     Finish {
         /// End in any case, even if the other registry does not answer.
         #[arg(long)]
@@ -66,7 +69,8 @@ pub(crate) enum FollowCommand {
 /// The followed registry.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct Remote {
-    /// Address of the other registry, as the nodes of this cluster reach it, such as http://10.0.0.1:8848.
+    /// Address of the other registry, as the nodes of this cluster reach it, such as http://10.0.0.1:8848. Separate
+    /// those of several nodes by commas.
     #[arg(value_name = "URL")]
     pub(crate) registry: String,
     /// Name of the user to log in as there.

@@ -70,6 +70,11 @@ pub struct Decided<'a> {
 }
 
 impl Step {
+    /// Whether it removes a variant.
+    pub fn removes_variant(&self) -> bool {
+        matches!(&self.change, StepChange::Remove(removal) if removal.variant.is_some())
+    }
+
     /// Publishes a version.
     pub fn publish(publish: Publish, expected: Expected) -> Step {
         Step {

@@ -100,6 +100,11 @@ impl Store {
         read(&self.grays).get(key).cloned().unwrap_or_default()
     }
 
+    /// The configs with variants.
+    pub fn keys_with_grays(&self) -> Vec<ConfigKey> {
+        read(&self.grays).keys().cloned().collect()
+    }
+
     /// The version for this client: the first variant whose rule matches, otherwise the formal version.
     pub fn select(&self, key: &ConfigKey, client: &Client<'_>) -> Option<Selected> {
         if let Some(gray) = self.grays(key).select(client) {

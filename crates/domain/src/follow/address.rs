@@ -19,10 +19,16 @@ pub struct UnclearAddress;
 /// # Errors
 /// The text after the last `@` may not be the host that was meant.
 pub fn address_to_store(typed: &str) -> Result<String, UnclearAddress> {
-    match after_authority(typed).contains('@') {
+    let one = |typed: &str| match after_authority(typed).contains('@') {
         true => Err(UnclearAddress),
-        false => Ok(without_login(typed)),
+        false => Ok(without_login(typed.trim())),
+    };
+    // A password may contain a comma.
+    if typed.contains('@') {
+        return one(typed);
     }
+    let all = typed.split(',').filter(|part| !part.trim().is_empty());
+    Ok(all.map(one).collect::<Result<Vec<_>, _>>()?.join(","))
 }
 
 /// The reason of a change without the login of a followed registry. Version 0.3 wrote the address as it was typed.
@@ -57,6 +63,11 @@ mod tests {
         assert_eq!(
             address_to_store("http://ann:secret@host:1/n"),
             Ok("http://host:1/n".to_owned())
+        );
+        assert_eq!(address_to_store("ann:a,b@host"), Ok("host".to_owned()));
+        assert_eq!(
+            address_to_store("a:1, http://b:2,"),
+            Ok("a:1,http://b:2".to_owned())
         );
         assert_eq!(address_to_store("host:1"), Ok("host:1".to_owned()));
         assert_eq!(address_to_store("http://ann:sec/ret@host"), Err(UnclearAddress));

@@ -6,7 +6,12 @@
 //! | `sides` | for a config or a persistent instance: which side has changed, and who wins if both have; the same for read-only copies |
 //! | `mapping` | how the lists of Dubbo's group `mapping` are merged |
 //! | `removals` | which removals are carried out at once, which wait, and which an operator must confirm |
-//! | `instances` | for the ephemeral instances of a service: which ones are copied, and which copies end |
+//! | `service` | for a service: everything, with the next four files; `plan` has what it is given and what it returns |
+//! | `copies_there` | which instances here get a copy there, and when that ends |
+//! | `copies_here` | the same in the other direction |
+//! | `persistent` | which persistent instances are copied or removed |
+//! | `link` | for an instance on both sides: whose weight, `enabled` and metadata count |
+//! | `check` | whether consumers get the same on both sides |
 //! | `new_names` | which rows of a long list are read to find new names |
 //! | `pauses` | how long the follower rests between two comparisons |
 //! | `task` | nothing: it is what the replicated state remembers of all this |
@@ -19,22 +24,31 @@
 //! there is nothing to decide, so a silent server never causes a removal.
 
 mod address;
-mod instances;
+mod check;
+mod copies_here;
+mod copies_there;
+mod link;
 mod mapping;
 mod new_names;
 mod pauses;
+mod persistent;
+mod plan;
 mod removals;
+mod service;
 mod sides;
 mod task;
 
 pub use crate::naming::Persistent as Registered;
 pub use address::{COPIED_FROM, LOST_FROM, UnclearAddress, address_to_store, reason_without_login};
-pub use instances::{Copy, Listed, Made, Service, Step as InstanceStep, changes};
+pub use check::{Differences, difference};
+pub use copies_there::{BEAT_TIMES, without_beat_times};
 pub use mapping::{GROUP as MAPPING_GROUP, merged};
 pub use new_names::NewNames;
 pub use pauses::pause;
+pub use plan::{Comparison, Listed, Made, Plan, Rules, Target, There, Verb, Write};
 pub use removals::{Judged, RemovalEffect, Removals};
-pub use sides::{Agreed, Side, Step, compare, mirror};
+pub use service::ServiceMemory;
+pub use sides::{Agreed, ONLY_HERE, Side, Step, compare, mirror};
 pub use task::{Edit, FollowRefusal, Followed, Note, Phase, Report, TEXT_BYTES_MAX, Task};
 
 #[cfg(test)]

@@ -11,6 +11,9 @@
 //!
 //! A single removal counts as neither a tenth nor half of a small registry. Copies of applications that seem to have moved
 //! do not count towards the half: at the end of a move, all that is left there goes.
+//!
+//! An instance that the server has listed and then dropped during one unbroken contact was not lost in a restart. It is removed
+//! at once, unless more than ten go together and are more than half.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -18,6 +21,8 @@ use std::collections::{BTreeMap, VecDeque};
 const AGAIN_MS: u64 = 30_000;
 /// Time within which removals count together, ms.
 const TOGETHER_MS: u64 = 60_000;
+/// Number of witnessed removals of one comparison that never need an operator.
+const WITNESSED_MAX: usize = 10;
 
 /// What a removal means for readers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,6 +34,8 @@ pub enum RemovalEffect {
     /// At least as many instances have registered here as the service misses copies. The applications have probably
     /// moved, and have another address here.
     Replaced,
+    /// The other registry has dropped it while it was running, so readers there do not get it either.
+    Witnessed,
 }
 
 /// What was missing and what was removed a moment ago, for one kind of things on one side.
@@ -83,7 +90,7 @@ impl<K: Ord + Clone> Removals<K> {
     pub fn judge(
         &mut self,
         now_ms: u64,
-        missing: Vec<(K, RemovalEffect)>,
+        mut missing: Vec<(K, RemovalEffect)>,
         kept: usize,
         confirmed: Option<u64>,
     ) -> Judged<K> {
@@ -92,6 +99,11 @@ impl<K: Ord + Clone> Removals<K> {
         {
             self.recent.pop_front();
         }
+        let is_witnessed = |(_, effect): &(K, RemovalEffect)| *effect == RemovalEffect::Witnessed;
+        let witnessed = missing.iter().filter(|one| is_witnessed(one)).count();
+        let is_plausible = witnessed <= WITNESSED_MAX.max(kept);
+        let certain = missing.extract_if(.., |one| is_plausible && is_witnessed(one));
+        let certain: Vec<K> = certain.map(|(thing, _)| thing).collect();
         let is_lost = |effect: RemovalEffect| effect != RemovalEffect::Replaced;
         let lost_now = missing.iter().filter(|(_, effect)| is_lost(*effect)).count();
         let is_confirmed = confirmed.is_some_and(|confirmed| lost_now as u64 <= confirmed);
@@ -121,6 +133,7 @@ impl<K: Ord + Clone> Removals<K> {
                 lost,
             });
         }
+        remove.extend(certain);
         Judged {
             remove,
             waiting: self.waiting.len() - asked,
@@ -133,7 +146,7 @@ impl<K: Ord + Clone> Removals<K> {
 mod tests {
     use super::*;
 
-    use super::RemovalEffect::{EmptiesService, LeavesOthers, Replaced};
+    use super::RemovalEffect::{EmptiesService, LeavesOthers, Replaced, Witnessed};
 
     fn missing(range: std::ops::Range<u32>, effect: RemovalEffect) -> Vec<(u32, RemovalEffect)> {
         range.map(|thing| (thing, effect)).collect()
@@ -240,6 +253,15 @@ mod tests {
             counts(&removals.judge(0, missing(0..1, Replaced), 20, Some(0))),
             (1, 0, 0)
         );
+    }
+
+    #[test]
+    fn witnessed_removals_wait_only_if_very_many_go_together() {
+        let mut removals = Removals::default();
+        for (gone, kept, expected) in [(10, 0, (10, 0, 0)), (30, 30, (30, 0, 0)), (11, 10, (0, 0, 11))] {
+            let judged = removals.judge(0, missing(0..gone, Witnessed), kept, None);
+            assert_eq!(counts(&judged), expected);
+        }
     }
 
     #[test]

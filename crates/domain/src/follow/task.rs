@@ -9,7 +9,7 @@ pub const TEXT_BYTES_MAX: usize = 64 << 10;
 /// Another registry, and how it is followed.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Task {
-    /// The address of the registry. Version 0.3 stored it with a login, so show [`Task::public_url`] instead.
+    /// The address of the registry; from feature level 4 on, those of several of its nodes with commas between them. Version 0.3 stored it with a login, so show [`Task::public_url`] instead.
     pub url: Box<str>,
     /// User there; empty for none.
     pub user: Box<str>,
@@ -22,6 +22,8 @@ pub struct Task {
     /// The other registry is another site of ours: its configs and persistent instances are copied to this one, where they
     /// cannot be changed, and nothing is written there. Otherwise, applications are moving from there to here.
     pub is_read_only: bool,
+    /// Configs that the other registry can decrypt are stored here as plain text. Needs feature level 4.
+    pub decrypts: bool,
     /// What the follower does.
     pub phase: Phase,
     /// How often an operator has confirmed the removals that wait.
@@ -46,6 +48,16 @@ impl Task {
         format!("{scheme}://{place}")
     }
 
+    /// The addresses of the nodes of the other registry.
+    pub fn urls(&self) -> impl Iterator<Item = &str> {
+        self.url.split(',')
+    }
+
+    /// Whether nodes of version 0.3 could not carry it out.
+    pub fn is_of_level_4(&self) -> bool {
+        self.decrypts || self.url.contains(',')
+    }
+
     /// Whether the configs and persistent instances of a namespace can only be changed at the other registry.
     pub fn owns(&self, namespace: &NamespaceId) -> bool {
         self.is_read_only && self.covers(namespace)
@@ -59,12 +71,13 @@ impl Task {
         }
     }
 
-    /// Whether `next` may take the place of this task.
+    /// Whether `next` may take the place of this task. With `can_move`, it may have another address: whoever proposes it has
+    /// made sure that the same registry answers there.
     ///
     /// # Errors
     /// It is for another registry, which knows nothing of the copies that were made, or copies in another way.
-    pub fn replaced_by(&self, next: &Task) -> Result<(), FollowRefusal> {
-        match self.url == next.url && self.is_read_only == next.is_read_only {
+    pub fn replaced_by(&self, next: &Task, can_move: bool) -> Result<(), FollowRefusal> {
+        match (can_move || self.url == next.url) && self.is_read_only == next.is_read_only {
             true => Ok(()),
             false => Err(FollowRefusal::Busy),
         }
@@ -166,6 +179,13 @@ pub enum Edit {
     Report(Report),
     /// Forgets the task. Nothing else may be remembered.
     End,
+}
+
+impl Edit {
+    /// Whether nodes of version 0.3 could not carry it out.
+    pub fn is_of_level_4(&self) -> bool {
+        matches!(self, Edit::Begin(task) if task.is_of_level_4())
+    }
 }
 
 /// Why such a change was refused.

@@ -2,30 +2,56 @@
 //! (`crate::follow`).
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::record::Record;
+use super::instance::Instance;
+use super::overlay::InstanceOverride;
+use super::record::Body;
 use super::registry::Registry;
 use super::service::Persistent;
 use super::stamp::Stamp;
 
-/// The instances of a service, by who has registered them.
+/// The instances of a service as they were registered, by who has done that.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Sides {
-    /// Ephemeral instances of clients, as readers see them.
+    /// Ephemeral instances of clients.
     pub clients: BTreeMap<Endpoint, Persistent>,
-    /// Copies, as they are stored.
+    /// Copies.
     pub copies: BTreeMap<Endpoint, Persistent>,
-    /// Copies that an operator has changed, as readers see them.
-    pub changed: BTreeMap<Endpoint, Persistent>,
-    /// Persistent instances, as readers see them.
+    /// Persistent instances.
     pub persistent: BTreeMap<Endpoint, Persistent>,
+    /// What operators have set.
+    pub overrides: BTreeMap<Endpoint, InstanceOverride>,
+}
+
+impl Sides {
+    /// An instance with what operators have set at this place.
+    pub fn shown(&self, endpoint: &Endpoint, registered: &Arc<Instance>) -> Arc<Instance> {
+        match self.overrides.get(endpoint) {
+            Some(set) => set.over(registered),
+            None => Arc::clone(registered),
+        }
+    }
+}
+
+/// A client's instance beside a copy at the same place. What is out of traffic in the other registry stays so when its
+/// application moves here.
+pub(crate) fn beside_copy(registered: &Arc<Instance>, copy: Option<&Persistent>) -> Arc<Instance> {
+    match copy.map(|copy| &copy.instance).filter(|copy| copy.is_out()) {
+        None => Arc::clone(registered),
+        Some(copy) => Arc::new(Instance {
+            weight: if copy.weight > 0.0 { registered.weight } else { 0.0 },
+            enabled: registered.enabled && copy.enabled,
+            metadata: registered.metadata.clone(),
+        }),
+    }
 }
 
 impl Registry {
-    /// Sets the copy of an instance; `None` removes it. Clients that have registered the instance here are not affected,
-    /// and readers see their data.
+    /// Sets the copy of an instance; `None` removes it. If a client has registered the instance here, readers see
+    /// its data, except as `beside_copy` says.
     pub fn set_copy(
         &mut self,
         now_ms: u64,
@@ -47,34 +73,30 @@ impl Registry {
             return sides;
         };
         for (endpoint, entry) in &service.entries {
-            let seen = service.seen(endpoint).map(|seen| Persistent {
-                instance: seen.instance,
-                healthy: seen.healthy,
-            });
-            let Some(seen) = seen else { continue };
-            let is_registered = entry.winner().is_some_and(Record::is_live);
             if let Some(copy) = &entry.copy {
                 sides.copies.insert(endpoint.clone(), (**copy).clone());
             }
-            if is_registered {
-                sides.clients.insert(endpoint.clone(), seen);
-            } else if entry.persistent.is_some() {
-                sides.persistent.insert(endpoint.clone(), seen);
-            } else if service.overlay.instances.contains_key(endpoint) {
-                sides.changed.insert(endpoint.clone(), seen);
+            if let Some(Body::Live { instance, healthy }) = entry.winner().map(|record| &record.body) {
+                let (instance, healthy) = (Arc::clone(instance), *healthy);
+                sides
+                    .clients
+                    .insert(endpoint.clone(), Persistent { instance, healthy });
+            } else if let Some(persistent) = &entry.persistent {
+                sides
+                    .persistent
+                    .insert(endpoint.clone(), Persistent::clone(persistent));
             }
         }
+        sides.overrides.clone_from(&service.overlay.instances);
         sides
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use super::*;
     use crate::model::NamespaceId;
-    use crate::naming::{Filter, Instance, Kind, Origin, Owner, RegistryEvent, StampClock};
+    use crate::naming::{Filter, Kind, Origin, Owner, RegistryEvent, StampClock};
 
     #[test]
     fn an_application_that_takes_the_place_of_its_copy_is_told() {
@@ -123,6 +145,9 @@ mod tests {
         assert_eq!(said, Ok(()));
         registry.set_copy(3, &service, &endpoint, Some(copy(4.0)));
         assert_eq!(seen(&registry), [(3.0, true)], "the copy is newer and loses");
+        registry.set_copy(3, &service, &endpoint, Some(copy(0.0)));
+        assert_eq!(seen(&registry), [(0.0, true)], "unless it gets no traffic there");
+        registry.set_copy(3, &service, &endpoint, Some(copy(4.0)));
         let sides = registry.sides(&service);
         assert_eq!((sides.clients.len(), sides.copies.len()), (1, 1));
         registry.deregister(4, &service, &endpoint);

@@ -100,6 +100,11 @@ impl Default for Instance {
 }
 
 impl Instance {
+    /// Whether it gets no traffic, whatever its health.
+    pub fn is_out(&self) -> bool {
+        !self.enabled || self.weight <= 0.0
+    }
+
     /// Beat interval that the client asks for, ms; `None`: the server's default.
     pub fn beat_interval_ms(&self) -> Option<u64> {
         self.metadata.millis(preserved::BEAT_INTERVAL)

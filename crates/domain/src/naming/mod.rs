@@ -44,6 +44,8 @@ pub use bucket::{Bucket, PAGE_COUNT};
 pub use changes::{BUCKETS, Digest, bucket_of};
 pub use checker::{Checker, HttpCheck, WrongChecker};
 pub use followed::Sides;
+#[cfg(test)]
+pub(crate) use followed::beside_copy;
 pub use health::HealthFacts;
 pub use instance::{BEAT_INTERVAL_MS, BEAT_TIMEOUT_MS, DELETE_TIMEOUT_MS, Instance, Metadata, preserved};
 pub use overlay::{

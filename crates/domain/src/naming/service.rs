@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
 
+use super::followed::beside_copy;
 use super::instance::Instance;
 use super::overlay::Overlay;
 use super::record::{Body, Origin, Owner, Record};
@@ -224,16 +225,21 @@ impl Service {
 
 fn seen_of(overlay: &Overlay, endpoint: &Endpoint, entry: &Entry) -> Option<InstanceView> {
     let (instance, healthy, ephemeral, is_copy) = match entry.winner().map(|record| &record.body) {
-        Some(Body::Live { instance, healthy }) => (instance, *healthy, true, false),
+        Some(Body::Live { instance, healthy }) => (
+            beside_copy(instance, entry.copy.as_deref()),
+            *healthy,
+            true,
+            false,
+        ),
         Some(Body::Tombstone { .. }) | None => match (&entry.persistent, &entry.copy) {
-            (Some(persistent), _) => (&persistent.instance, persistent.healthy, false, false),
-            (None, Some(copy)) => (&copy.instance, copy.healthy, true, true),
+            (Some(persistent), _) => (Arc::clone(&persistent.instance), persistent.healthy, false, false),
+            (None, Some(copy)) => (Arc::clone(&copy.instance), copy.healthy, true, true),
             (None, None) => return None,
         },
     };
     let instance = match overlay.instances.get(endpoint) {
-        Some(set) => set.over(instance),
-        None => Arc::clone(instance),
+        Some(set) => set.over(&instance),
+        None => instance,
     };
     Some(InstanceView {
         instance,

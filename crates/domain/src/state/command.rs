@@ -207,6 +207,7 @@ impl Command {
             low_watermark,
             level: match (author, self) {
                 (_, Command::Proposal(edit)) if edit.is_of_level_4() => LEVEL_4,
+                (_, Command::Follow(edit)) if edit.is_of_level_4() => LEVEL_4,
                 (_, Command::Access(edit)) if matches!(**edit, Edit::CompanyAnswer { .. }) => LEVEL_4,
                 (
                     _,
@@ -273,15 +274,19 @@ impl Command {
     }
 
     /// The namespaces whose configs or persistent instances this command changes, and a namespace that it deletes. Changes
-    /// of settings are not meant: each cluster has its own.
+    /// of settings are not meant: each cluster has its own. Nor are removals of variants, which are never copied.
     pub fn changed_namespaces(&self) -> Vec<NamespaceId> {
         match self {
             Command::ConfigPut(publish) => vec![publish.key.namespace_id()],
+            Command::ConfigRemove(removal) if removal.variant.is_some() => Vec::new(),
             Command::ConfigRemove(removal) => vec![removal.key.namespace_id()],
             Command::ConfigRemoveBatch { configs, .. } => {
                 configs.iter().map(|(key, _)| key.namespace_id()).collect()
             }
-            Command::ConfigBatch(steps) => steps.iter().map(|step| step.key().namespace_id()).collect(),
+            Command::ConfigBatch(steps) => {
+                let steps = steps.iter().filter(|step| !step.removes_variant());
+                steps.map(|step| step.key().namespace_id()).collect()
+            }
             Command::NamespaceDelete(id) => vec![id.clone()],
             Command::Naming(
                 NamingCommand::InstancePut { service, .. } | NamingCommand::InstanceRemove { service, .. },

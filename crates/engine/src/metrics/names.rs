@@ -135,6 +135,9 @@ families! {
     FOLLOW_WAITING = Gauge "rnacos_follow_waiting_removals" "Removals on one side that are not carried out on the other yet.";
     WEBHOOKS_STOPPED = Gauge "rnacos_webhooks_stopped" "Webhooks that the server has given up, because their receivers have accepted no message for a day.";
     FOLLOW_STALE = Gauge "rnacos_follow_stale_copies" "Copies of instances, and of read-only configs, that may be outdated, because the followed registry does not answer.";
+    FOLLOW_DIFFERENCES = Gauge "rnacos_follow_differences" "Services and configs of which applications have got something else here than in the followed registry for ten seconds.";
+    FOLLOW_STANDSTILL = Gauge "rnacos_follow_standstill_seconds" "Time for which copying from and to the followed registry has stood still. 0 below five seconds.";
+    FOLLOW_HALTED = Gauge "rnacos_follow_halted" "1 if following has paused by itself, because the other site was restored or another cluster has taken over.";
     BACKUP_FAILURES = Counter "rnacos_backup_failures_total" "Failed scheduled backups of this node.";
     DISK_FREE = Gauge "rnacos_disk_free_bytes" "Free bytes on the data volume.";
     TABLES_DAMAGED = Gauge "rnacos_tables_damaged" "Files of the log and the state of this node that are missing or do not match their checksums.";

@@ -8,6 +8,7 @@ use super::{ApplyFault, Pending};
 use crate::follow::{Edit, FollowRefusal, Task};
 use crate::naming::Replicated;
 use crate::state::State;
+use crate::state::command::LEVEL_4;
 use crate::state::outcome::Outcome;
 use crate::state::rows::{follow as rows, naming};
 
@@ -22,7 +23,7 @@ impl State {
         let before = before.map(rows::read_task).transpose()?;
         if let Edit::Begin(mut task) = edit {
             if let Some((before, _)) = &before {
-                if let Err(refusal) = before.replaced_by(&task) {
+                if let Err(refusal) = before.replaced_by(&task, self.level >= LEVEL_4) {
                     return Ok(Outcome::FollowRefused(refusal));
                 }
                 task.confirmed = before.confirmed;

@@ -66,6 +66,7 @@ pub(in crate::state) fn task_to_wire(task: &Task) -> wire::FollowTask {
         phase: phase_to_wire(task.phase).into(),
         confirmed: task.confirmed,
         read_only: task.is_read_only,
+        decrypts: task.decrypts,
     }
 }
 
@@ -83,6 +84,7 @@ pub(in crate::state) fn task_from_wire(task: wire::FollowTask) -> Result<Task, C
         phase: phase_from_wire(task.phase)?,
         confirmed: task.confirmed,
         is_read_only: task.read_only,
+        decrypts: task.decrypts,
     })
 }
 
@@ -219,6 +221,7 @@ mod tests {
             phase: Phase::Paused,
             confirmed: 3,
             is_read_only: true,
+            decrypts: true,
         };
         assert!(!format!("{task:?}").contains("\"p\""));
         let copy = Registered {

@@ -2,6 +2,7 @@
 
 use super::{ReadError, Reader};
 use crate::follow::{Followed, Note, Report, Task};
+use crate::model::ConfigKey;
 use crate::state::rows::follow as rows;
 
 impl Reader {
@@ -12,6 +13,11 @@ impl Reader {
     pub fn followed(&self) -> Result<Option<(Task, Report)>, ReadError> {
         let row = self.tables.get(rows::TASK, &rows::task_key())?;
         self.whole(row.map(rows::read_task).transpose()?)
+    }
+
+    /// The configs with variants.
+    pub fn keys_with_grays(&self) -> Vec<ConfigKey> {
+        self.view.load().store.keys_with_grays()
     }
 
     /// What the follower remembers of one thing.

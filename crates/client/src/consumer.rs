@@ -1,0 +1,85 @@
+//! Reads services and configs as an application does, through the routes of SDKs.
+
+use std::collections::BTreeSet;
+
+use http::Method;
+use serde_json::Value;
+
+use super::configs::{modern, old};
+use super::{Client, ClientError, FullInstance, Key, Product, Result, text};
+use domain::model::Md5;
+
+/// A config as an application gets it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Consumed {
+    /// There is none.
+    Missing,
+    /// This machine gets a variant, which says nothing about the config.
+    Variant,
+    /// The MD5 of the text, and the one that the server names. They differ if it has decrypted the text.
+    Text([Md5; 2]),
+}
+
+impl Client {
+    /// The instances that a consumer of a service gets, healthy or not.
+    ///
+    /// # Errors
+    /// A refusal, or no answer.
+    pub async fn consume_service(&mut self, key: Key<'_>, product: Product) -> Result<Vec<FullInstance>> {
+        let (namespace, group, name) = key;
+        let grouped = format!("{group}@@{name}");
+        let params = [("namespaceId", namespace), ("serviceName", &grouped)];
+        let hosts = match self.old_json(Method::GET, "/v1/ns/instance/list", &params).await {
+            Ok(mut answer) => answer.get_mut("hosts").map(Value::take),
+            Err(ClientError::NotFound(_) | ClientError::Refused(_)) if self.is_modern => {
+                // API v3 answers only with the clusters that are named.
+                let all = self.all_of_service(key, product).await?;
+                let clusters: BTreeSet<&str> = all.iter().map(|one| one.cluster.as_str()).collect();
+                let clusters = Vec::from_iter(clusters).join(",");
+                let params = [
+                    ("namespaceId", namespace),
+                    ("groupName", group),
+                    ("serviceName", name),
+                    ("clusterName", &clusters),
+                ];
+                self.modern(Method::GET, "/v3/client/ns/instance/list", &params)
+                    .await?
+            }
+            Err(error) => return Err(error),
+        };
+        let hosts = hosts.as_ref().and_then(Value::as_array).into_iter().flatten();
+        Ok(hosts.map(|row| FullInstance::of(group, name, "", row)).collect())
+    }
+
+    /// The config that an application on this machine gets.
+    ///
+    /// # Errors
+    /// A refusal, or no answer.
+    pub async fn consume_config(&mut self, key: Key<'_>) -> Result<Consumed> {
+        match self.consume_existing(key).await {
+            Err(ClientError::NotFound(_)) => Ok(Consumed::Missing),
+            found => found,
+        }
+    }
+
+    async fn consume_existing(&mut self, key: Key<'_>) -> Result<Consumed> {
+        let of = |is_variant: bool, content: &[u8], named: &str| {
+            let md5 = Md5::of(content);
+            match is_variant {
+                true => Consumed::Variant,
+                false => Consumed::Text([md5, Md5::from_hex(named).unwrap_or(md5)]),
+            }
+        };
+        if let Some(found) = self
+            .modern(Method::GET, "/v3/client/cs/config", &modern(key))
+            .await?
+        {
+            let (content, md5) = (text(&found, &["content"]), text(&found, &["md5"]));
+            return Ok(of(text(&found, &["beta"]) == "true", content.as_bytes(), &md5));
+        }
+        let answer = self.old(Method::GET, "/v1/cs/configs", &old(key)).await?;
+        let header = |name: &str| answer.headers.get(name).and_then(|value| value.to_str().ok());
+        let md5 = header("content-md5").unwrap_or_default();
+        Ok(of(header("isbeta") == Some("true"), &answer.body, md5))
+    }
+}

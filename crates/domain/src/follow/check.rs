@@ -1,0 +1,128 @@
+//! The follower's check of itself: whether consumers get the same on both sides.
+
+use std::collections::BTreeMap;
+
+use super::Registered;
+use super::copies_there::without_beat_times;
+use crate::model::Endpoint;
+
+/// Number of checks in a row that must find a difference before it counts. A change on its way is seen by one.
+const LASTS: u8 = 3;
+/// Maximum number of differences that are watched.
+const WATCHED_MAX: usize = 1_000;
+
+/// Why the consumers of a service are not served alike; `None` if they are. The lists are what SDKs get. Only the presence
+/// counts of instances for which `may_differ` is true.
+pub fn difference(
+    theirs: &[(Endpoint, Registered)],
+    ours: &[(Endpoint, Registered)],
+    may_differ: impl Fn(&Endpoint) -> bool,
+) -> Option<String> {
+    let mut both: BTreeMap<&Endpoint, [Vec<&Registered>; 2]> = BTreeMap::new();
+    for (side, list) in [theirs, ours].into_iter().enumerate() {
+        for (endpoint, one) in list
+            .iter()
+            .filter(|(_, one)| one.healthy && !one.instance.is_out())
+        {
+            both.entry(endpoint).or_default()[side].push(one);
+        }
+    }
+    let mut reasons = both.into_iter().filter_map(|(endpoint, [there, here])| {
+        let why = match (there.first(), here.first()) {
+            (Some(_), None) => "is served only there".to_owned(),
+            (None, _) => "is served only here".to_owned(),
+            _ if may_differ(endpoint) => return None,
+            (Some(there), Some(here)) if there.instance.weight != here.instance.weight => {
+                let (there, here) = (there.instance.weight, here.instance.weight);
+                format!("has the weight {there} there and {here} here")
+            }
+            (Some(there), Some(here))
+                if without_beat_times(&there.instance) != without_beat_times(&here.instance) =>
+            {
+                "has other metadata there".to_owned()
+            }
+            _ => return None,
+        };
+        Some((endpoint, why))
+    });
+    let (endpoint, why) = reasons.next()?;
+    Some(match reasons.count() {
+        0 => format!("{endpoint} {why}"),
+        more => format!("{endpoint} {why}; {more} more differ"),
+    })
+}
+
+/// The differences that checks have found, and which of them last.
+#[derive(Debug)]
+pub struct Differences<K>(BTreeMap<K, (u8, String)>);
+
+impl<K> Default for Differences<K> {
+    fn default() -> Differences<K> {
+        Differences(BTreeMap::new())
+    }
+}
+
+impl<K: Ord> Differences<K> {
+    /// Records the result of a check.
+    pub fn checked(&mut self, about: K, found: Option<String>) {
+        let times = self.0.remove(&about).map_or(0, |(times, _)| times);
+        if let Some(why) = found.filter(|_| self.0.len() < WATCHED_MAX) {
+            self.0.insert(about, (times.saturating_add(1), why));
+        }
+    }
+
+    /// What must be checked again soon.
+    pub fn watched(&self) -> impl Iterator<Item = &K> {
+        self.0.keys()
+    }
+
+    /// What has lasted, and why it differs.
+    pub fn lasting(&self) -> impl Iterator<Item = (&K, &str)> {
+        let lasting = self.0.iter().filter(|(_, (times, _))| *times >= LASTS);
+        lasting.map(|(about, (_, why))| (about, why.as_str()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::naming::Instance;
+
+    fn served(port: u16, weight: f64, healthy: bool) -> (Endpoint, Registered) {
+        let instance = Arc::new(Instance {
+            weight,
+            ..Instance::default()
+        });
+        (
+            Endpoint::new("10.0.0.1", port, ""),
+            Registered { instance, healthy },
+        )
+    }
+
+    #[test]
+    fn only_what_gets_traffic_is_compared() {
+        let theirs = [served(1, 1.0, true), served(2, 1.0, false), served(3, 0.0, true)];
+        assert_eq!(difference(&theirs, &theirs[..1], |_| false), None);
+        let ours = [served(1, 2.0, true), served(2, 1.0, true)];
+        assert_eq!(
+            difference(&theirs, &ours, |_| false).as_deref(),
+            Some("10.0.0.1:1:DEFAULT has the weight 1 there and 2 here; 1 more differ")
+        );
+        assert_eq!(
+            difference(&theirs, &ours, |_| true).as_deref(),
+            Some("10.0.0.1:2:DEFAULT is served only here")
+        );
+    }
+
+    #[test]
+    fn a_difference_counts_when_three_checks_in_a_row_find_it() {
+        let mut differences = Differences::default();
+        let counts = [true, true, false, true, true, true, true, false].map(|differs| {
+            differences.checked("order", differs.then(String::new));
+            differences.lasting().count()
+        });
+        assert_eq!(counts, [0, 0, 0, 0, 0, 1, 1, 0]);
+    }
+}

@@ -1,0 +1,305 @@
+//! The copies there of instances that applications have registered here.
+//!
+//! Only what an application has registered itself is copied, never a copy. An instance there is a copy if it has the mark
+//! of this cluster *and* the replicated state lists it. The mark alone says too little: an edit in the console of Nacos keeps
+//! it for the next instance at that address.
+//!
+//! An application is recognized by its address and port. If it registers on both sides, its copy there ends.
+
+use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
+
+use super::link::{Attempt, Link};
+use super::plan::{Comparison, Listed, Made, Plan, Target, Verb, agreed, base_of};
+use super::{Note, Registered};
+use crate::model::Endpoint;
+use crate::naming::{Instance, preserved};
+
+/// Time for which a copy that has ended may still be listed, ms.
+const LISTED_MS: u64 = 5_000;
+/// Time after which a failed deregistration is repeated, ms.
+const AGAIN_MS: u64 = 2_000;
+/// Nacos drops an edit 60 to 65 s after any deregistration at its address, even if another client has that address
+/// registered. These are the times between which that can happen, ms.
+const EDIT_ENDS_MS: std::ops::Range<u64> = 58_000..70_000;
+
+/// Address and port.
+pub(super) type Address<'a> = (&'a str, u16);
+
+pub(super) fn address(endpoint: &Endpoint) -> Address<'_> {
+    (&endpoint.ip, endpoint.port)
+}
+
+/// What the other registry lists, by who has registered it.
+#[derive(Default)]
+pub(super) struct Sorted<'a> {
+    pub(super) applications: BTreeMap<&'a Endpoint, &'a Registered>,
+    /// Addresses of these.
+    pub(super) addresses: HashSet<Address<'a>>,
+    copies: BTreeMap<&'a Endpoint, &'a Registered>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Copy {
+    link: Link,
+    /// What the replicated state has. No copy is registered without that: a successor must know all of them.
+    note: Option<Note>,
+    /// What it is registered as; `None` if this node has not compared it yet.
+    content: Option<Registered>,
+    /// How it was last listed.
+    listed: Option<Arc<Instance>>,
+    /// When it was deregistered, ms.
+    ended_ms: Option<u64>,
+    /// Whether its application was registered there by then.
+    was_doubled: bool,
+}
+
+/// The copies there of one service, and those that have just ended.
+#[derive(Clone, Debug, Default)]
+pub(super) struct CopiesThere(BTreeMap<Endpoint, Copy>);
+
+/// Names of the metadata by which an application asks for other times of its beats.
+pub const BEAT_TIMES: [&str; 3] = [
+    preserved::BEAT_INTERVAL,
+    preserved::BEAT_TIMEOUT,
+    preserved::DELETE_TIMEOUT,
+];
+
+/// An instance as its copy has it. The follower sends a beat every 5 s, so shorter times of the application would end it.
+pub fn without_beat_times(instance: &Arc<Instance>) -> Arc<Instance> {
+    if BEAT_TIMES
+        .iter()
+        .all(|name| instance.metadata.get(name).is_none())
+    {
+        return Arc::clone(instance);
+    }
+    let metadata = instance
+        .metadata
+        .iter()
+        .filter(|(name, _)| !BEAT_TIMES.contains(name));
+    Arc::new(Instance {
+        metadata: metadata.collect(),
+        ..**instance
+    })
+}
+
+impl CopiesThere {
+    pub(super) fn sort<'a>(&self, sides: Comparison<'a>) -> Sorted<'a> {
+        let mut sorted = Sorted::default();
+        for listed in &sides.there.ephemeral {
+            let (endpoint, registered) = (&listed.endpoint, &listed.registered);
+            let known = self.0.get(endpoint);
+            let has_just_ended = |copy: &Copy| copy.ended_ms.is_some_and(|ms| sides.now_ms < ms + LISTED_MS);
+            let is_copy = match listed.made {
+                Made::ByAnother => continue,
+                Made::ByUs if known.is_some_and(|copy| copy.note.is_some()) => true,
+                Made::ByUs if known.is_some_and(has_just_ended) => continue,
+                Made::ByUs => false,
+                Made::ByApplication => known.is_some_and(|copy| copy.has_lost_its_mark(sides, listed)),
+            };
+            // An application that was killed there is listed as unhealthy for a while, even if it runs here by now.
+            let is_left =
+                !registered.healthy && sides.here.clients.get(endpoint).is_some_and(|it| it.healthy);
+            if is_copy {
+                sorted.copies.insert(endpoint, registered);
+            } else if !is_left {
+                sorted.applications.insert(endpoint, registered);
+                sorted.addresses.insert(address(endpoint));
+            }
+        }
+        sorted
+    }
+
+    pub(super) fn compare(&mut self, sides: Comparison<'_>, sorted: &Sorted<'_>, plan: &mut Plan) {
+        let is_wanted = |endpoint: &Endpoint| !sorted.addresses.contains(&address(endpoint));
+        // Ends come first: a deregistration ignores the cluster.
+        self.0.retain(|endpoint, copy| {
+            (sides.here.clients.contains_key(endpoint) && is_wanted(endpoint))
+                || copy.end(sides, sorted, endpoint, plan)
+        });
+        for (endpoint, registered) in &sides.here.clients {
+            if is_wanted(endpoint) {
+                let listed = sorted.copies.get(endpoint).copied();
+                let copy = self.0.entry(endpoint.clone()).or_default();
+                copy.keep(sides, endpoint, registered, listed, plan);
+            }
+        }
+    }
+
+    pub(super) fn noted(&mut self, endpoint: &Endpoint, note: Option<Note>) {
+        self.0.entry(endpoint.clone()).or_default().note = note;
+    }
+
+    pub(super) fn living(&self) -> impl Iterator<Item = &Endpoint> {
+        let living = self.0.iter().filter(|(_, copy)| copy.is_living());
+        living.map(|(endpoint, _)| endpoint)
+    }
+
+    pub(super) fn content(&self, endpoint: &Endpoint) -> Option<Option<&Registered>> {
+        let copy = self.0.get(endpoint).filter(|copy| copy.is_living())?;
+        Some(copy.content.as_ref())
+    }
+
+    /// Whether the copy has been listed, so that edits at its address are known.
+    pub(super) fn is_listed(&self, endpoint: &Endpoint) -> bool {
+        let copy = self.0.get(endpoint);
+        copy.is_some_and(|copy| copy.is_living() && copy.listed.is_some())
+    }
+
+    /// Whether the edit of an application there may end now, because its copy was deregistered beside it.
+    pub(super) fn may_end_edit(&self, now_ms: u64, endpoint: &Endpoint) -> bool {
+        let ended_ms = self
+            .0
+            .get(endpoint)
+            .filter(|copy| copy.was_doubled)
+            .and_then(|copy| copy.ended_ms);
+        ended_ms.is_some_and(|ms| EDIT_ENDS_MS.contains(&now_ms.saturating_sub(ms)))
+    }
+
+    pub(super) fn is_unfinished(&self) -> bool {
+        let mut copies = self.0.values();
+        copies.any(|copy| !copy.is_living() || !copy.link.sent().is_empty())
+    }
+
+    pub(super) fn expects_news(&self, now_ms: u64) -> bool {
+        self.0.values().any(|copy| match copy.ended_ms {
+            Some(ended_ms) => now_ms < ended_ms + LISTED_MS,
+            None => copy.link.expects_news(now_ms),
+        })
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+impl Copy {
+    fn is_living(&self) -> bool {
+        self.note.is_some() && self.ended_ms.is_none()
+    }
+
+    /// True if somebody has replaced its metadata, which Nacos 1 and r-nacos allow. An application that has registered in its
+    /// place has the metadata that it has here.
+    fn has_lost_its_mark(&self, sides: Comparison<'_>, listed: &Listed) -> bool {
+        let theirs = without_beat_times(&listed.registered.instance);
+        let differs = |known: &Registered| without_beat_times(&known.instance).metadata != theirs.metadata;
+        let here = sides.here.clients.get(&listed.endpoint);
+        !sides.rules.keeps_edits
+            && self.is_living()
+            && self.listed.is_some()
+            && self.content.as_ref().is_some_and(differs)
+            && here.is_some_and(differs)
+    }
+
+    /// Begins a new copy. A list can still show the one before it, and an edit of ours can outlast that.
+    fn begin(&mut self, now_ms: u64, registered: &Registered) {
+        let has_just_ended = self.ended_ms.take().is_some_and(|ms| now_ms < ms + LISTED_MS);
+        let before = self.listed.take().filter(|_| has_just_ended);
+        let earlier = before.into_iter().chain(self.link.sent().last().cloned());
+        let plain = without_beat_times(&registered.instance);
+        self.link = Link::new(&plain, earlier.collect(), self.link.is_edited);
+    }
+
+    /// Registers the copy, and carries changes of either side to the other.
+    fn keep(
+        &mut self,
+        sides: Comparison<'_>,
+        endpoint: &Endpoint,
+        registered: &Registered,
+        listed: Option<&Registered>,
+        plan: &mut Plan,
+    ) {
+        let here = without_beat_times(&sides.here.shown(endpoint, &registered.instance));
+        let is_overridden = sides.here.overrides.contains_key(endpoint);
+        let mut there = listed.map(|listed| without_beat_times(&listed.instance));
+        if self.ended_ms.is_some() || (self.note.is_none() && self.content.is_none()) {
+            self.begin(sides.now_ms, registered);
+            there = None;
+        } else if let (None, Some(note)) = (&self.link.base, self.note) {
+            let base = there.as_ref().map(|there| base_of(note, &here, there));
+            self.link = Link::new(base.as_ref().unwrap_or(&here), Vec::new(), is_overridden);
+        }
+        let wanted = Registered {
+            instance: match &there {
+                Some(there) => self.link.merge(&here, there),
+                None => Arc::clone(&here),
+            },
+            healthy: registered.healthy,
+        };
+        plan.patch(endpoint, &here, &wanted.instance);
+        if self.note.is_none() || (there.as_ref() == Some(&here) && self.note != Some(agreed(&here))) {
+            plan.notes
+                .push((Target::Copy, endpoint.clone(), Some(agreed(&here))));
+        }
+        let attempt = self.link.write(sides.now_ms, &wanted.instance, there.as_ref());
+        let health = self.content.replace(wanted.clone()).map(|before| before.healthy);
+        if attempt.is_some() || health.is_some_and(|before| before != wanted.healthy) {
+            plan.write(Verb::Register, Target::Copy, endpoint, &wanted);
+        }
+        // An edit replaces the one before, which is only known from a list. So a new copy is edited only if it might be served.
+        let is_held = sides
+            .here
+            .copies
+            .get(endpoint)
+            .is_some_and(|copy| !copy.instance.enabled);
+        let might_be_served = self.listed.is_none() && is_overridden && !here.enabled && !is_held;
+        let is_edit = match (&there, attempt) {
+            (None, Some(_)) => sides.rules.keeps_edits && might_be_served,
+            (Some(_), Some(Attempt::First)) => {
+                sides.rules.keeps_edits && (is_overridden || self.link.is_edited)
+            }
+            (Some(_), Some(Attempt::Again)) => true,
+            (_, None) => false,
+        };
+        if is_edit {
+            self.link.is_edited = true;
+            plan.edit(sides.rules, Target::Copy, endpoint, &wanted);
+        }
+        let has_beat_times = listed
+            .zip(there.as_ref())
+            .is_some_and(|(listed, there)| listed.instance != *there);
+        if sides.rules.keeps_edits && (wanted.instance != here || (has_beat_times && self.listed.is_none())) {
+            plan.write(Verb::Unmark, Target::Copy, endpoint, &wanted);
+        }
+        self.listed = there.or(self.listed.take());
+    }
+
+    /// Ends the copy. Returns whether it must still be remembered.
+    fn end(
+        &mut self,
+        sides: Comparison<'_>,
+        sorted: &Sorted<'_>,
+        endpoint: &Endpoint,
+        plan: &mut Plan,
+    ) -> bool {
+        let ended_for_ms = self.ended_ms.map(|ms| sides.now_ms.saturating_sub(ms));
+        if self.note.is_none() {
+            return ended_for_ms.is_some_and(|ms| ms < EDIT_ENDS_MS.end + LISTED_MS);
+        }
+        if ended_for_ms.is_some_and(|ms| ms < AGAIN_MS) {
+            return true;
+        }
+        self.ended_ms = Some(sides.now_ms);
+        plan.ended.push(endpoint.clone());
+        let listed = sorted.copies.get(endpoint).copied();
+        let has_returned = sorted.addresses.contains(&address(endpoint));
+        self.was_doubled = listed.is_some() && has_returned;
+        if listed.is_none() && has_returned {
+            // The application has registered in its place.
+            return true;
+        }
+        let mut last = listed.or(self.content.as_ref()).cloned().unwrap_or(Registered {
+            instance: Arc::default(),
+            healthy: true,
+        });
+        plan.write(Verb::Deregister, Target::Copy, endpoint, &last);
+        if sides.rules.keeps_edits && self.link.is_edited && (listed.is_some() || self.listed.is_some()) {
+            // The edit there outlasts the copy. It must keep neither the mark, nor that the application was shutting down.
+            Arc::make_mut(&mut last.instance).enabled = true;
+            last.instance = sides.here.shown(endpoint, &last.instance);
+            plan.edit(sides.rules, Target::Copy, endpoint, &last);
+            self.link.write(sides.now_ms, &last.instance, None);
+        }
+        true
+    }
+}

@@ -1,0 +1,273 @@
+//! Keeps weight, `enabled` and metadata of an instance equal while operators and its application change them on both sides.
+//!
+//! Each of these fields is merged by itself: the side that has changed it wins, and this cluster if both have. Two habits of
+//! Nacos make this harder:
+//!
+//! * Its lists show a write half a second later. Until then, an old value is no change there.
+//! * From version 2 on, it keeps what an operator has edited apart from the registration, and that hides every later
+//!   registration. Only another edit gets through.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use crate::naming::{Instance, Metadata, MetadataPatch, OverridePatch};
+
+/// Time after which a registration that is still not listed is taken for hidden by an edit, ms.
+const HIDDEN_MS: u64 = 2_000;
+/// Time after which a write is repeated from then on, ms.
+const AGAIN_MS: u64 = 10_000;
+/// Time after a write for which a list may still show the writes before it, ms.
+const ECHO_MS: u64 = 3_000;
+/// Maximum number of writes that are remembered.
+const SENT_MAX: usize = 16;
+
+/// A part of an instance that can be changed by itself.
+#[derive(Clone, Copy)]
+enum Field<'a> {
+    Weight,
+    Enabled,
+    Metadata(&'a str),
+}
+
+impl Field<'_> {
+    fn is_same(self, one: &Instance, other: &Instance) -> bool {
+        match self {
+            Field::Weight => one.weight == other.weight,
+            Field::Enabled => one.enabled == other.enabled,
+            Field::Metadata(name) => one.metadata.get(name) == other.metadata.get(name),
+        }
+    }
+}
+
+/// `kept`, with the chosen fields of `other`.
+fn mixed(kept: &Arc<Instance>, other: &Instance, is_chosen: impl Fn(Field<'_>) -> bool) -> Arc<Instance> {
+    if **kept == *other {
+        return Arc::clone(kept);
+    }
+    let from = |field| if is_chosen(field) { other } else { kept };
+    let stay = kept.metadata.iter();
+    let stay = stay.filter(|(name, _)| !is_chosen(Field::Metadata(name)));
+    let come = other.metadata.iter();
+    let come = come.filter(|(name, _)| is_chosen(Field::Metadata(name)));
+    Arc::new(Instance {
+        weight: from(Field::Weight).weight,
+        enabled: from(Field::Enabled).enabled,
+        metadata: stay.chain(come).collect(),
+    })
+}
+
+/// Why something is written there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Attempt {
+    /// It is new.
+    First,
+    /// An earlier write has not shown.
+    Again,
+}
+
+/// What is known of an instance that both sides have.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Link {
+    /// Each field as it was when both sides last had the same; `None` until both were compared.
+    pub(super) base: Option<Arc<Instance>>,
+    /// What was written there and may still come back in lists, oldest first.
+    sent: Vec<Arc<Instance>>,
+    /// What this cluster has left at the address before. It may be listed until the two sides are equal.
+    earlier: Vec<Arc<Instance>>,
+    /// Time of the last write, ms.
+    sent_ms: u64,
+    /// Whether that was a repetition.
+    is_repeated: bool,
+    /// Whether the other registry is known to have an edit for it.
+    pub(super) is_edited: bool,
+}
+
+impl Link {
+    /// The link of an instance that is new there. Whatever is listed otherwise than it is registered was edited there.
+    /// `earlier` is what this cluster has left at its address before.
+    pub(super) fn new(registered: &Arc<Instance>, earlier: Vec<Arc<Instance>>, is_edited: bool) -> Link {
+        Link {
+            base: Some(Arc::clone(registered)),
+            earlier,
+            is_edited,
+            ..Link::default()
+        }
+    }
+
+    /// What both sides must have, given what they have now.
+    pub(super) fn merge(&mut self, here: &Arc<Instance>, there: &Arc<Instance>) -> Arc<Instance> {
+        let base = self.base.take().unwrap_or_else(|| Arc::clone(there));
+        let is_echo = |field: Field<'_>| {
+            self.sent
+                .iter()
+                .chain(&self.earlier)
+                .any(|sent| field.is_same(sent, there))
+        };
+        // A third value after ours was written is newer. If it is not, ours will be listed next, as a change there.
+        let is_written = |field: Field<'_>| self.sent.last().is_some_and(|last| field.is_same(last, here));
+        let is_newer = |field: Field<'_>| is_written(field) && !field.is_same(there, &base);
+        let merged = mixed(here, there, |field| {
+            (field.is_same(here, &base) || is_newer(field)) && !is_echo(field)
+        });
+        if merged == *there {
+            self.earlier.clear();
+        }
+        if merged != *here {
+            self.is_edited = true;
+            for sent in &mut self.sent {
+                *sent = mixed(sent, &merged, |field| !field.is_same(here, &merged));
+            }
+        }
+        self.base = Some(mixed(&base, there, |field| field.is_same(here, there)));
+        merged
+    }
+
+    /// Decides whether `wanted` is written there now, and remembers it. `there` is what is listed, if anything.
+    pub(super) fn write(
+        &mut self,
+        now_ms: u64,
+        wanted: &Arc<Instance>,
+        there: Option<&Arc<Instance>>,
+    ) -> Option<Attempt> {
+        let is_listed = there == Some(wanted);
+        let waited_ms = now_ms.saturating_sub(self.sent_ms);
+        let attempt = match self.sent.last() {
+            None if is_listed => return None,
+            Some(last) if last == wanted => {
+                if waited_ms >= ECHO_MS && (is_listed || self.is_repeated) {
+                    self.sent = vec![Arc::clone(wanted)];
+                }
+                if is_listed && self.sent.len() == 1 {
+                    self.sent.clear();
+                }
+                if is_listed || waited_ms < if self.is_repeated { AGAIN_MS } else { HIDDEN_MS } {
+                    return None;
+                }
+                Attempt::Again
+            }
+            _ => {
+                self.sent.retain(|sent| sent != wanted);
+                self.sent.drain(..self.sent.len().saturating_sub(SENT_MAX));
+                self.sent.push(Arc::clone(wanted));
+                Attempt::First
+            }
+        };
+        (self.sent_ms, self.is_repeated) = (now_ms, attempt == Attempt::Again);
+        Some(attempt)
+    }
+
+    /// What was written there and is not confirmed yet.
+    pub(super) fn sent(&self) -> &[Arc<Instance>] {
+        &self.sent
+    }
+
+    /// Whether the next list will probably confirm a write.
+    pub(super) fn expects_news(&self, now_ms: u64) -> bool {
+        !self.sent.is_empty() && now_ms < self.sent_ms + ECHO_MS + HIDDEN_MS
+    }
+}
+
+/// The changes that lead from one content of an instance to another, as changes by an operator.
+pub(super) fn changes(before: &Instance, after: &Instance) -> Vec<OverridePatch> {
+    let given = after.metadata.iter();
+    let given: Metadata = given
+        .filter(|(name, value)| before.metadata.get(name) != Some(value))
+        .collect();
+    let taken = before.metadata.iter().map(|(name, _)| name);
+    let taken = taken.filter(|name| after.metadata.get(name).is_none());
+    let taken: BTreeSet<Box<str>> = taken.map(Box::from).collect();
+    let first = OverridePatch {
+        weight: (before.weight != after.weight).then_some(after.weight),
+        enabled: (before.enabled != after.enabled).then_some(after.enabled),
+        metadata: match given.is_empty() {
+            true => MetadataPatch::Keep,
+            false => MetadataPatch::Merge(given),
+        },
+        ..OverridePatch::default()
+    };
+    let second = OverridePatch {
+        metadata: match taken.is_empty() {
+            true => MetadataPatch::Keep,
+            false => MetadataPatch::Remove(taken),
+        },
+        ..OverridePatch::default()
+    };
+    let patches = [first, second].into_iter();
+    patches
+        .filter(|patch| *patch != OverridePatch::default())
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn of(weight: f64, enabled: bool) -> Arc<Instance> {
+        Arc::new(Instance {
+            weight,
+            enabled,
+            ..Instance::default()
+        })
+    }
+
+    /// One comparison: what both sides must have, and whether it is written.
+    fn compare(
+        link: &mut Link,
+        now_ms: u64,
+        here: &Arc<Instance>,
+        there: &Arc<Instance>,
+    ) -> (Arc<Instance>, Option<Attempt>) {
+        let merged = link.merge(here, there);
+        let attempt = link.write(now_ms, &merged, Some(there));
+        (merged, attempt)
+    }
+
+    fn agreed() -> Link {
+        Link::new(&of(1.0, true), Vec::new(), false)
+    }
+
+    #[test]
+    fn changes_of_different_fields_are_both_kept() {
+        let (merged, attempt) = compare(&mut agreed(), 1, &of(5.0, true), &of(1.0, false));
+        assert_eq!((merged, attempt), (of(5.0, false), Some(Attempt::First)));
+    }
+
+    #[test]
+    fn a_registration_that_stays_hidden_is_repeated() {
+        let (mut link, off, on) = (agreed(), of(1.0, false), of(1.0, true));
+        let attempts = [1, 1_000, 2_001, 9_000, 12_001].map(|now_ms| compare(&mut link, now_ms, &off, &on));
+        assert!(attempts.iter().all(|(merged, _)| *merged == off));
+        let (first, again) = (Some(Attempt::First), Some(Attempt::Again));
+        assert_eq!(
+            attempts.map(|(_, attempt)| attempt),
+            [first, None, again, None, again]
+        );
+    }
+
+    #[test]
+    fn a_late_list_of_our_own_write_is_no_change_there() {
+        let (mut link, off, on) = (agreed(), of(1.0, false), of(1.0, true));
+        compare(&mut link, 1, &off, &on);
+        assert_eq!(compare(&mut link, 100, &on, &on).1, Some(Attempt::First));
+        assert_eq!(compare(&mut link, 200, &on, &on), (Arc::clone(&on), None));
+        assert_eq!(compare(&mut link, 500, &on, &off), (Arc::clone(&on), None));
+        assert_eq!(compare(&mut link, 4_000, &on, &on), (Arc::clone(&on), None));
+        assert_eq!(compare(&mut link, 5_000, &on, &off), (off, None));
+    }
+
+    #[test]
+    fn a_change_there_after_our_write_wins_even_if_ours_was_never_listed() {
+        let mut link = agreed();
+        compare(&mut link, 1, &of(2.0, true), &of(1.0, true));
+        let (merged, attempt) = compare(&mut link, 500, &of(2.0, true), &of(3.0, true));
+        assert_eq!((merged, attempt), (of(3.0, true), None));
+    }
+
+    #[test]
+    fn an_operator_can_take_back_a_change_as_soon_as_it_is_listed() {
+        let (mut link, off, on) = (agreed(), of(1.0, false), of(1.0, true));
+        compare(&mut link, 1, &off, &on);
+        compare(&mut link, 500, &off, &off);
+        assert_eq!(compare(&mut link, 1_000, &off, &on), (on, None));
+    }
+}

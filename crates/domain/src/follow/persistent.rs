@@ -1,0 +1,185 @@
+//! The persistent instances of a service. No side owns them, and they need no beats. Whether they exist is decided as for
+//! configs; what they are like, field by field.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::link::{Attempt, Link};
+use super::plan::{Comparison, Plan, Target, Verb, agreed, base_of, md5};
+use super::{Agreed, Note, ONLY_HERE, Registered, RemovalEffect, Side, Step, compare, mirror};
+use crate::model::Endpoint;
+
+/// Time for which an instance that was deregistered there may still be listed, ms.
+const LISTED_MS: u64 = 5_000;
+
+#[derive(Clone, Debug, Default)]
+struct Pair {
+    link: Link,
+    /// What the replicated state has. It is only stored when both sides were *seen* to be equal.
+    note: Option<Note>,
+    /// The health that was last listed there.
+    healthy: Option<bool>,
+    /// When it was deregistered there, ms.
+    deregistered_ms: Option<u64>,
+}
+
+/// What is known of the persistent instances of one service.
+#[derive(Clone, Debug, Default)]
+pub(super) struct PersistentPairs(BTreeMap<Endpoint, Pair>);
+
+impl PersistentPairs {
+    pub(super) fn compare(&mut self, sides: Comparison<'_>, plan: &mut Plan) {
+        let (theirs, ours) = (&sides.there.persistent, &sides.here.persistent);
+        let all = theirs.keys().chain(ours.keys()).chain(self.0.keys());
+        for endpoint in all.cloned().collect::<BTreeSet<_>>() {
+            let pair = self.0.entry(endpoint.clone()).or_default();
+            let is_over = |ms: &mut u64| sides.now_ms >= *ms + LISTED_MS;
+            pair.deregistered_ms.take_if(is_over);
+            match (theirs.get(&endpoint), ours.get(&endpoint)) {
+                (Some(_), _) if pair.deregistered_ms.is_some() => {}
+                (Some(there), Some(here)) => pair.merge(sides, &endpoint, there, here, plan),
+                (Some(there), None) => pair.only_there(sides, &endpoint, there, plan),
+                (None, Some(here)) => pair.only_here(sides, &endpoint, here, plan),
+                (None, None) if pair.note.is_some() => plan.notes.push((Target::Persistent, endpoint, None)),
+                (None, None) if pair.link.expects_news(sides.now_ms) => {}
+                (None, None) => drop(self.0.remove(&endpoint)),
+            }
+        }
+    }
+
+    pub(super) fn noted(&mut self, endpoint: &Endpoint, note: Option<Note>) {
+        match note {
+            Some(_) => self.0.entry(endpoint.clone()).or_default().note = note,
+            None => drop(self.0.remove(endpoint)),
+        }
+    }
+
+    pub(super) fn deregistered(&mut self, now_ms: u64, endpoint: &Endpoint) {
+        self.0.entry(endpoint.clone()).or_default().deregistered_ms = Some(now_ms);
+    }
+
+    pub(super) fn is_unfinished(&self) -> bool {
+        let mut pairs = self.0.values();
+        pairs
+            .any(|pair| pair.note.is_none() || pair.deregistered_ms.is_some() || !pair.link.sent().is_empty())
+    }
+
+    pub(super) fn expects_news(&self, now_ms: u64) -> bool {
+        let mut pairs = self.0.values();
+        pairs.any(|pair| pair.deregistered_ms.is_some() || pair.link.expects_news(now_ms))
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+impl Pair {
+    /// What to do if one side lacks the instance.
+    fn step(&self, sides: Comparison<'_>, there: Option<&Registered>, here: Option<&Registered>) -> Step {
+        let known: Option<Agreed> = match self.note {
+            Some(Note::Agreed { agreed, .. }) => Some(agreed),
+            _ => None,
+        };
+        let [theirs, ours] = [there, here].map(|side| side.map(|side| md5(&side.instance)));
+        match sides.rules.is_read_only {
+            true => mirror(theirs, ours, known),
+            false => compare(theirs, ours, known, sides.rules.decides),
+        }
+    }
+
+    fn only_there(
+        &mut self,
+        sides: Comparison<'_>,
+        endpoint: &Endpoint,
+        there: &Registered,
+        plan: &mut Plan,
+    ) {
+        let is_ours = self.link.sent().contains(&there.instance);
+        if is_ours || self.step(sides, Some(there), None) == Step::RemoveFrom(Side::Theirs) {
+            plan.removed
+                .push((Side::Theirs, endpoint.clone(), RemovalEffect::LeavesOthers));
+            return;
+        }
+        self.link = Link::new(&there.instance, Vec::new(), false);
+        self.store(sides, endpoint, there.clone(), plan);
+    }
+
+    fn only_here(&mut self, sides: Comparison<'_>, endpoint: &Endpoint, here: &Registered, plan: &mut Plan) {
+        let shown = Registered {
+            instance: sides.here.shown(endpoint, &here.instance),
+            healthy: here.healthy,
+        };
+        let is_new = self.deregistered_ms.take().is_some() || !self.link.sent().is_empty();
+        match self.step(sides, None, Some(&shown)) {
+            Step::OnlyHere => plan.refusal = Some(ONLY_HERE),
+            Step::RemoveFrom(_) if !is_new => {
+                plan.removed
+                    .push((Side::Ours, endpoint.clone(), RemovalEffect::LeavesOthers));
+            }
+            _ => {
+                self.link.base.get_or_insert_with(|| Arc::clone(&here.instance));
+                if self.link.write(sides.now_ms, &shown.instance, None).is_some() {
+                    plan.write(Verb::Register, Target::Persistent, endpoint, &shown);
+                }
+            }
+        }
+    }
+
+    fn merge(
+        &mut self,
+        sides: Comparison<'_>,
+        endpoint: &Endpoint,
+        there: &Registered,
+        here: &Registered,
+        plan: &mut Plan,
+    ) {
+        let rules = sides.rules;
+        let shown = sides.here.shown(endpoint, &here.instance);
+        self.link.base = Some(match (self.link.base.take(), self.note, rules.decides) {
+            _ if rules.is_read_only => Arc::clone(&shown),
+            (Some(base), ..) => base,
+            (None, Some(note), _) => base_of(note, &shown, &there.instance),
+            (None, None, Side::Theirs) => Arc::clone(&shown),
+            (None, None, Side::Ours) => Arc::clone(&there.instance),
+        });
+        let instance = self.link.merge(&shown, &there.instance);
+        let is_news = self.healthy.replace(there.healthy) != Some(there.healthy) || rules.is_read_only;
+        let healthy = match rules.copies_health && is_news {
+            true => there.healthy,
+            false => here.healthy,
+        };
+        if healthy != here.healthy {
+            // If it cannot be stored, it is news again.
+            self.healthy = None;
+        }
+        if instance != shown || healthy != here.healthy {
+            let instance = Arc::clone(&instance);
+            self.store(sides, endpoint, Registered { instance, healthy }, plan);
+        }
+        if shown == there.instance && self.note != Some(agreed(&shown)) {
+            plan.notes
+                .push((Target::Persistent, endpoint.clone(), Some(agreed(&shown))));
+        }
+        let Some(attempt) = self.link.write(sides.now_ms, &instance, Some(&there.instance)) else {
+            return;
+        };
+        let healthy = there.healthy;
+        let wanted = Registered { instance, healthy };
+        plan.write(Verb::Register, Target::Persistent, endpoint, &wanted);
+        let is_edited = self.link.is_edited || sides.here.overrides.contains_key(endpoint);
+        if attempt == Attempt::Again || (rules.keeps_edits && is_edited) {
+            plan.edit(rules, Target::Persistent, endpoint, &wanted);
+        }
+    }
+
+    /// Registers the instance here. What an operator has set here before must not hide it.
+    fn store(&self, sides: Comparison<'_>, endpoint: &Endpoint, what: Registered, plan: &mut Plan) {
+        plan.patch(
+            endpoint,
+            &sides.here.shown(endpoint, &what.instance),
+            &what.instance,
+        );
+        plan.stored.push((endpoint.clone(), what));
+    }
+}

@@ -1,0 +1,338 @@
+//! Whole moves with the decisions of this module, by seed. Applications restart on either side, operators edit them in both
+//! consoles, Nacos restarts, the link is lost, and the follower's work passes to another node.
+//!
+//! `SEEDS=10000 cargo test -p domain follow::tests::simulation` runs more seeds. A failure prints what had happened to the application.
+
+mod cluster;
+mod nacos;
+
+use std::sync::Arc;
+
+use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
+
+use self::cluster::Cluster;
+use self::nacos::{Client, Nacos};
+use crate::follow::{Registered, Side};
+use crate::model::Endpoint;
+use crate::naming::{Instance, MetadataPatch, OverridePatch};
+
+/// Length of a step, ms.
+const STEP_MS: u64 = 100;
+/// Time within which both sides agree after a change, ms. It includes a registration that an unknown edit hides.
+const AGREED_MS: u64 = 3_500;
+/// The same after a disturbance, ms: a lost write is repeated after 10 s, and a restart delays removals by 30 s.
+const RECOVERED_MS: u64 = 35_000;
+
+#[derive(Debug)]
+struct Application {
+    endpoint: Endpoint,
+    client: Client,
+    /// Where it runs.
+    side: Option<Side>,
+    version: u32,
+    /// What operators have last asked for.
+    weight: f64,
+    is_offline: bool,
+    /// Whether both sides have had that.
+    is_obeyed: bool,
+    /// Whether that must hold. A persistent instance that is deleted and registered again is another one.
+    is_binding: bool,
+    /// When something last happened to it, ms.
+    touched_ms: u64,
+    story: Vec<String>,
+}
+
+impl Application {
+    fn instance(&self) -> Arc<Instance> {
+        Arc::new(Instance {
+            metadata: [("version", self.version.to_string())].into_iter().collect(),
+            ..Instance::default()
+        })
+    }
+}
+
+struct World {
+    random: StdRng,
+    nacos: Nacos,
+    cluster: Cluster,
+    applications: Vec<Application>,
+    /// Time until which the follower does nothing, ms.
+    away_until_ms: u64,
+    /// When the last disturbance began, ms.
+    disturbed_ms: u64,
+    /// Time from which the last disturbance no longer counts, ms.
+    calm_ms: u64,
+}
+
+impl World {
+    fn new(seed: u64) -> World {
+        let mut random = StdRng::seed_from_u64(seed);
+        let keeps_edits = !seed.is_multiple_of(4);
+        let application = |port: u16| Application {
+            endpoint: Endpoint::new("10.0.0.1", port, ""),
+            client: match random.random_bool(0.5) {
+                _ if seed.is_multiple_of(5) => Client::Persistent,
+                true if keeps_edits => Client::Grpc,
+                _ => Client::Http,
+            },
+            side: None,
+            version: 0,
+            weight: 1.0,
+            is_offline: false,
+            is_obeyed: true,
+            is_binding: true,
+            touched_ms: 0,
+            story: Vec::new(),
+        };
+        World {
+            applications: (1..=4).map(application).collect(),
+            random,
+            nacos: Nacos::new(keeps_edits),
+            cluster: Cluster::default(),
+            away_until_ms: 0,
+            disturbed_ms: 0,
+            calm_ms: 0,
+        }
+    }
+
+    /// Time passes for the other registry, its clients and the follower.
+    fn step(&mut self, loses: f64) {
+        let now_ms = self.nacos.now_ms + STEP_MS;
+        self.nacos.pass_to(now_ms);
+        let is_beat = now_ms.is_multiple_of(5_000);
+        for one in self
+            .applications
+            .iter()
+            .filter(|one| one.side == Some(Side::Theirs))
+        {
+            if is_beat && !self.nacos.beat(&one.endpoint, one.client) {
+                self.nacos
+                    .register(&one.endpoint, one.client, one.instance(), false);
+            }
+        }
+        if now_ms < self.away_until_ms {
+            return;
+        }
+        if is_beat {
+            self.cluster.beat(&mut self.nacos);
+        }
+        self.cluster.compare(&mut self.nacos, || {
+            let is_lost = self.random.random_bool(loses);
+            if is_lost {
+                (self.disturbed_ms, self.calm_ms) = (0, now_ms + RECOVERED_MS);
+            }
+            is_lost
+        });
+    }
+
+    /// The link is lost, the leader fails, or Nacos restarts.
+    fn disturb(&mut self) {
+        let what = ["lost link", "new leader", "restart"][self.random.random_range(0..3)];
+        self.away_until_ms = self.nacos.now_ms + self.random.random_range(5_000..20_000);
+        self.calm_ms = self.away_until_ms + RECOVERED_MS;
+        self.disturbed_ms = self.nacos.now_ms;
+        self.cluster.contact += 1;
+        match what {
+            "new leader" => self.cluster.hand_over(),
+            "restart" => self.nacos.restart(),
+            _ => {}
+        }
+        for one in &mut self.applications {
+            one.story.push(format!(
+                "{}: {what} until {}",
+                self.nacos.now_ms, self.away_until_ms
+            ));
+        }
+    }
+
+    fn start(&mut self, number: usize, side: Side) {
+        let one = &mut self.applications[number];
+        (one.side, one.version) = (Some(side), one.version + 1);
+        let (endpoint, instance, healthy) = (one.endpoint.clone(), one.instance(), true);
+        let sides = &mut self.cluster.sides;
+        match (side, one.client) {
+            (Side::Theirs, client) => self.nacos.register(&endpoint, client, instance, false),
+            (Side::Ours, Client::Persistent) => drop(
+                sides
+                    .persistent
+                    .insert(endpoint, Registered { instance, healthy }),
+            ),
+            (Side::Ours, _) => drop(sides.clients.insert(endpoint, Registered { instance, healthy })),
+        }
+    }
+
+    fn stop(&mut self, number: usize) {
+        let one = &mut self.applications[number];
+        match (one.side.take(), one.client) {
+            (Some(Side::Theirs), client) => drop(self.nacos.deregister(&one.endpoint, client)),
+            (_, Client::Persistent) => drop(self.cluster.sides.persistent.remove(&one.endpoint)),
+            _ => drop(self.cluster.sides.clients.remove(&one.endpoint)),
+        }
+    }
+
+    /// An operator changes what a console shows. It sends the whole row.
+    fn edit(&mut self, number: usize, side: Side) {
+        let one = &mut self.applications[number];
+        let row = match side {
+            Side::Theirs => self.nacos.shown(&one.endpoint),
+            Side::Ours => self.cluster.shown(&one.endpoint),
+        };
+        // The follower cannot tell this from the end of an edit; docs/following.md names the limit.
+        let is_unclear = side == Side::Theirs && self.nacos.loses_edit(&one.endpoint);
+        let Some(row) = row.filter(|_| !is_unclear) else {
+            return;
+        };
+        match self.random.random_bool(0.5) {
+            true => one.is_offline = !one.is_offline,
+            false => one.weight += 1.0,
+        }
+        one.is_obeyed = false;
+        let (weight, enabled, metadata) = (one.weight, !one.is_offline, row.metadata.clone());
+        match side {
+            Side::Theirs => {
+                let row = Instance {
+                    weight,
+                    enabled,
+                    metadata,
+                };
+                self.nacos.edit(&one.endpoint, Arc::new(row));
+            }
+            Side::Ours => {
+                let patch = OverridePatch {
+                    weight: Some(weight),
+                    enabled: Some(enabled),
+                    metadata: MetadataPatch::Set(metadata),
+                    ..OverridePatch::default()
+                };
+                self.cluster.patch(&one.endpoint, &patch);
+            }
+        }
+    }
+
+    /// Something may happen to an application. Nobody acts on one before the last edit has reached both sides.
+    fn happen(&mut self, number: usize) {
+        let now_ms = self.nacos.now_ms;
+        let one = &self.applications[number];
+        let is_agreed = now_ms >= one.touched_ms + AGREED_MS && now_ms >= self.calm_ms;
+        let [there, here] = [self.nacos.shown(&one.endpoint), self.cluster.shown(&one.endpoint)].map(|it| {
+            it.map(|it| {
+                (
+                    it.weight,
+                    it.enabled,
+                    it.metadata.get("version").map(str::to_owned),
+                )
+            })
+        });
+        // If both sides change at once, ours wins. For a new leader, that is all the time since the old one.
+        let is_alike =
+            there == here && (now_ms >= self.calm_ms || one.touched_ms + AGREED_MS < self.disturbed_ms);
+        let side = [Side::Theirs, Side::Ours][self.random.random_range(0..2)];
+        let what = match one.side {
+            None if one.client == Client::Persistent && !is_agreed => return,
+            // A start takes a second at least.
+            None if now_ms >= one.touched_ms + 1_000 && self.random.random_bool(0.05) => "start",
+            Some(_) if !one.is_obeyed || !self.random.random_bool(0.01) => return,
+            // Nacos 1 forgets edits in its own restart, so these are made only while it is calm.
+            Some(_) if is_alike && (is_agreed || self.nacos.keeps_edits) && self.random.random_bool(0.5) => {
+                "edit"
+            }
+            Some(_) if is_agreed || one.client != Client::Persistent => "stop",
+            _ => return,
+        };
+        match what {
+            "start" => self.start(number, side),
+            "stop" => self.stop(number),
+            _ => self.edit(number, side),
+        }
+        let one = &mut self.applications[number];
+        one.touched_ms = now_ms;
+        one.is_binding = self.nacos.keeps_edits && (one.client != Client::Persistent || !one.is_obeyed);
+        let (weight, is_offline) = (one.weight, one.is_offline);
+        one.story.push(format!(
+            "{now_ms}: {what} {side:?}, weight {weight}, offline {is_offline}"
+        ));
+    }
+
+    /// What consumers must get of an application.
+    fn check(&mut self, number: usize) -> Result<(), &'static str> {
+        let now_ms = self.nacos.now_ms;
+        let one = &mut self.applications[number];
+        let both = [self.nacos.shown(&one.endpoint), self.cluster.shown(&one.endpoint)];
+        let is_due = now_ms >= one.touched_ms + AGREED_MS && now_ms >= self.calm_ms;
+        let is_as_asked = |it: &Arc<Instance>| it.weight == one.weight && it.enabled != one.is_offline;
+        let is_obeyed = both.iter().all(|it| it.as_ref().is_some_and(is_as_asked));
+        let is_served = both.iter().flatten().any(|it| it.enabled);
+        if self.nacos.keeps_edits
+            && one.is_offline
+            && one.is_obeyed
+            && is_served
+            && one.client != Client::Persistent
+        {
+            return Err("it was offline on both sides, and is served");
+        }
+        one.is_obeyed |= is_obeyed || !self.nacos.keeps_edits;
+        let version = |it: &Instance| it.metadata.get("version").map(str::to_owned);
+        match (&both, one.side) {
+            _ if !is_due => Ok(()),
+            (_, None) if is_served => Err("it has stopped, and is served"),
+            (_, None) => Ok(()),
+            ([Some(there), Some(here)], _) => {
+                if (there.weight, there.enabled, version(there)) != (here.weight, here.enabled, version(here))
+                {
+                    Err("the sides differ")
+                } else if one.is_binding && !is_obeyed {
+                    Err("it is not as operators have set it")
+                } else {
+                    Ok(())
+                }
+            }
+            _ => Err("it runs, and one side lacks it"),
+        }
+    }
+
+    fn check_all(&mut self, seed: u64) {
+        for number in 0..self.applications.len() {
+            let Err(why) = self.check(number) else { continue };
+            let one = &self.applications[number];
+            let (there, here) = (self.nacos.shown(&one.endpoint), self.cluster.shown(&one.endpoint));
+            let story = one.story[one.story.len().saturating_sub(12)..].join("\n");
+            let (now_ms, client) = (self.nacos.now_ms, one.client);
+            panic!("seed {seed}, {client:?}, at {now_ms}: {why}\n{story}\nthere {there:?}\nhere {here:?}");
+        }
+    }
+}
+
+fn run(seed: u64) {
+    let mut world = World::new(seed);
+    for _ in 0..4_000 {
+        world.step(0.005);
+        if world.nacos.now_ms >= world.calm_ms && world.random.random_bool(0.001) {
+            world.disturb();
+        }
+        (0..world.applications.len()).for_each(|number| world.happen(number));
+        world.check_all(seed);
+    }
+    // Without changes, the follower comes to rest.
+    (0..1_000).for_each(|_| world.step(0.0));
+    let written = world.cluster.written;
+    (0..200).for_each(|_| world.step(0.0));
+    world.check_all(seed);
+    assert_eq!(world.cluster.written, written, "seed {seed}: it goes on writing");
+    // All applications end. If copies were copied back, they would keep each other alive.
+    (0..world.applications.len()).for_each(|number| world.stop(number));
+    (0..1_000).for_each(|_| world.step(0.0));
+    let cluster = &world.cluster;
+    let is_empty = cluster.sides.copies.is_empty() && cluster.notes.is_empty() && cluster.memory.is_empty();
+    assert!(
+        is_empty && world.nacos.records.is_empty(),
+        "seed {seed}: {cluster:?}"
+    );
+}
+
+#[test]
+fn consumers_on_both_sides_get_what_runs_as_operators_have_set_it() {
+    let seeds = std::env::var("SEEDS").map_or(20, |seeds| seeds.parse().expect("a number"));
+    let failed = (0..seeds).filter(|seed| std::panic::catch_unwind(|| run(*seed)).is_err());
+    assert_eq!(failed.take(8).collect::<Vec<u64>>(), [0; 0]);
+}

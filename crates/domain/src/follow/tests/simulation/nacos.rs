@@ -1,0 +1,201 @@
+//! One service of a Nacos, with the habits that the real servers 1.4, 2.5 and 3.0 have.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::follow::{Listed, Made, Registered, There};
+use crate::model::Endpoint;
+use crate::naming::{Instance, InstanceOverride};
+
+/// The metadata by which a copy is marked.
+pub(super) const MARK: &str = "mark";
+/// Lists show a change after this time, ms.
+const LISTED_MS: u64 = 500;
+/// Instances of HTTP clients are removed after this time without beats, ms.
+const EXPIRES_MS: u64 = 30_000;
+/// An edit ends this long after a deregistration at its address, unless somebody registers there, ms.
+const EDIT_MS: u64 = 62_000;
+
+/// Who has registered an instance.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Client {
+    Http,
+    Grpc,
+    Persistent,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Record {
+    instance: Arc<Instance>,
+    /// Whether the follower has written it.
+    pub(super) is_copy: bool,
+    registered_ms: u64,
+    beaten_ms: u64,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Nacos {
+    /// From version 2 on, each client has a record of its own, and edits are kept apart.
+    pub(super) keeps_edits: bool,
+    pub(super) now_ms: u64,
+    pub(super) records: BTreeMap<(Endpoint, Client), Record>,
+    /// Each with the time at which it ends, if it does.
+    edits: BTreeMap<Endpoint, (InstanceOverride, Option<u64>)>,
+    /// When one of two clients at an address has last deregistered.
+    doubled: BTreeMap<Endpoint, u64>,
+    /// What lists show.
+    shown: Vec<(Endpoint, Client, Arc<Instance>)>,
+    /// When they are renewed.
+    renewed_ms: Option<u64>,
+}
+
+impl Nacos {
+    pub(super) fn new(keeps_edits: bool) -> Nacos {
+        Nacos {
+            keeps_edits,
+            ..Nacos::default()
+        }
+    }
+
+    fn changed(&mut self) {
+        self.renewed_ms.get_or_insert(self.now_ms + LISTED_MS);
+    }
+
+    pub(super) fn register(
+        &mut self,
+        endpoint: &Endpoint,
+        client: Client,
+        instance: Arc<Instance>,
+        is_copy: bool,
+    ) {
+        let record = Record {
+            instance,
+            is_copy,
+            registered_ms: self.now_ms,
+            beaten_ms: self.now_ms,
+        };
+        self.records.insert((endpoint.clone(), client), record);
+        if let Some((_, ends_ms)) = self.edits.get_mut(endpoint) {
+            *ends_ms = None;
+        }
+        self.changed();
+    }
+
+    pub(super) fn deregister(&mut self, endpoint: &Endpoint, client: Client) -> Option<Record> {
+        let record = self.records.remove(&(endpoint.clone(), client))?;
+        if let Some((_, ends_ms)) = self.edits.get_mut(endpoint) {
+            ends_ms.get_or_insert(self.now_ms + EDIT_MS);
+        }
+        if self.records.keys().any(|(at, _)| at == endpoint) {
+            self.doubled.insert(endpoint.clone(), self.now_ms);
+        }
+        self.changed();
+        Some(record)
+    }
+
+    /// False if the instance is unknown.
+    pub(super) fn beat(&mut self, endpoint: &Endpoint, client: Client) -> bool {
+        let record = self.records.get_mut(&(endpoint.clone(), client));
+        record.map(|record| record.beaten_ms = self.now_ms).is_some()
+    }
+
+    pub(super) fn edit(&mut self, endpoint: &Endpoint, instance: Arc<Instance>) {
+        if self.keeps_edits {
+            self.edits.entry(endpoint.clone()).or_default().0 = InstanceOverride {
+                weight: Some(instance.weight),
+                enabled: Some(instance.enabled),
+                metadata: instance.metadata.clone(),
+                ..InstanceOverride::default()
+            };
+        } else if let Some((_, record)) = self.records.iter_mut().find(|((at, _), _)| at == endpoint) {
+            record.instance = instance;
+        }
+        self.changed();
+    }
+
+    pub(super) fn unmark(&mut self, endpoint: &Endpoint) {
+        let (edit, _) = self
+            .edits
+            .get_mut(endpoint)
+            .expect("Nacos would make an edit with default values");
+        edit.metadata = edit.metadata.iter().filter(|(name, _)| *name != MARK).collect();
+        self.changed();
+    }
+
+    /// Edits and persistent instances outlast a restart.
+    pub(super) fn restart(&mut self) {
+        self.records
+            .retain(|(_, client), _| *client == Client::Persistent);
+        self.renewed_ms = Some(self.now_ms);
+    }
+
+    pub(super) fn pass_to(&mut self, now_ms: u64) {
+        self.now_ms = now_ms;
+        let records = self.records.iter();
+        let expired =
+            records.filter(|((_, by), it)| *by == Client::Http && now_ms >= it.beaten_ms + EXPIRES_MS);
+        for (endpoint, client) in expired.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
+            self.deregister(&endpoint, client);
+        }
+        // The end of an edit shows with the next change.
+        self.edits
+            .retain(|_, (_, ends_ms)| ends_ms.is_none_or(|ms| now_ms < ms));
+        if self.renewed_ms.take_if(|ms| *ms <= now_ms).is_some() {
+            let shown = self.records.iter().map(|((endpoint, client), record)| {
+                let edit = self.edits.get(endpoint).cloned().unwrap_or_default().0;
+                (endpoint.clone(), *client, edit.over(&record.instance))
+            });
+            self.shown = shown.collect();
+        }
+    }
+
+    /// Whether a record is too new for lists. Nobody else can know of it.
+    pub(super) fn is_unlisted(&self, record: &Record) -> bool {
+        self.now_ms <= record.registered_ms + LISTED_MS
+    }
+
+    /// Whether an edit ends about now although its instance is registered.
+    pub(super) fn loses_edit(&self, endpoint: &Endpoint) -> bool {
+        let since_ms = self.doubled.get(endpoint).map(|ms| self.now_ms - ms);
+        since_ms.is_some_and(|ms| (EDIT_MS - 6_000..EDIT_MS + 10_000).contains(&ms))
+    }
+
+    /// An instance as the console and consumers get it, with its mark.
+    pub(super) fn shown(&self, endpoint: &Endpoint) -> Option<Arc<Instance>> {
+        let found = self.shown.iter().find(|(at, ..)| at == endpoint);
+        found.map(|(.., instance)| Arc::clone(instance))
+    }
+
+    /// The service as the follower reads it.
+    pub(super) fn list(&self, contact: u64) -> There {
+        let mut there = There {
+            contact: Some(contact),
+            ..There::default()
+        };
+        for (endpoint, client, instance) in self.shown.iter().cloned() {
+            let made = match instance.metadata.get(MARK) {
+                Some(_) => Made::ByUs,
+                None => Made::ByApplication,
+            };
+            let instance = Arc::new(Instance {
+                metadata: instance
+                    .metadata
+                    .iter()
+                    .filter(|(name, _)| *name != MARK)
+                    .collect(),
+                ..*instance
+            });
+            let healthy = true;
+            let registered = Registered { instance, healthy };
+            match client {
+                Client::Persistent => drop(there.persistent.insert(endpoint, registered)),
+                Client::Http | Client::Grpc => there.ephemeral.push(Listed {
+                    endpoint,
+                    registered,
+                    made,
+                }),
+            }
+        }
+        there
+    }
+}

@@ -1,0 +1,231 @@
+//! The follower checks itself: it asks both sides as an application does, and trusts nothing that it has read or written.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use tokio::time::sleep;
+
+use super::error::{Result, of_one};
+use super::follower::Follower;
+use super::keys::{name, named, path};
+use super::memory::Topic;
+use super::pool::Pool;
+use super::report::NAMES_MAX;
+use super::services::endpoint_of;
+use super::theirs::is_followed;
+use client::{Client, Consumed, Product};
+use domain::follow::{Differences, Registered, difference};
+use domain::model::{ConfigKey, ServiceKey};
+use domain::naming::Filter;
+use engine::clock;
+
+/// Interval of the checks of everything.
+const CHECK_EVERY: Duration = Duration::from_mins(1);
+/// Interval of the checks of what has differed.
+const AGAIN_EVERY: Duration = Duration::from_secs(5);
+/// Number of these after which a new leader knows what lasts.
+const KNOWN_AFTER: usize = 3;
+/// Maximum number of configs in one check. The next one goes on behind them.
+const CONFIGS_MAX: usize = 2_000;
+/// Number of requests at the same time.
+const WORKERS: usize = 4;
+
+/// Something that applications read.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Checked {
+    Service(ServiceKey),
+    Config(ConfigKey),
+}
+
+impl fmt::Display for Checked {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Checked::Service(service) => write!(f, "service {}", named(service)),
+            Checked::Config(key) => write!(f, "config {}", path(key)),
+        }
+    }
+}
+
+/// What the check keeps from one time to the next.
+#[derive(Default)]
+struct Check {
+    pool: Pool,
+    differences: Differences<Checked>,
+    /// The last config of the check before.
+    last: Option<ConfigKey>,
+}
+
+impl Follower {
+    /// Checks until the future is dropped.
+    pub(super) async fn keep_checking(&self) {
+        let (mut check, mut next, mut rounds) = (Check::default(), clock::now(), 0);
+        loop {
+            sleep(AGAIN_EVERY).await;
+            let report = self.current_report();
+            if report.configs_ms.min(report.instances_ms) < report.since_ms || !report.error.is_empty() {
+                continue;
+            }
+            let is_whole = clock::now() >= next;
+            let began = clock::now();
+            if let Err(error) = self.check(&mut check, is_whole).await {
+                check.pool.after(&error);
+                let failure = format!("the check of what consumers get: {error}");
+                self.memory().name_failures(Topic::Check, vec![failure]);
+                continue;
+            }
+            if is_whole {
+                next = began + CHECK_EVERY;
+            }
+            rounds += 1;
+            if rounds >= KNOWN_AFTER {
+                self.report_differences(&check.differences);
+            }
+        }
+    }
+
+    fn report_differences(&self, differences: &Differences<Checked>) {
+        let lasting = differences.lasting().take(NAMES_MAX);
+        let lines: Vec<String> = lasting.map(|(about, why)| format!("{about}: {why}")).collect();
+        let mut report = self.report();
+        for new in lines.iter().filter(|line| !report.differences.contains(line)) {
+            tracing::warn!("consumers of the followed registry get something else: {new}");
+        }
+        report.difference_count = differences.lasting().count() as u64;
+        report.differences = lines;
+    }
+
+    async fn check(&self, check: &mut Check, is_whole: bool) -> Result<()> {
+        let mut all: BTreeSet<Checked> = check.differences.watched().cloned().collect();
+        let client = check.pool.connect(&self.task).await?;
+        if is_whole {
+            all.extend(self.all_services(client).await?.into_iter().map(Checked::Service));
+            all.extend(
+                self.next_configs(&mut check.last)
+                    .into_iter()
+                    .map(Checked::Config),
+            );
+        }
+        let (all, product, mut asked) = (Vec::from_iter(all), check.pool.product, Vec::new());
+        for (client, part) in check.pool.share(&all, WORKERS) {
+            asked.push(self.check_some(client, product, part));
+        }
+        let found = try_join_all(asked).await?.into_iter().flatten();
+        let mut failures = Vec::new();
+        for (about, found) in all.into_iter().zip(found) {
+            if let (Err(error), None) = (&found, failures.first()) {
+                failures.push(format!("the check of what consumers get of {about}: {error}"));
+            }
+            check.differences.checked(about, found.unwrap_or_default());
+        }
+        if is_whole {
+            self.memory().name_failures(Topic::Check, failures);
+        }
+        Ok(())
+    }
+
+    async fn all_services(&self, client: &mut Client) -> Result<Vec<ServiceKey>> {
+        let namespaces = self.memory().namespaces.clone();
+        let mut all: Vec<ServiceKey> = self.list_here().into_keys().collect();
+        all.retain(|service| namespaces.contains(&service.namespace_id()));
+        for id in &namespaces {
+            let listed = client.services(id.as_public_str(), "").await?;
+            all.extend(
+                listed
+                    .iter()
+                    .map(|one| ServiceKey::new(id, &one.group, &one.name)),
+            );
+        }
+        Ok(all)
+    }
+
+    /// The configs whose turn it is, and those that could not be copied.
+    fn next_configs(&self, last: &mut Option<ConfigKey>) -> Vec<ConfigKey> {
+        let (namespaces, mut keys) = (self.memory().namespaces.clone(), BTreeSet::new());
+        for namespace in &namespaces {
+            self.parts.configs.state.for_each_key(namespace, |key| {
+                let is_next = last.as_ref().is_none_or(|last| key > last);
+                if is_next && (keys.len() < CONFIGS_MAX || keys.last().is_some_and(|end| key < end)) {
+                    keys.insert(key.clone());
+                    if keys.len() > CONFIGS_MAX {
+                        keys.pop_last();
+                    }
+                }
+            });
+        }
+        *last = keys.last().filter(|_| keys.len() == CONFIGS_MAX).cloned();
+        keys.extend(self.memory().failed_configs().take(CONFIGS_MAX));
+        keys.into_iter().filter(is_followed).collect()
+    }
+
+    /// For each of them: why it differs, or why that cannot be told.
+    async fn check_some(
+        &self,
+        client: &mut Client,
+        product: Product,
+        some: &[Checked],
+    ) -> Result<Vec<Result<Option<String>>>> {
+        let mut found = Vec::with_capacity(some.len());
+        for one in some {
+            found.push(of_one(match one {
+                Checked::Service(service) => self.check_service(client, product, service).await,
+                Checked::Config(key) => self.check_config(client, key).await,
+            })?);
+        }
+        Ok(found)
+    }
+
+    async fn check_service(
+        &self,
+        client: &mut Client,
+        product: Product,
+        service: &ServiceKey,
+    ) -> Result<Option<String>> {
+        let id = service.namespace_id();
+        let key = (id.as_public_str(), service.group(), service.name());
+        let theirs = client.consume_service(key, product).await?.into_iter();
+        let mut theirs: Vec<_> = theirs.map(|one| (endpoint_of(&one), self.read(one).0)).collect();
+        let ours = self
+            .parts
+            .registry
+            .view(service, &Filter::default())?
+            .hosts
+            .into_iter();
+        let ours = ours.map(|(endpoint, seen)| {
+            let (instance, healthy) = (seen.instance, seen.healthy);
+            (endpoint, Registered { instance, healthy })
+        });
+        let mut ours: Vec<_> = ours.collect();
+        let here = self.sides_of([service]).remove(service).unwrap_or_default();
+        if self.task.is_read_only {
+            // Each site has applications of its own, and what operators set here counts only here.
+            let is_copied = |at: &_| !here.clients.contains_key(at) && !here.overrides.contains_key(at);
+            ours.retain(|(at, _)| is_copied(at));
+            theirs.retain(|(at, _)| is_copied(at));
+            if difference(&theirs, &ours, |_| false).is_some() {
+                // Copies there are not copied again, and persistent instances from before stay here.
+                let listed = client.all_of_service(key, product).await?;
+                theirs.retain(|(at, _)| !listed.iter().any(|one| one.is_copy && endpoint_of(one) == *at));
+                let is_there = |at: &_| listed.iter().any(|one| endpoint_of(one) == *at);
+                ours.retain(|(at, _)| !here.persistent.contains_key(at) || is_there(at));
+            }
+        }
+        let is_on_both_sides = |at: &_| here.clients.contains_key(at) && here.copies.contains_key(at);
+        let found = difference(&theirs, &ours, is_on_both_sides);
+        let cause = self.memory().failure_of_service(service);
+        Ok(found.map(|why| cause.map_or_else(|| why.clone(), |cause| format!("{why}, because {cause}"))))
+    }
+
+    async fn check_config(&self, client: &mut Client, key: &ConfigKey) -> Result<Option<String>> {
+        let theirs = client.consume_config(name(key)).await?;
+        let ours = self.parts.configs.state.get(key).map(|entry| entry.md5);
+        let why = match (theirs, ours) {
+            (Consumed::Text(md5s), Some(ours)) if !md5s.contains(&ours) => "its text differs",
+            (Consumed::Text(_), None) => "it is served only there",
+            (Consumed::Missing, Some(_)) if !self.task.is_read_only => "it is served only here",
+            _ => return Ok(None),
+        };
+        Ok(Some(why.to_owned()))
+    }
+}

@@ -1,0 +1,96 @@
+//! Makes sure that one cluster follows a registry, and that the registry is still the same. Two followers would copy each
+//! other's copies, so a config there names the one that follows.
+
+use super::error::{FollowError, Result};
+use super::follower::Follower;
+use super::keys::MARKER;
+use super::report::Restored;
+use super::{Phase, site};
+use crate::service::caller::Caller;
+use client::{Attributes, Client, Condition, NewConfig};
+
+/// The cluster that follows the registry, if any.
+pub(super) async fn follower(client: &mut Client) -> Result<Option<String>> {
+    let marker = client.config(MARKER).await?;
+    let first = marker.and_then(|marker| marker.content.lines().next().map(|id| id.trim().to_owned()));
+    Ok(first.filter(|id| !id.is_empty()))
+}
+
+/// Says there that the cluster `id` follows.
+pub(super) async fn claim(client: &mut Client, id: &str) -> Result<()> {
+    let content = format!(
+        "{id}\nThe rnacos cluster with this id follows this registry. `rnacos follow finish` removes this config.\n"
+    );
+    let attributes = Attributes {
+        kind: "text".to_owned(),
+        ..Attributes::default()
+    };
+    let marker = NewConfig {
+        content: &content,
+        attributes: &attributes,
+        message: "",
+        condition: Condition::Any,
+    };
+    Ok(client.publish(MARKER, marker).await?)
+}
+
+/// Says there that no cluster follows any more.
+pub(super) async fn release(client: &mut Client, id: &str) -> Result<()> {
+    if follower(client).await?.as_deref() == Some(id) {
+        client.delete_config(MARKER).await?;
+    }
+    Ok(())
+}
+
+impl Follower {
+    /// Makes sure that no other cluster follows the registry, or that another site is the one that was copied before.
+    ///
+    /// # Errors
+    /// It is not so, and this cluster pauses; or the registry or this cluster does not answer.
+    pub(super) async fn keep_claim(&self, client: &mut Client) -> Result<()> {
+        if self.task.is_read_only {
+            let id = site::check(client, &self.task, self.cluster()).await?;
+            return self.keep_site(id).await;
+        }
+        match follower(client).await? {
+            Some(id) if id == self.cluster() => Ok(()),
+            // Somebody may have deleted the marker.
+            None => claim(client, self.cluster()).await,
+            Some(other) => {
+                let why = format!("the cluster {other} follows it now, so this one pauses");
+                self.report().displaced_by = other;
+                self.pause(why).await
+            }
+        }
+    }
+
+    /// A site gets another id when it is restored from a backup. This one may then have the only newer data.
+    async fn keep_site(&self, id: String) -> Result<()> {
+        let kept = self.report().kept.clone();
+        if kept.site == id {
+            self.report().kept.restored = None;
+            return Ok(());
+        }
+        let confirmed = self.task.confirmed;
+        let is_accepted = |restored: Restored| restored.site == id && restored.confirmed < confirmed;
+        if kept.site.is_empty() || kept.restored.is_some_and(is_accepted) {
+            // Nothing is copied before a successor would know from where.
+            let mut report = self.current_report();
+            (report.kept.site, report.kept.restored) = (id, None);
+            self.store_report(&report).await?;
+            self.report().kept = report.kept;
+            return Ok(());
+        }
+        self.report().kept.restored = Some(Restored { site: id, confirmed });
+        let why = "it is not the cluster that was copied before, so this one pauses";
+        self.pause(why.to_owned()).await
+    }
+
+    /// Stores the report, which says why, and pauses.
+    async fn pause(&self, why: String) -> Result<()> {
+        self.store_report(&self.current_report()).await?;
+        tracing::warn!(url = %self.task.public_url(), "the other registry is no longer followed: {why}");
+        self.parts.follow.turn(Phase::Paused, &Caller::follower()).await?;
+        Err(FollowError::NeedsOperator(why))
+    }
+}

@@ -1,0 +1,118 @@
+//! What the loops of the follower share.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::RwLock;
+
+use super::Follow;
+use super::memory::Memory;
+use super::progress::Progress;
+use super::report::Report;
+use crate::service::ai::resources::Resources;
+use crate::service::config::Configs;
+use crate::service::namespace::Namespaces;
+use crate::service::naming::ServiceRegistry;
+use domain::follow::{Phase, Task};
+use engine::clock;
+
+/// The parts that the follower reads and writes.
+#[derive(Debug)]
+pub struct FollowerParts {
+    /// The task, and what is remembered of it.
+    pub follow: Arc<Follow>,
+    /// Configs of this cluster.
+    pub configs: Arc<Configs>,
+    /// Namespaces of this cluster.
+    pub namespaces: Namespaces,
+    /// Services and instances of this cluster.
+    pub registry: Arc<ServiceRegistry>,
+    /// Prompts and skills of this cluster.
+    pub resources: Arc<Resources>,
+}
+
+/// The leader's work.
+pub(super) struct Follower {
+    pub(super) parts: Arc<FollowerParts>,
+    pub(super) task: Task,
+    /// The removals that an operator has just confirmed.
+    pub(super) confirmed: Confirmed,
+    /// Read during each beat. Whoever ends copies waits for these.
+    pub(super) beating: RwLock<()>,
+    memory: Mutex<Memory>,
+    report: Mutex<Report>,
+    progress: Mutex<Progress>,
+}
+
+/// Largest numbers of removals that an operator has confirmed: those that the status showed.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Confirmed {
+    pub(super) configs: u64,
+    pub(super) instances: u64,
+}
+
+impl Follower {
+    /// Reads what is remembered of the task. `None` if it cannot be read at the moment.
+    pub(super) async fn open(
+        parts: &Arc<FollowerParts>,
+        task: Task,
+        is_confirmed: bool,
+    ) -> Option<Arc<Follower>> {
+        let state = Arc::clone(&parts.follow.state);
+        let memory = parts.follow.memory_failures.check_blocking(move || {
+            let mut memory = Memory::default();
+            let read = state.for_each_followed(|about, note| memory.restore(about, note));
+            read.map(|()| memory)
+        });
+        let memory = memory.await?;
+        let before = parts.follow.seen().clone().map(|(_, report)| report);
+        let confirmed = match &before {
+            Some(report) if is_confirmed => Confirmed {
+                configs: report.config_removals.unconfirmed,
+                instances: report.instance_removals.unconfirmed,
+            },
+            _ => Confirmed::default(),
+        };
+        let mut report = Report {
+            node: parts.follow.node.id(),
+            since_ms: clock::wall_ms(),
+            ..before.unwrap_or_default()
+        };
+        if task.phase == Phase::Running {
+            report.displaced_by.clear();
+        } else {
+            (report.differences, report.difference_count) = (Vec::new(), 0);
+        }
+        Some(Arc::new(Follower {
+            parts: Arc::clone(parts),
+            task,
+            confirmed,
+            memory: Mutex::new(memory),
+            report: Mutex::new(report),
+            beating: RwLock::default(),
+            progress: Mutex::default(),
+        }))
+    }
+
+    /// A poisoned lock is ignored: no code can panic while it is held.
+    pub(super) fn memory(&self) -> MutexGuard<'_, Memory> {
+        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn report(&self) -> MutexGuard<'_, Report> {
+        self.report.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn progress(&self) -> MutexGuard<'_, Progress> {
+        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Time of a steady clock, ms.
+    pub(super) fn now_ms(&self) -> u64 {
+        self.parts.registry.discovery.now_ms()
+    }
+
+    /// Id of this cluster, by which its copies are marked.
+    pub(super) fn cluster(&self) -> &str {
+        self.parts.follow.node.cluster_id()
+    }
+}

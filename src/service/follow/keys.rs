@@ -1,0 +1,26 @@
+//! Names of configs and services, for the other registry and for operators.
+
+use domain::model::{ConfigKey, NamespaceId, ServiceKey};
+
+/// Namespace, group and data id of the config there that says which cluster follows.
+pub(super) const MARKER: (&str, &str, &str) = ("public", "DEFAULT_GROUP", "rnacos.follow");
+
+/// Namespace, group and data id, for the client.
+pub(super) fn name(key: &ConfigKey) -> (&str, &str, &str) {
+    let namespace = match key.namespace() {
+        "" => NamespaceId::PUBLIC,
+        namespace => namespace,
+    };
+    (namespace, key.group(), key.data_id())
+}
+
+/// The same for operators.
+pub(super) fn path(key: &ConfigKey) -> String {
+    <[&str; 3]>::from(name(key)).join("/")
+}
+
+/// Namespace, group and name of a service.
+pub(super) fn named(service: &ServiceKey) -> String {
+    let id = service.namespace_id();
+    format!("{id}/{}/{}", service.group(), service.name())
+}

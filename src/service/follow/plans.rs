@@ -1,0 +1,271 @@
+//! Carries out the plans for services: first what changes here, then what changes there.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::future::try_join_all;
+
+use super::error::{Result, of_one};
+use super::follower::Follower;
+use super::pool::{Pool, WORKERS};
+use super::progress::Part;
+use super::report::Removing;
+use super::services::{MARK, full, unmark};
+use super::tallies::Tally;
+use super::{Edit, Followed, Note, Side};
+use crate::service::caller::Caller;
+use client::{Client, Product};
+use domain::follow::{BEAT_TIMES, Plan, Registered, Target, Verb, Write};
+use domain::model::{Endpoint, ServiceKey};
+use domain::naming::Sides;
+use domain::state::NAMING_BATCH_MAX;
+
+/// A copy here that is registered, changed or removed.
+type CopyHere = (ServiceKey, Endpoint, Option<Registered>);
+/// A note of an instance that is stored or removed.
+type Noted = (ServiceKey, Target, Endpoint, Option<Note>);
+
+impl Follower {
+    /// Carries out plans. `total` counts all services. Returns the removals that wait.
+    pub(super) async fn carry_out(
+        &self,
+        pool: &mut Pool,
+        mut plans: Vec<(ServiceKey, Plan)>,
+        total: Tally,
+        confirmed: Option<u64>,
+    ) -> Result<Removing> {
+        let mut notes = Vec::new();
+        for (service, plan) in &mut plans {
+            let noted = plan.notes.drain(..);
+            notes.extend(noted.map(|(target, at, note)| (service.clone(), target, at, note)));
+        }
+        self.note_instances(notes).await?;
+        let removing = self.judge_removals(&mut plans, total, confirmed);
+        let mut copies = Vec::new();
+        for (service, plan) in &mut plans {
+            match self.change_here(service, plan).await {
+                Ok(()) => copies.extend(
+                    plan.copies
+                        .drain(..)
+                        .map(|(at, copy)| (service.clone(), at, copy)),
+                ),
+                // The copies stay as they are: they tell what has changed there.
+                Err(error) => self
+                    .memory()
+                    .set_service_failure(service, Some(error.to_string())),
+            }
+        }
+        // Copies are registered before others are removed, so that no service is without its instances.
+        copies.sort_by_key(|(.., copy)| copy.is_none());
+        self.store_copies(copies).await?;
+        self.change_there(pool, plans).await?;
+        Ok(removing)
+    }
+
+    /// Leaves in the plans only the removals that are carried out now.
+    fn judge_removals(
+        &self,
+        plans: &mut [(ServiceKey, Plan)],
+        total: Tally,
+        confirmed: Option<u64>,
+    ) -> Removing {
+        let (mut gone, mut removed) = (Vec::new(), BTreeMap::<Side, Vec<_>>::new());
+        for (service, plan) in &mut *plans {
+            gone.extend(
+                plan.gone
+                    .drain(..)
+                    .map(|(at, effect)| ((service.clone(), at), effect)),
+            );
+            for (side, at, effect) in &plan.removed {
+                let place = (service.clone(), at.clone());
+                removed.entry(*side).or_default().push((place, *effect));
+            }
+        }
+        let (now_ms, mut memory, mut removing) = (self.now_ms(), self.memory(), Removing::default());
+        let kept = (total.copies as usize).saturating_sub(gone.len());
+        let judged = memory.copy_removals.judge(now_ms, gone, kept, confirmed);
+        removing.add(&judged);
+        let kept = (total.persistent as usize).saturating_sub(removed.get(&Side::Ours).map_or(0, Vec::len));
+        let mut allowed = BTreeSet::new();
+        for side in [Side::Theirs, Side::Ours] {
+            let missing = removed.remove(&side).unwrap_or_default();
+            let judged = memory
+                .persistent_removals
+                .of(side)
+                .judge(now_ms, missing, kept, confirmed);
+            removing.add(&judged);
+            allowed.extend(judged.remove);
+        }
+        let mut copies = BTreeMap::<ServiceKey, Vec<_>>::new();
+        for (service, at) in judged.remove {
+            copies.entry(service).or_default().push((at, None));
+        }
+        for (service, plan) in plans {
+            plan.copies.extend(copies.remove(service).unwrap_or_default());
+            plan.removed
+                .retain(|(_, at, _)| allowed.contains(&(service.clone(), at.clone())));
+        }
+        removing
+    }
+
+    async fn change_here(&self, service: &ServiceKey, plan: &Plan) -> Result<()> {
+        let (registry, caller) = (&self.parts.registry, Caller::follower());
+        for (at, stored) in &plan.stored {
+            let instance = (*stored.instance).clone();
+            let done =
+                registry.register_persistent(service.clone(), at.clone(), instance, stored.healthy, &caller);
+            done.await?;
+            self.got_on(Part::Instances);
+        }
+        for (at, patch) in &plan.patches {
+            let done = registry.patch_instance(service.clone(), at.clone(), patch.clone(), &caller);
+            done.await?;
+        }
+        for (side, at, _) in &plan.removed {
+            if *side == Side::Ours {
+                let done = registry.deregister_persistent(service.clone(), at.clone(), &caller);
+                done.await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends the requests of some plans, and forgets the copies that have ended.
+    pub(super) async fn change_there(
+        &self,
+        pool: &mut Pool,
+        mut plans: Vec<(ServiceKey, Plan)>,
+    ) -> Result<()> {
+        plans.retain(|(_, plan)| {
+            !(plan.writes.is_empty() && plan.ended.is_empty() && plan.removed.is_empty())
+        });
+        if plans.iter().any(|(_, plan)| !plan.ended.is_empty()) {
+            // A beat that is on its way would register the copy again.
+            drop(self.beating.write().await);
+        }
+        let (product, mut asked) = (pool.product, Vec::new());
+        for (client, part) in pool.share(&plans, WORKERS) {
+            asked.push(self.send_all(client, product, part));
+        }
+        let ended = try_join_all(asked).await?.into_iter().flatten().collect();
+        self.note_instances(ended).await
+    }
+
+    async fn send_all(
+        &self,
+        client: &mut Client,
+        product: Product,
+        plans: &[(ServiceKey, Plan)],
+    ) -> Result<Vec<Noted>> {
+        let mut ended = Vec::new();
+        for (service, plan) in plans {
+            let (mut failure, mut staying) = (None, Vec::new());
+            for write in &plan.writes {
+                if let Err(error) = of_one(self.send(client, product, service, write).await)? {
+                    staying.extend((write.verb == Verb::Deregister).then_some(&write.endpoint));
+                    failure = Some(format!("{}: {error}", write.endpoint));
+                }
+            }
+            for (side, at, _) in &plan.removed {
+                if *side == Side::Theirs {
+                    failure = of_one(self.deregister_there(client, service, at).await)?
+                        .map_or_else(|error| Some(format!("{at}: {error}")), |()| failure);
+                }
+            }
+            let gone = plan.ended.iter().filter(|at| !staying.contains(at));
+            ended.extend(gone.map(|at| (service.clone(), Target::Copy, at.clone(), None)));
+            if failure.is_some() {
+                self.memory().set_service_failure(service, failure);
+            }
+            self.got_on(Part::Instances);
+        }
+        Ok(ended)
+    }
+
+    async fn send(
+        &self,
+        client: &mut Client,
+        product: Product,
+        service: &ServiceKey,
+        write: &Write,
+    ) -> Result<()> {
+        let id = service.namespace_id();
+        let (namespace, is_ephemeral) = (id.as_public_str(), write.target != Target::Persistent);
+        let is_marked = write.target == Target::Copy && !(write.verb == Verb::Edit && product.keeps_edits());
+        let mut one = full(service, &write.endpoint, &write.registered, is_ephemeral);
+        if is_marked {
+            self.mark(&mut one);
+        }
+        match write.verb {
+            Verb::Register => client.register_instance(namespace, &one).await?,
+            Verb::Edit => client.change_registered(namespace, &one).await?,
+            // This server would hide these names in the registration, too.
+            Verb::Unmark if product == Product::Own => {}
+            Verb::Unmark => {
+                let names = [&BEAT_TIMES[..], &[MARK]].concat();
+                client.remove_from_edit(namespace, &one, &names).await?;
+            }
+            Verb::Deregister => {
+                if product == Product::RNacos {
+                    // It keeps the metadata of an address, and gives them to the next instance there.
+                    unmark(&mut one);
+                    client.register_instance(namespace, &one).await?;
+                }
+                client.deregister_instance(namespace, &one).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn deregister_there(&self, client: &mut Client, service: &ServiceKey, at: &Endpoint) -> Result<()> {
+        let any = Registered {
+            instance: std::sync::Arc::default(),
+            healthy: true,
+        };
+        let (id, one) = (service.namespace_id(), full(service, at, &any, false));
+        client.deregister_instance(id.as_public_str(), &one).await?;
+        let now_ms = self.now_ms();
+        let mut memory = self.memory();
+        let known = memory.services.entry(service.clone()).or_default();
+        known.deregistered(now_ms, at);
+        Ok(())
+    }
+
+    /// Stores notes, first in the log.
+    async fn note_instances(&self, notes: Vec<Noted>) -> Result<()> {
+        let stored = notes
+            .iter()
+            .cloned()
+            .map(|(service, target, at, note)| match target {
+                Target::Persistent => (Followed::Persistent(service, at), note),
+                Target::Copy | Target::Application => (Followed::Copy(service, at), note),
+            });
+        self.parts.follow.note(stored.collect()).await?;
+        let mut memory = self.memory();
+        for (service, target, at, note) in notes {
+            memory
+                .services
+                .entry(service)
+                .or_default()
+                .noted(target, &at, note);
+        }
+        Ok(())
+    }
+
+    /// Removes all copies of some services here.
+    pub(super) async fn remove_copies(&self, services: &BTreeMap<ServiceKey, Sides>) -> Result<()> {
+        let mut copies = Vec::new();
+        for (service, sides) in services {
+            copies.extend(sides.copies.keys().map(|at| (service.clone(), at.clone(), None)));
+        }
+        self.store_copies(copies).await
+    }
+
+    /// Registers, changes and removes copies here.
+    async fn store_copies(&self, copies: Vec<CopyHere>) -> Result<()> {
+        for part in copies.chunks(NAMING_BATCH_MAX) {
+            let edit = Edit::Copy(part.to_vec());
+            self.parts.follow.edit(edit, &Caller::follower()).await?;
+        }
+        Ok(())
+    }
+}

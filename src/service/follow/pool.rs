@@ -1,0 +1,97 @@
+//! Connections to the followed registry, for requests at the same time.
+
+use std::time::Duration;
+
+use super::error::{FollowError, Result};
+use client::http::{Limits, Route};
+use client::{Client, ClientError, Login, Product, Transport};
+use domain::follow::Task;
+
+/// Bounds for each request. A beat that takes longer comes too late.
+const LIMITS: Limits = Limits {
+    connect: Duration::from_secs(3),
+    answer: Duration::from_secs(10),
+    body_bytes: 256 << 20,
+};
+
+/// Number of requests that a loop sends at the same time.
+pub(super) const WORKERS: usize = 16;
+
+/// A client for one node of the followed registry. It connects with its first request.
+pub(super) fn client(task: &Task, url: &str) -> Result<Client> {
+    let login = match &*task.user {
+        "" => Login::None,
+        user => Login::Password(user.to_owned(), vec![task.password.to_string()]),
+    };
+    let route = Route {
+        limits: LIMITS,
+        ..Route::to(client::nacos_url(url).map_err(ClientError::from)?)
+    };
+    Ok(Client::new(Transport::by(route, login)?))
+}
+
+/// Clients for the node of the followed registry that answers.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Pool {
+    /// The first is for single requests, and has the newest login.
+    clients: Vec<Client>,
+    /// Position of the node among the addresses of the task.
+    node: usize,
+    /// Known while there are clients.
+    pub(super) product: Product,
+}
+
+impl Pool {
+    /// Makes sure that there is a client whose node has answered, and returns it. Tries each node once.
+    pub(super) async fn connect(&mut self, task: &Task) -> Result<&mut Client> {
+        let urls: Vec<&str> = task.urls().collect();
+        let mut attempts = urls.len();
+        while self.clients.is_empty() {
+            let mut client = client(task, urls.get(self.node % urls.len()).unwrap_or(&""))?;
+            // A node that is starting tells no version, and would be taken for r-nacos.
+            let asked = match client.namespaces().await {
+                Ok(_) => client.product().await,
+                Err(error) => Err(error),
+            };
+            attempts -= 1;
+            match asked {
+                Ok(product) => (self.product, self.clients) = (product, vec![client]),
+                Err(error) => {
+                    self.node += 1;
+                    if attempts == 0 {
+                        return Err(error.into());
+                    }
+                }
+            }
+        }
+        self.first()
+    }
+
+    /// Gives up the node if it has fallen silent. It may come back in another version.
+    pub(super) fn after(&mut self, error: &FollowError) {
+        if matches!(error, FollowError::Silent(_)) && !self.clients.is_empty() {
+            self.clients.clear();
+            self.node += 1;
+        }
+    }
+
+    /// The client for single requests.
+    pub(super) fn first(&mut self) -> Result<&mut Client> {
+        let missing = || FollowError::TryAgain("there is no connection".to_owned());
+        self.clients.first_mut().ok_or_else(missing)
+    }
+
+    /// Divides work among at most so many clients. They get the login of the first one: servers limit the number of logins.
+    pub(super) fn share<'a, T>(&'a mut self, work: &'a [T], most: usize) -> Vec<(&'a mut Client, &'a [T])> {
+        let Some(first) = self.clients.first().cloned() else {
+            return Vec::new();
+        };
+        let count = most.min(work.len()).max(1);
+        self.clients.resize(count.max(self.clients.len()), first.clone());
+        self.clients
+            .iter_mut()
+            .for_each(|client| client.log_in_like(&first));
+        let parts = work.chunks(work.len().div_ceil(count).max(1));
+        self.clients.iter_mut().zip(parts).collect()
+    }
+}

@@ -1,0 +1,117 @@
+//! Whether the follower's loops get on, and the report that tells all nodes.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::error::{FollowError, Result};
+use super::follower::Follower;
+use super::report::NAMES_MAX;
+use super::{Edit, Report};
+use crate::service::caller::Caller;
+use crate::service::failure_log::FailureLog;
+use engine::clock;
+
+/// Time without progress after which a loop stands still.
+const STANDSTILL: Duration = Duration::from_secs(5);
+/// Interval of the reports.
+const REPORT_EVERY: Duration = Duration::from_secs(10);
+/// The same while somebody waits for the first comparison, and when a problem comes or goes.
+const URGENT_EVERY: Duration = Duration::from_secs(1);
+
+/// A loop of the follower.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Part {
+    Instances,
+    Configs,
+    Beats,
+    Ending,
+}
+
+/// How the loops get on.
+#[derive(Debug, Default)]
+pub(super) struct Progress {
+    /// When each loop that copies last got on. The first lists may take long, so a loop is missing until they are read.
+    moved: BTreeMap<Part, Instant>,
+    errors: BTreeMap<Part, FollowError>,
+}
+
+impl Progress {
+    /// Forgets the error of a loop that has nothing to do.
+    pub(super) fn forget(&mut self, part: Part) {
+        self.errors.remove(&part);
+    }
+}
+
+impl Follower {
+    /// Records that the other registry has answered, and that a loop has done what there was to do.
+    pub(super) fn got_on(&self, part: Part) {
+        self.report().heard_ms = clock::wall_ms();
+        let mut progress = self.progress();
+        if matches!(part, Part::Instances | Part::Configs) {
+            progress.moved.insert(part, clock::now());
+        }
+        if progress.errors.remove(&part).is_some() && progress.errors.is_empty() {
+            tracing::info!(url = %self.task.public_url(), "the other registry is followed again");
+        }
+    }
+
+    /// Records why a loop cannot go on at the moment.
+    pub(super) fn failed(&self, part: Part, error: &FollowError) {
+        let mut progress = self.progress();
+        if matches!(part, Part::Instances | Part::Configs) {
+            progress.moved.entry(part).or_insert_with(clock::now);
+        }
+        if !progress.errors.values().any(|known| known == error) {
+            tracing::warn!(url = %self.task.public_url(), "the other registry cannot be followed: {error}");
+        }
+        progress.errors.insert(part, error.clone());
+    }
+
+    /// Reports to all nodes how far this one is, again and again.
+    pub(super) async fn keep_reporting(&self) {
+        let failures = FailureLog::new("storing how far the follower is");
+        let mut stored: Option<(Report, Instant)> = None;
+        loop {
+            let report = self.current_report();
+            let is_known = |(before, at): &(Report, Instant)| {
+                at.elapsed() < REPORT_EVERY && before.lag_ms(0).is_some() && before.has_problems_of(&report)
+            };
+            if !stored.as_ref().is_some_and(is_known) {
+                if report.standstill_ms > 0 && stored.as_ref().is_some_and(|(it, _)| it.standstill_ms == 0) {
+                    tracing::warn!(url = %self.task.public_url(), "copying from and to the other registry stands still");
+                }
+                if failures.check(self.store_report(&report).await).is_some() {
+                    stored = Some((report, clock::now()));
+                }
+            }
+            sleep(URGENT_EVERY).await;
+        }
+    }
+
+    /// The report with all that is known now.
+    pub(super) fn current_report(&self) -> Report {
+        let mut report = self.report().clone();
+        {
+            let memory = self.memory();
+            report.copies_there = memory.copies_there().count() as u64;
+            report.failures = memory.failures(NAMES_MAX);
+        }
+        let progress = self.progress();
+        let needs_operator = |error: &&FollowError| matches!(error, FollowError::NeedsOperator(_));
+        let worst = progress.errors.values().find(needs_operator);
+        report.needs_operator = worst.is_some();
+        let error = worst.or(progress.errors.values().next());
+        report.error = error.map(ToString::to_string).unwrap_or_default();
+        let longest = progress.moved.values().map(Instant::elapsed).max();
+        let standstill = longest.filter(|time| *time >= STANDSTILL).unwrap_or_default();
+        report.standstill_ms = u64::try_from(standstill.as_millis()).unwrap_or(u64::MAX);
+        report
+    }
+
+    pub(super) async fn store_report(&self, report: &Report) -> Result<()> {
+        let edit = Edit::Report(report.to_stored().into());
+        Ok(self.parts.follow.edit(edit, &Caller::follower()).await?)
+    }
+}

@@ -1,0 +1,51 @@
+//! The loop for what no notification tells and what takes many requests: namespaces that nobody has created, variants, prompts
+//! and skills.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::error::{Result, of_one};
+use super::follower::Follower;
+use super::memory::Topic;
+use super::pool::Pool;
+use super::variants::Known;
+use engine::clock;
+
+/// Shortest pause between two looks.
+const PAUSE: Duration = Duration::from_secs(10);
+/// A pause is at least this many times as long as the look before it.
+const PAUSE_FACTOR: u32 = 9;
+
+impl Follower {
+    /// Looks until the future is dropped.
+    pub(super) async fn look_seldom(&self) {
+        let (mut pool, mut equal_variants) = (Pool::default(), HashSet::new());
+        loop {
+            let began = clock::now();
+            let pause = match self.look(&mut pool, &mut equal_variants).await {
+                Ok(()) => PAUSE.max(began.elapsed() * PAUSE_FACTOR),
+                Err(error) => {
+                    // The other loops report a registry that does not answer.
+                    tracing::debug!(%error, "variants, prompts and skills are compared later");
+                    pool.after(&error);
+                    PAUSE
+                }
+            };
+            sleep(pause).await;
+        }
+    }
+
+    async fn look(&self, pool: &mut Pool, equal_variants: &mut HashSet<Known>) -> Result<()> {
+        let client = pool.connect(&self.task).await?;
+        self.keep_claim(client).await?;
+        self.namespaces(client).await?;
+        self.find_uncreated(client).await?;
+        if let Err(error) = of_one(self.compare_variants(client, equal_variants).await)? {
+            let failure = format!("variants of configs: {error}");
+            self.memory().name_failures(Topic::Variants, vec![failure]);
+        }
+        self.compare_all_resources(client).await
+    }
+}

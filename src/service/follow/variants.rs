@@ -1,0 +1,54 @@
+//! Variants of configs are not copied, so those here are watched: they hide the config from some clients.
+
+use std::collections::HashSet;
+
+use super::error::Result;
+use super::follower::Follower;
+use super::keys::{name, path};
+use super::memory::Topic;
+use crate::service::caller::Caller;
+use client::Client;
+use domain::config::Variant;
+use domain::model::{ConfigKey, Md5};
+
+/// A variant here: its config, its name and the MD5 of its content.
+pub(super) type Known = (ConfigKey, Box<str>, Md5);
+
+impl Follower {
+    /// Names the variants here that the other registry lacks. One that was `equal` before was stopped there, and is stopped
+    /// here, too.
+    pub(super) async fn compare_variants(
+        &self,
+        client: &mut Client,
+        equal: &mut HashSet<Known>,
+    ) -> Result<()> {
+        let (state, mut failures, mut still) = (&self.parts.configs.state, Vec::new(), HashSet::new());
+        for key in state.keys_with_grays() {
+            if !self.task.covers(&key.namespace_id()) {
+                continue;
+            }
+            let theirs = client.variants(name(&key)).await?;
+            for gray in state.grays(&key).as_slice() {
+                let known = (key.clone(), gray.name.clone(), gray.md5);
+                let why = match theirs.iter().find(|there| there.name == *gray.name) {
+                    Some(there) if there.config.has_md5(gray.md5_hex.as_str()) => {
+                        still.insert(known);
+                        continue;
+                    }
+                    Some(_) => "it differs there",
+                    None if equal.contains(&known) => {
+                        let (name, rule) = (gray.name.clone(), gray.rule.clone());
+                        let (variant, caller) = (Variant::Gray { name, rule }, Caller::follower());
+                        self.parts.configs.remove(key.clone(), variant, &caller).await?;
+                        continue;
+                    }
+                    None => "its clients get it only here; stop it here if they should get the config",
+                };
+                failures.push(format!("variant {} of {}: {why}", gray.name, path(&key)));
+            }
+        }
+        *equal = still;
+        self.memory().name_failures(Topic::Variants, failures);
+        Ok(())
+    }
+}

@@ -1,0 +1,300 @@
+//! Notifications from the other registry, as SDKs get them over gRPC. A task of its own keeps the connections, so that no
+//! change waits for them.
+
+use std::collections::HashMap;
+use std::convert::Infallible;
+use std::hash::Hash;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use tokio::sync::Notify;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+use super::error::{FollowError, Result};
+use super::notices::PendingNames;
+use super::pool::{Pool, WORKERS};
+use client::{Asker, Client, ClientError, ConfigName, FOLLOWER, Module, News, Product};
+use domain::follow::Task;
+use domain::model::{ConfigKey, Md5, NamespaceId, ServiceKey};
+
+/// Maximum number of names of a connection. Servers have limits for each client.
+const NAMES_MAX: usize = 50_000;
+/// Number of names that are asked about together.
+const ASKED_TOGETHER: usize = 1_000;
+/// Pause after a connection has ended. It doubles with each failure.
+const PAUSE_MIN: Duration = Duration::from_millis(500);
+/// The longest of these pauses.
+const PAUSE_MAX: Duration = Duration::from_secs(16);
+
+/// Namespace, group and name of a service that does not exist. Followers subscribe to it, so that they are known in the lists of
+/// subscribers.
+pub(super) const FOLLOWERS: (&str, &str, &str) = (NamespaceId::PUBLIC, "DEFAULT_GROUP", "rnacos.follow");
+
+/// A name with the version that was read of it. Services have none.
+type Wish<K> = (K, Option<Md5>);
+
+/// A name about which there are notifications.
+pub(super) trait Watched: Clone + Ord + Hash + Send + Sync + 'static {
+    /// What its connections are for.
+    const MODULE: Module;
+
+    /// The name that a notification is about. Notifications about services do not contain the namespace.
+    fn named_in(news: News) -> Option<Self>;
+    /// Asks for notifications. Returns the names that may have changed since they were read.
+    fn ask(asker: Asker, wishes: &[Wish<Self>]) -> impl Future<Output = client::Result<Vec<Self>>> + Send;
+}
+
+/// The notifications about names of one kind.
+#[derive(Debug)]
+pub(super) struct Watch<K> {
+    /// What has changed there. It is incomplete when a connection has ended; all names must then be wished for again.
+    pub(super) pending: PendingNames<K>,
+    wishes: Mutex<HashMap<K, Option<Md5>>>,
+    wished: Notify,
+    is_connected: AtomicBool,
+    /// Number of times that contact was lost.
+    breaks: AtomicU64,
+}
+
+impl<K> Default for Watch<K> {
+    fn default() -> Watch<K> {
+        Watch {
+            pending: PendingNames::default(),
+            wishes: Mutex::default(),
+            wished: Notify::new(),
+            is_connected: AtomicBool::new(false),
+            breaks: AtomicU64::new(0),
+        }
+    }
+}
+
+/// The connections, and which names they were asked about.
+struct Connections<K> {
+    /// Each with the number of its names.
+    askers: Vec<(Asker, usize)>,
+    known: HashMap<K, usize>,
+    /// They return why their connection has ended.
+    receivers: JoinSet<ClientError>,
+}
+
+impl<K: Watched> Watch<K> {
+    /// Asks for notifications about these names. For a config, it also tells which version was read: some servers repeat a
+    /// notification until then.
+    pub(super) fn wish(&self, wishes: impl IntoIterator<Item = Wish<K>>) {
+        self.wishes().extend(wishes);
+        self.wished.notify_one();
+    }
+
+    fn wishes(&self) -> MutexGuard<'_, HashMap<K, Option<Md5>>> {
+        self.wishes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether the other registry sends notifications.
+    pub(super) fn is_connected(&self) -> bool {
+        self.is_connected.load(Ordering::Acquire)
+    }
+
+    /// Number of the present contact, if a restart of the other registry would end it. Nacos 1 has no gRPC, but it is asked
+    /// each second and needs much longer to start.
+    pub(super) fn contact(&self, product: Product) -> Option<u64> {
+        let breaks = self.breaks.load(Ordering::Acquire);
+        (self.is_connected() || product == Product::Nacos1).then_some(breaks)
+    }
+
+    /// Records that the other registry may have restarted.
+    pub(super) fn break_contact(&self) {
+        self.breaks.fetch_add(1, Ordering::AcqRel);
+    }
+
+    /// Keeps connections until the future is dropped.
+    pub(super) async fn run(self: Arc<Self>, task: Task) {
+        let (mut pool, mut pause) = (Pool::default(), PAUSE_MIN);
+        loop {
+            let Err(error) = self.serve(&mut pool, &task).await;
+            if self.is_connected.swap(false, Ordering::AcqRel) {
+                self.break_contact();
+                pause = PAUSE_MIN;
+            }
+            if pause == PAUSE_MIN {
+                tracing::info!(%error, "the followed registry sends no notifications; complete lists are read more often");
+            }
+            if task.urls().nth(1).is_some() {
+                pool.after(&error);
+            }
+            sleep(pause).await;
+            pause = (pause * 2).min(PAUSE_MAX);
+        }
+    }
+
+    async fn serve(self: &Arc<Self>, pool: &mut Pool, task: &Task) -> Result<Infallible> {
+        let client = pool.connect(task).await?;
+        let mut connections = Connections {
+            askers: Vec::new(),
+            known: HashMap::new(),
+            receivers: JoinSet::new(),
+        };
+        self.connect(client, &mut connections).await?;
+        let Err(error) = self.grant_all(client, &mut connections).await;
+        self.pending.lose();
+        Err(error)
+    }
+
+    async fn grant_all(
+        self: &Arc<Self>,
+        client: &mut Client,
+        connections: &mut Connections<K>,
+    ) -> Result<Infallible> {
+        loop {
+            let wishes = std::mem::take(&mut *self.wishes());
+            let changed = self.grant(client, connections, wishes).await?;
+            self.is_connected.store(true, Ordering::Release);
+            if !changed.is_empty() {
+                self.pending.add(changed);
+            }
+            tokio::select! {
+                () = self.wished.notified() => {}
+                Some(ended) = connections.receivers.join_next() => return Err(FollowError::from(ended?)),
+            }
+        }
+    }
+
+    async fn connect(self: &Arc<Self>, client: &mut Client, connections: &mut Connections<K>) -> Result<()> {
+        let mut listening = client.listen_as(FOLLOWER, K::MODULE).await?;
+        let mut asker = listening.asker();
+        if K::MODULE == Module::Naming
+            && let Err(error) = asker.to_service(FOLLOWERS).await
+        {
+            let ClientError::NotAllowed(_) = error else {
+                return Err(error.into());
+            };
+            client.renew_login(&mut asker).await?;
+            asker.to_service(FOLLOWERS).await?;
+        }
+        connections.askers.push((asker, 0));
+        let watch = Arc::clone(self);
+        connections.receivers.spawn(async move {
+            loop {
+                match listening.next().await {
+                    Ok(news) => watch.pending.add(K::named_in(news)),
+                    Err(ended) => return ended,
+                }
+            }
+        });
+        Ok(())
+    }
+
+    /// Asks for what was wished, each name on its connection. Returns the names that must be read again.
+    async fn grant(
+        self: &Arc<Self>,
+        client: &mut Client,
+        connections: &mut Connections<K>,
+        wishes: HashMap<K, Option<Md5>>,
+    ) -> Result<Vec<K>> {
+        let mut by_connection: HashMap<usize, Vec<Wish<K>>> = HashMap::new();
+        for (name, version) in wishes {
+            let at = match connections.known.get(&name) {
+                Some(_) if version.is_none() => continue,
+                Some(at) => *at,
+                None => {
+                    if connections
+                        .askers
+                        .last()
+                        .is_none_or(|(_, names)| *names >= NAMES_MAX)
+                    {
+                        self.connect(client, connections).await?;
+                    }
+                    if let Some((_, names)) = connections.askers.last_mut() {
+                        *names += 1;
+                    }
+                    connections
+                        .known
+                        .insert(name.clone(), connections.askers.len() - 1);
+                    connections.askers.len() - 1
+                }
+            };
+            by_connection.entry(at).or_default().push((name, version));
+        }
+        let mut changed = Vec::new();
+        for (at, (asker, _)) in connections.askers.iter_mut().enumerate() {
+            for part in by_connection
+                .remove(&at)
+                .unwrap_or_default()
+                .chunks(ASKED_TOGETHER)
+            {
+                let mut asked = K::ask(asker.clone(), part).await;
+                if let Err(ClientError::NotAllowed(_)) = asked {
+                    client.renew_login(asker).await?;
+                    asked = K::ask(asker.clone(), part).await;
+                }
+                changed.extend(asked?);
+            }
+        }
+        Ok(changed)
+    }
+}
+
+fn key_of(name: &ConfigName) -> ConfigKey {
+    ConfigKey::new(&NamespaceId::new(&name.namespace), &name.group, &name.data_id)
+}
+
+impl Watched for ConfigKey {
+    const MODULE: Module = Module::Config;
+
+    fn named_in(news: News) -> Option<ConfigKey> {
+        match news {
+            News::Config(name) => Some(key_of(&name)),
+            News::Service { .. } => None,
+        }
+    }
+
+    async fn ask(mut asker: Asker, wishes: &[Wish<ConfigKey>]) -> client::Result<Vec<ConfigKey>> {
+        let md5s = wishes.iter().map(|(_, md5)| md5.map(|md5| md5.to_string()));
+        let md5s: Vec<String> = md5s.map(Option::unwrap_or_default).collect();
+        let mut asked = Vec::with_capacity(wishes.len());
+        for ((key, _), md5) in wishes.iter().zip(&md5s) {
+            asked.push(((key.namespace(), key.group(), key.data_id()), md5.as_str()));
+        }
+        Ok(asker.to_configs(&asked).await?.iter().map(key_of).collect())
+    }
+}
+
+impl Watched for ServiceKey {
+    const MODULE: Module = Module::Naming;
+
+    fn named_in(news: News) -> Option<ServiceKey> {
+        match news {
+            News::Service { group, service, .. } => {
+                Some(ServiceKey::new(&NamespaceId::default(), &group, &service))
+            }
+            News::Config(_) => None,
+        }
+    }
+
+    async fn ask(asker: Asker, wishes: &[Wish<ServiceKey>]) -> client::Result<Vec<ServiceKey>> {
+        let mut asked = Vec::new();
+        for part in wishes.chunks(wishes.len().div_ceil(WORKERS).max(1)) {
+            asked.push(subscribe(asker.clone(), part));
+        }
+        try_join_all(asked).await?;
+        Ok(wishes.iter().map(|(service, _)| service.clone()).collect())
+    }
+}
+
+async fn subscribe(mut asker: Asker, wishes: &[Wish<ServiceKey>]) -> client::Result<()> {
+    for (service, _) in wishes {
+        let namespace = service.namespace_id();
+        let key = (namespace.as_public_str(), service.group(), service.name());
+        match asker.to_service(key).await {
+            Ok(_) => {}
+            // Nacos has names that it does not accept over gRPC.
+            Err(ClientError::Refused(why)) => {
+                tracing::warn!(%service, why, "changes of a followed service arrive only with complete lists");
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(())
+}
