@@ -57,7 +57,9 @@ def lasting_difference(scene: Scene) -> Case:
     )
     named = [line for line in status(scene)["differences"] if scene.namespace in line]
     must(bool(named) and all("two-kinds" in line for line in named), f"the differences are {named}")
-    must(any(f":{port} " in line or ":1 " in line for line in named), f"no difference names its instance: {named}")
+    must(
+        any(re.search(rf"127.0.0.1:({port}|1)\b", line) for line in named), f"no difference names its instance: {named}"
+    )
     said = scene.rnacos("follow", "status")
     must(bool(lines(said, "differs", "two-kinds")), f"the status does not name the service: {said}")
     said = yield

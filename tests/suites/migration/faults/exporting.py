@@ -75,6 +75,10 @@ def permission_for_default_namespace(scene: Scene) -> Case:
 
     until("what the user reads at Nacos", read, "1")
     must_not_name((yield), scene, "-reader")
+    written = scene.there.pages(
+        scene.there.route("/auth/permissions", "/auth/permission/list"), search="accurate", role=role
+    )
+    must(len(written) == 1, f"the role has the permissions {written}")
 
 
 def user_on_both_sides(scene: Scene) -> Case:

@@ -26,6 +26,10 @@ def import_and_follow(scene: Scene) -> Said:
     return scene.follow(scene.there.url)
 
 
+def status(scene: Scene) -> Said:
+    return scene.rnacos("follow", "status", "--json")
+
+
 def never_stands_still(scene: Scene) -> Case:
     """Changes arrive in time from the start until after the first token has expired, and Nacos sends notifications."""
     Connected(scene.there, "steady", 1)
@@ -114,14 +118,25 @@ def settings_while_following(scene: Scene) -> Case:
 
 
 def stopped_beta(scene: Scene) -> Case:
-    """An imported beta variant ends here when it is stopped in Nacos."""
-    scene.there.put("with-beta", "formal")
-    scene.there.put("with-beta", "beta", beta="127.0.0.9")
+    """An imported beta variant ends when it is stopped in Nacos. One that the follower never saw there is named."""
+    for data_id in "early-beta", "late-beta":
+        scene.there.put(data_id, "formal")
+        scene.there.put(data_id, "beta", beta="127.0.0.9")
     yield
-    must(scene.here.has_beta("with-beta"), "the beta variant was not imported")
-    path = scene.there.route("/cs/configs", "/admin/cs/config/beta")
-    scene.there.ask("DELETE", path, **scene.there.config_key(scene.namespace, GROUP, "with-beta"), beta=True)
-    until("rnacos has the beta variant", partial(scene.here.has_beta, "with-beta"), False, 75)
+    must(scene.here.has_beta("late-beta"), "the beta variant was not imported")
+
+    def stop(data_id: str) -> None:
+        path = scene.there.route("/cs/configs", "/admin/cs/config/beta")
+        scene.there.ask("DELETE", path, **scene.there.config_key(scene.namespace, GROUP, data_id), beta=True)
+
+    def is_ended_or_named() -> bool:
+        time.sleep(3)
+        return not scene.here.has_beta("early-beta") or bool(lines(scene.rnacos("follow", "status"), "early-beta"))
+
+    stop("early-beta")
+    until("the first variant has ended, or the status names it", is_ended_or_named)
+    stop("late-beta")
+    until("rnacos has the second variant", partial(scene.here.has_beta, "late-beta"), False)
 
 
 def namespace_comes_and_goes(scene: Scene) -> Case:
@@ -146,7 +161,14 @@ def no_refused_login(scene: Scene) -> Case:
     must(not refused, f"the audit log has {refused}")
 
 
-STEPS = [import_and_follow]
+def no_false_alarm(scene: Scene) -> Case:
+    """After all other cases of the scene, the follower's own check has nothing to name."""
+    yield
+    named = [line for line in (yield).json["differences"] if scene.namespace in line]
+    must(not named, f"the status has the differences {named}")
+
+
+STEPS = [import_and_follow, status]
 CASES = [
     never_stands_still,
     *following_instances.CASES,
@@ -156,4 +178,5 @@ CASES = [
     stopped_beta,
     namespace_comes_and_goes,
     no_refused_login,
+    no_false_alarm,
 ]

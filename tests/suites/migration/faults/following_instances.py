@@ -1,12 +1,13 @@
 """Cases with instances, while rnacos follows Nacos. Their `yield` waits until following has begun."""
 
+import time
 from functools import partial
 
 from commands import must
 from registry import GROUP
 
 from .applications import Beating, Connected
-from .scene import Case, Scene, until
+from .scene import Case, Scene, lines, until
 
 # Time for which a state must last. The follower compares complete lists at least every 10 s.
 LASTS_S = 12
@@ -28,12 +29,38 @@ def persistent_offline(scene: Scene) -> Case:
     (other, _), (port, _) = scene.there.add_persistent("mysql"), scene.there.add_persistent("mysql")
     scene.there.serves("mysql", {other: 1, port: 1})
     scene.there.change("mysql", port, weight=5)
+    scene.there.serves("mysql", {other: 1, port: 5})
     yield
+    first_comparison(scene, "mysql")
     scene.both_serve("mysql", {other: 1, port: 5})
     scene.here.change("mysql", port, enabled=False)
     scene.both_serve("mysql", {other: 1}, LASTS_S)
     scene.here.change("mysql", port, enabled=True)
     scene.both_serve("mysql", {other: 1, port: 5}, LASTS_S)
+
+
+def first_comparison(scene: Scene, name: str) -> None:
+    """Waits until the follower has copied an ephemeral instance in each direction."""
+    Connected(scene.here, f"after-{name}", 1)
+    Connected(scene.there, f"after-{name}", 2)
+    scene.both_serve(f"after-{name}", {1: 1, 2: 1})
+
+
+def offline_before_first_comparison(scene: Scene) -> Case:
+    """An imported instance is taken offline here before the follower has seen it. It does not return without a word."""
+    (other, _), (port, _) = scene.there.add_persistent("early"), scene.there.add_persistent("early")
+    scene.there.serves("early", {other: 1, port: 1})
+    yield
+    scene.here.change("early", port, enabled=False)
+    first_comparison(scene, "early")
+
+    def is_offline_or_named() -> bool:
+        if all(side.served(scene.namespace, "early") == {other: 1} for side in (scene.here, scene.there)):
+            return True
+        time.sleep(3)
+        return bool(lines(scene.rnacos("follow", "status"), "early", str(port)))
+
+    until("it is offline on both sides, or the status names it", is_offline_or_named)
 
 
 def edited_copy_offline(scene: Scene) -> Case:
@@ -125,6 +152,7 @@ def short_heartbeat_times(scene: Scene) -> Case:
 CASES = [
     all_clusters,
     persistent_offline,
+    offline_before_first_comparison,
     edited_copy_offline,
     offline_instance_moves,
     back_with_sdk_1,
