@@ -87,7 +87,7 @@ def tool(*command: str) -> None:
 class Host:
     """A JVM with applications, which ends with the `with` block. apps/Host.java describes its commands."""
 
-    def __init__(self, framework: Framework, class_path: str, folder: Path) -> None:
+    def __init__(self, framework: Framework, class_path: str, folder: Path, ignores_empty_lists: bool) -> None:
         folder.mkdir(exist_ok=True)
         self.log = folder / "out.log"
         self.calls: list[Call] = []
@@ -99,6 +99,7 @@ class Host:
             "shop.namespace": company.PROD,
             "shop.user": user,
             "shop.password": password,
+            "shop.ignoresEmptyLists": str(ignores_empty_lists).lower(),
             "dubbo.service.shutdown.wait": 1000,
             "org.slf4j.simpleLogger.showDateTime": "true",
             "org.slf4j.simpleLogger.dateTimeFormat": "HH:mm:ss.SSS",

@@ -94,7 +94,10 @@ def needs_user(item: Any) -> bool:
 def remarks(report: Any) -> list[str]:
     """The lines of a report that say that something did not arrive as it was."""
     items = [f"{row['item']}: {row['why']}" for row in report["items"] if row.get("why")]
-    return items + [f"{row['what']}: {row['why']}" for row in report["leftOut"]]
+    left = [f"{row['what']}: {row['why']}" for row in report["leftOut"]]
+    # The other notices give advice, and excuse no difference.
+    created = [f"{row['text']}: {row['names']}" for row in report["notices"] if row["topic"] == "uncreated"]
+    return items + left + created
 
 
 def as_in_rnacos(found: Inventory) -> Inventory:

@@ -25,8 +25,9 @@ class Registry:
 
     def __init__(self, url: str, user: str = "", password: str = "", major: int = 0) -> None:
         """`major` chooses the API: that of Nacos 1, 2 or 3. By default, the server's own version decides."""
-        self.url = url.rstrip("/").removesuffix("/nacos")
-        self.address = urlsplit(self.url).netloc
+        # Of a cluster whose nodes are given with commas between them, this client asks the first.
+        self.members = [member.rstrip("/").removesuffix("/nacos") for member in url.split(",")]
+        self.url = self.members[0]
         self.user, self.password = user, password
         self.token, self.renewal = "", 0.0
         self.version = "" if major else self.read_version()

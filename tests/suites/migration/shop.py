@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import applications
 import server
@@ -68,7 +69,9 @@ class Shop:
         for team in self.teams:
             path = applications.build(team.framework, self.nacos.major)
             folder = self.folder / f"{team.framework.name}-at-{side}"
-            team.hosts[side] = self.stack.enter_context(Host(team.framework, path, folder))
+            # After a restart, Nacos lists no instances for some seconds, not even of its own applications.
+            host = Host(team.framework, path, folder, ignores_empty_lists=side == NACOS)
+            team.hosts[side] = self.stack.enter_context(host)
 
     def close_hosts(self, side: str) -> None:
         """Dubbo keeps a connection to its registry until the JVM ends."""
@@ -79,7 +82,8 @@ class Shop:
         return self.nacos if side == NACOS else self.here.api
 
     def servers(self, side: str) -> str:
-        return self.nacos.address if side == NACOS else ",".join(node.api.address for node in self.here.nodes)
+        urls = self.nacos.members if side == NACOS else [node.api.url for node in self.here.nodes]
+        return ",".join(urlsplit(url).netloc for url in urls)
 
     def each(self, act: Callable[[Team], None]) -> None:
         with ThreadPoolExecutor() as threads:

@@ -9,7 +9,7 @@ from company import PROD, REVISED
 from findings import Findings
 from registry import wait
 from shop import CONFIG, Shop, Team
-from timeline import NACOS, RNACOS
+from timeline import NACOS, RNACOS, clock
 
 SIDES = (NACOS, RNACOS)
 
@@ -22,7 +22,7 @@ def follow(shop: Shop, findings: Findings) -> None:
     wait("the providers at Nacos", lambda: not differences(shop, NACOS))
     consume(shop, NACOS)
     began = time.monotonic()
-    said = shop.here.rnacos("follow", "nacos", shop.nacos.url, "--take-over", remote=shop.nacos)
+    said = shop.here.rnacos("follow", "nacos", ",".join(shop.nacos.members), "--take-over", remote=shop.nacos)
     findings.expect(said.code == 0, f"follow: {said}")
     wait("the first copy", lambda: not differences(shop, RNACOS), within=120)
     findings.figure("follow", f"consumers here get all providers after {time.monotonic() - began:.1f} s")
@@ -45,6 +45,7 @@ def move(shop: Shop, seconds: int, restart: str | None, findings: Findings) -> N
                 action()
                 shop.publish(side)
                 shop.hold()
+                expect_calm_status(shop, findings)
                 done += 1
     finally:
         findings.figure("move", f"{done} actions in {seconds} s; a round has {len(actions)}")
@@ -86,6 +87,14 @@ def a_round(shop: Shop, restart: str | None) -> list[Callable[[], None]]:
         partial(edit, "b", NACOS, weight=1.0),
         partial(edit, "c", RNACOS, weight=1.0),
     ]
+
+
+def expect_calm_status(shop: Shop, findings: Findings) -> None:
+    """The follower raises no false alarm."""
+    status = shop.here.api.json("GET", "/v3/console/rnacos/follow")
+    shop.note(f"status: {status}")
+    named = status["differences"] + status["failures"]
+    findings.expect(not named, f"{clock(time.time())} follow status names {named}")
 
 
 def judge(shop: Shop, findings: Findings) -> None:

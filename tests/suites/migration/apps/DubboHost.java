@@ -54,8 +54,11 @@ public final class DubboHost extends Host {
         RegistryConfig registry = new RegistryConfig("nacos://" + servers.replaceFirst(",", "?backup="));
         registry.setUsername(USER);
         registry.setPassword(PASSWORD);
-        // By default Dubbo holds back changes of a service for up to 5 s.
-        registry.setParameters(new HashMap<>(Map.of("namespace", NAMESPACE, "delay-notification", "0")));
+        registry.setParameters(new HashMap<>(Map.of(
+                "namespace", NAMESPACE,
+                "namingPushEmptyProtection", IGNORES_EMPTY_LISTS,
+                // By default Dubbo holds back changes of a service for up to 5 s.
+                "delay-notification", "0")));
         return DubboBootstrap.newInstance(framework).application(application).registry(registry);
     }
 }

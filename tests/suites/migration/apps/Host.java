@@ -22,6 +22,8 @@ abstract class Host {
     static final String NAMESPACE = System.getProperty("shop.namespace");
     static final String USER = System.getProperty("shop.user");
     static final String PASSWORD = System.getProperty("shop.password");
+    /** Whether the client of Nacos keeps its list of providers when it gets an empty one. */
+    static final String IGNORES_EMPTY_LISTS = System.getProperty("shop.ignoresEmptyLists");
     private static final long CALL_PAUSE_MS = 300;
     private static final PrintStream OUT = System.out;
 

@@ -53,6 +53,7 @@ public final class SpringHost extends Host {
                 "spring.cloud.nacos.discovery.namespace=" + NAMESPACE,
                 "spring.cloud.nacos.discovery.username=" + USER,
                 "spring.cloud.nacos.discovery.password=" + PASSWORD,
+                "spring.cloud.nacos.discovery.namingPushEmptyProtection=" + IGNORES_EMPTY_LISTS,
                 "spring.cloud.nacos.discovery.ip=127.0.0.1",
                 // The test itself waits between the deregistration and the end.
                 "spring.cloud.nacos.discovery.graceful-shutdown-wait-time=0"));
