@@ -78,7 +78,9 @@ def permission_for_default_namespace(scene: Scene) -> Case:
     written = scene.there.pages(
         scene.there.route("/auth/permissions", "/auth/permission/list"), search="accurate", role=role
     )
-    must(len(written) == 1, f"the role has the permissions {written}")
+    # Nacos 2.0 to 2.4 need both spellings: one for configs, and one for services.
+    needed = 2 if "2.0" <= scene.version < "2.5" else 1
+    must(len(written) == needed, f"the role has the permissions {written}")
 
 
 def user_on_both_sides(scene: Scene) -> Case:

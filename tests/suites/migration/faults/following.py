@@ -13,6 +13,8 @@ from .scene import Case, Scene, Side, lines, until
 
 # A follower that waits for Nacos' first probe stands still for 21 s. A loaded machine needs a few seconds.
 CHANGE_WITHIN_S = 15
+# The follower looks for variants and unlisted namespaces every 10 s, and less often on a slow machine.
+SELDOM_WITHIN_S = 150
 # With longer tokens, the case does not wait for their end.
 TOKEN_TTL_MAX_S = 130
 
@@ -97,8 +99,8 @@ def uncreated_while_following(scene: Scene) -> Case:
     yield
     scene.there.put("order.yaml", "a: 1", with_config)
     Beating(scene.there, "order", 1, with_instance)
-    until("the config arrives", partial(scene.here.get, "order.yaml", with_config), "a: 1", 75)
-    scene.here.serves("order", {1: 1}, with_instance)
+    until("the config arrives", partial(scene.here.get, "order.yaml", with_config), "a: 1", SELDOM_WITHIN_S)
+    until("the instance arrives", partial(scene.here.served, with_instance, "order"), {1: 1}, SELDOM_WITHIN_S)
 
 
 def settings_while_following(scene: Scene) -> Case:
@@ -114,7 +116,7 @@ def settings_while_following(scene: Scene) -> Case:
         time.sleep(5)
         return bool(lines(scene.rnacos("follow", "status"), "settings of services"))
 
-    until("the threshold is copied or named", is_copied_or_named, True, 75)
+    until("the threshold is copied or named", is_copied_or_named, True, SELDOM_WITHIN_S)
 
 
 def stopped_beta(scene: Scene) -> Case:
@@ -134,9 +136,9 @@ def stopped_beta(scene: Scene) -> Case:
         return not scene.here.has_beta("early-beta") or bool(lines(scene.rnacos("follow", "status"), "early-beta"))
 
     stop("early-beta")
-    until("the first variant has ended, or the status names it", is_ended_or_named)
+    until("the first variant has ended, or the status names it", is_ended_or_named, True, SELDOM_WITHIN_S)
     stop("late-beta")
-    until("rnacos has the second variant", partial(scene.here.has_beta, "late-beta"), False)
+    until("rnacos has the second variant", partial(scene.here.has_beta, "late-beta"), False, SELDOM_WITHIN_S)
 
 
 def namespace_comes_and_goes(scene: Scene) -> Case:

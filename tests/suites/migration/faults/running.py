@@ -67,7 +67,7 @@ def against_mocks(binary: Path, names: list[str]) -> int:
 
     def with_mock(major: int, script: Script) -> int:
         with Mock(major, TOKEN_TTL_S) as mock:
-            failed = play(binary, Registry(mock.url, ADMIN, ADMIN_PASSWORD, major), f"mock {major}", script, names)
+            failed = play(binary, Registry(mock.url, ADMIN, ADMIN_PASSWORD), f"mock {major}", script, names)
         for gap in sorted(mock.nacos.gaps):
             print(f"mock {major}: FAILED: it cannot answer {gap}", flush=True)
         return failed + len(mock.nacos.gaps)

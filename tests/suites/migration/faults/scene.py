@@ -113,14 +113,14 @@ class Side(Registry):
     def change(self, service: str, port: int, **change: Any) -> None:
         self.edit(self.namespace, service, "DEFAULT", port, **change)
 
-    def serves(self, service: str, weights: dict[int, float], namespace: str = "") -> None:
+    def serves(self, service: str, weights: dict[int, float]) -> None:
         """Waits until consumers get these ports with these weights, and none of them twice."""
-        until(f"{self.name} serves {service}", lambda: self.served(namespace or self.namespace, service), weights)
+        until(f"{self.name} serves {service}", lambda: self.served(self.namespace, service), weights)
 
 
 class Scene:
     def __init__(self, cluster: Cluster, nacos: Registry, cleanup: ExitStack) -> None:
-        self.cluster, self.cleanup = cluster, cleanup
+        self.cluster, self.cleanup, self.version = cluster, cleanup, nacos.version
         self.namespace = f"case{secrets.token_hex(3)}"
         self.here = Side("rnacos", cluster.api, self.namespace, cleanup)
         self.there = Side("Nacos", nacos, self.namespace, cleanup)

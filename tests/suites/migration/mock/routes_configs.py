@@ -46,7 +46,11 @@ def publish(request: Request) -> Any:
 )
 def delete(request: Request) -> Any:
     request.nacos.configs.remove(wanted_by(request), request.flag("beta", False) or request.path.endswith("/beta"))
-    return {"code": 200, "message": "stop beta ok", "data": True} if request.flag("beta", False) else True
+    return (
+        {"code": 200, "message": "stop beta ok", "data": True}
+        if request.api == 1 and request.flag("beta", False)
+        else True
+    )
 
 
 @route("config", "GET /v1/cs/configs", stays_in_3=True)

@@ -66,7 +66,7 @@ def configs(pair: Pair) -> None:
 
 def betas(pair: Pair) -> None:
     config = named(pair, "only-beta")
-    path, beta = pair.either("/v1/cs/configs", "/v3/admin/cs/config/beta"), config | {"beta": pair.major == 2}
+    path, beta = pair.either("/v1/cs/configs", "/v3/admin/cs/config/beta"), config | {"beta": True}
     pair.ask(f"GET {path}", beta)
     pair.ask(config_route(pair, "POST"), config | {"content": "beta"}, headers={"betaIps": "127.0.0.9"})
     pair.ask(f"GET {path}", beta)
