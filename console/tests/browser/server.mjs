@@ -284,6 +284,8 @@ const next = page => page.locator('.aside [type=submit]:enabled');
 /** Shows the change of the open config, as the first press does. A new config has none. */
 export async function review(page) {
   await next(page).waitFor();
+  // The page reads what was typed a tenth of a second after the first key. A timer of its own comes after that.
+  await page.evaluate(() => new Promise(done => setTimeout(() => setTimeout(done), 100)));
   if (!(await next(page).innerText()).startsWith('Review')) return;
   await next(page).click();
   await page.getByText('Your draft, can be edited here').waitFor({ state: 'attached' });

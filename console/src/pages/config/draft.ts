@@ -101,7 +101,7 @@ export function useWriting(name: DraftName, source: Base, published: Fields): Wr
     };
     const { timer, sinceMs } = unread.current ?? { timer: undefined, sinceMs: Date.now() };
     clearTimeout(timer);
-    const left = sinceMs + (isChanged ? READ_MS : FIRST_MS) - Date.now();
+    const left = sinceMs + (text !== original ? READ_MS : FIRST_MS) - Date.now();
     const pause = Math.min(PAUSE_MS, Math.max(0, left));
     unread.current = { read, timer: window.setTimeout(readLater, pause), sinceMs };
   };
@@ -154,7 +154,11 @@ export function useWriting(name: DraftName, source: Base, published: Fields): Wr
     typed,
     now,
     write,
-    setField: (name, value) => setGiven(before => ({ ...before, [name]: value })),
+    setField: (name, value) => {
+      // The button must not offer to publish the field alone while a typed text still has to be reviewed.
+      now();
+      setGiven(before => ({ ...before, [name]: value }));
+    },
     rebase: setBase,
     published: base => {
       setBase(base);
