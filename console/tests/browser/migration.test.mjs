@@ -1,7 +1,7 @@
 // Moving from another registry, here a second server: the import, and following it.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PASSWORD, confirm, fits, isAccessible, makeNode, setUp, shoot, until, visit } from './server.mjs';
+import { PASSWORD, confirm, fits, go, isAccessible, makeNode, setUp, shoot, until, visit } from './server.mjs';
 import { looksRight } from './sight.mjs';
 
 const at = setUp();
@@ -109,5 +109,36 @@ test('another registry is followed, and the page names who still uses it', async
   await shoot(page, 'following-finish');
   await dialog.getByRole('button', { name: 'Finish anyway' }).click();
   await page.getByRole('button', { name: 'Begin…' }).waitFor({ timeout: 60_000 });
+  assert.deepEqual(wrong, []);
+});
+
+test('what following has found wrong is named, and finishing asks again', async () => {
+  const { page, wrong } = await visit(at, 'migration/import');
+  const removing = { waiting: 0, unconfirmed: 0 };
+  const difference = { service: 'service prod/DEFAULT_GROUP/order', kind: 'difference', who: '10.0.0.7:80:DEFAULT is served only there' };
+  const status = {
+    ...{ url: 'http://main:8848', user: '', phase: 'running', decides: 'theirs', namespaces: ['prod'], isReadOnly: true, lagMs: 7_000, isStale: false },
+    ...{ configs: 1, copiesHere: 0, copiesThere: 0, registeredThere: 1, registeredHere: 0, configRemovals: removing, instanceRemovals: removing },
+    ...{ error: '', displacedBy: '', failures: [], lost: [], standstillMs: 7_000, differenceCount: 1, differences: [`${difference.service}: ${difference.who}`] },
+  };
+  // The server needs half a minute to find a difference; its own tests wait for that.
+  await page.route(/rnacos\/follow(\?|$)/, route => {
+    const data = route.request().method() === 'DELETE' ? { done: false, remaining: [difference] } : status;
+    return route.fulfill({ json: { code: 0, message: 'success', data } });
+  });
+  await go(page, 'migration/following');
+  await page.getByText('Copying has stood still for 7 s.').waitFor();
+  await page.getByRole('alert').getByText('is served only there').waitFor();
+  await isAccessible(page);
+  await shoot(page, 'following-differs');
+  await page.getByRole('button', { name: 'Finish…' }).click();
+  const dialog = page.getByRole('dialog');
+  await dialog.getByRole('button', { name: 'Finish' }).click();
+  await dialog.getByText('The sides are not equal.').waitFor();
+  await dialog.getByRole('button', { name: 'Finish anyway' }).waitFor();
+  await page.keyboard.press('Escape');
+  Object.assign(status, { phase: 'paused', isRestored: true });
+  await page.getByRole('button', { name: 'Follow it anyway…' }).click();
+  await dialog.getByText('Its configs replace those here').waitFor();
   assert.deepEqual(wrong, []);
 });

@@ -227,11 +227,11 @@ impl Follower {
         let (services, product) = (Vec::from_iter(services), pool.product);
         let listed = self.read_there(pool.first()?, product, &services).await?;
         let mut plans = Vec::new();
-        for (service, there) in services.into_iter().zip(&listed) {
+        for (service, there) in services.into_iter().zip(listed) {
             let mut known = self.memory().services.get(&service).cloned().unwrap_or_default();
             let mut plan = known.compare(Comparison {
                 now_ms: self.now_ms(),
-                there,
+                there: &there.unwrap_or_default(),
                 here: &Sides::default(),
                 rules: self.rules(product),
             });

@@ -126,6 +126,7 @@ impl Subject for TheirServices {
         }
         let read = try_join_all(asked).await?.into_iter().flatten();
         for (name, there) in names.iter().zip(read) {
+            let Some(there) = there else { continue };
             self.services.insert(name.clone(), There { contact, ..there });
         }
         if !names.is_empty() {

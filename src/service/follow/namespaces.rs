@@ -1,4 +1,5 @@
-//! Which namespaces are followed. One that is new on either side is created on the other.
+//! Which namespaces are followed. One that is new on either side is created on the other. None is ever deleted: that
+//! would remove its rules and permissions.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +7,7 @@ use super::error::{FollowError, Result, of_one};
 use super::follower::Follower;
 use super::memory::Topic;
 use crate::service::caller::Caller;
-use client::Client;
+use client::{Client, ClientError};
 use domain::model::NamespaceId;
 use engine::error::Error;
 
@@ -30,7 +31,9 @@ impl Follower {
                 continue;
             }
             let done = match before.contains(id.as_str()) && !self.task.is_read_only {
-                true => Err(deleted("here", "there")),
+                true => Err(FollowError::NeedsOperator(
+                    "it was deleted here, and stays there".to_owned(),
+                )),
                 false => self.create_here(id, namespace).await,
             };
             failures.extend(done.err().map(|error| format!("namespace {id}: {error}")));
@@ -40,7 +43,9 @@ impl Follower {
                 continue;
             }
             let done = match before.contains(one.id.as_str()) {
-                true => Err(deleted("there", "here")),
+                true => Err(FollowError::NeedsOperator(
+                    "it was deleted there, and stays here".to_owned(),
+                )),
                 false => {
                     let made = client.add_namespace(one.id.as_str(), &one.name, &one.description);
                     made.await.map_err(FollowError::from)
@@ -65,15 +70,44 @@ impl Follower {
                 .filter(|id| is_wanted(id) && !is_there(id));
             failures.extend(missing.map(|id| format!("namespace {id}: nobody has created it there")));
         }
-        let used = self.used_here();
+        let listed: Vec<NamespaceId> = theirs
+            .into_iter()
+            .map(|(id, _)| id)
+            .chain([NamespaceId::default()])
+            .collect();
+        let others = created
+            .into_iter()
+            .chain(self.used_here())
+            .chain(self.task.namespaces.iter().cloned());
+        self.add_namespaces(client, listed, others.collect(), &mut failures)
+            .await?;
         let mut memory = self.memory();
         memory.name_failures(Topic::Namespaces, failures);
-        let all = created
-            .into_iter()
-            .chain(used)
-            .chain(self.task.namespaces.iter().cloned());
-        memory.namespaces.extend(all.filter(|id| self.task.covers(id)));
         Ok(memory.namespaces.iter().cloned().collect())
+    }
+
+    /// Follows these namespaces from now on: those that are `listed` there, and the `others` if it can have them.
+    async fn add_namespaces(
+        &self,
+        client: &mut Client,
+        listed: Vec<NamespaceId>,
+        others: BTreeSet<NamespaceId>,
+        failures: &mut Vec<String>,
+    ) -> Result<()> {
+        let listed = listed.into_iter().filter(|id| self.task.covers(id));
+        self.memory().namespaces.extend(listed);
+        for id in others {
+            if !self.task.covers(&id) || self.memory().namespaces.contains(&id) {
+                continue;
+            }
+            match client.config_count(id.as_public_str()).await {
+                // Nacos refuses every request for some ids.
+                Err(ClientError::Refused(why)) => failures.push(format!("namespace {id}: {why}")),
+                Err(error) => return Err(error.into()),
+                Ok(_) => self.memory().namespaces.extend([id]),
+            }
+        }
+        Ok(())
     }
 
     async fn create_here(&self, id: &NamespaceId, there: &client::Namespace) -> Result<()> {
@@ -93,7 +127,6 @@ impl Follower {
         let mut used = self.parts.configs.state.config_namespaces();
         let discovery = &self.parts.registry.discovery;
         discovery.with_registry(|registry, _| used.extend(registry.listed_namespaces()));
-        used.push(NamespaceId::default());
         used
     }
 
@@ -114,9 +147,4 @@ impl Follower {
         memory.name_failures(Topic::Uncreated, Vec::from_iter(gap));
         Ok(())
     }
-}
-
-/// A namespace is never deleted by the follower: that would remove its rules and permissions.
-fn deleted(side: &str, other: &str) -> FollowError {
-    FollowError::NeedsOperator(format!("it was deleted {side}; delete it {other}, too"))
 }

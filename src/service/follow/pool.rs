@@ -35,6 +35,8 @@ pub(super) fn client(task: &Task, url: &str) -> Result<Client> {
 pub(super) struct Pool {
     /// The first is for single requests, and has the newest login.
     clients: Vec<Client>,
+    /// A client from before a silence. Its token is tried first: Nacos refuses logins for some seconds after its start.
+    earlier: Option<Client>,
     /// Position of the node among the addresses of the task.
     node: usize,
     /// Known while there are clients.
@@ -48,6 +50,9 @@ impl Pool {
         let mut attempts = urls.len();
         while self.clients.is_empty() {
             let mut client = client(task, urls.get(self.node % urls.len()).unwrap_or(&""))?;
+            if let Some(earlier) = &self.earlier {
+                client.log_in_like(earlier);
+            }
             // A node that is starting tells no version, and would be taken for r-nacos.
             let asked = match client.namespaces().await {
                 Ok(_) => client.product().await,
@@ -57,6 +62,8 @@ impl Pool {
             match asked {
                 Ok(product) => (self.product, self.clients) = (product, vec![client]),
                 Err(error) => {
+                    self.earlier
+                        .take_if(|_| matches!(error, ClientError::NotAllowed(_)));
                     self.node += 1;
                     if attempts == 0 {
                         return Err(error.into());
@@ -67,11 +74,15 @@ impl Pool {
         self.first()
     }
 
-    /// Gives up the node if it has fallen silent. It may come back in another version.
+    /// Gives up the node if it has fallen silent: it may come back in another version. After a refusal, logs in again.
     pub(super) fn after(&mut self, error: &FollowError) {
-        if matches!(error, FollowError::Silent(_)) && !self.clients.is_empty() {
-            self.clients.clear();
-            self.node += 1;
+        match error {
+            FollowError::Silent(_) if !self.clients.is_empty() => {
+                self.earlier = self.clients.drain(..).next();
+                self.node += 1;
+            }
+            FollowError::NeedsOperator(_) => (self.clients, self.earlier) = (Vec::new(), None),
+            FollowError::Silent(_) | FollowError::TryAgain(_) => {}
         }
     }
 

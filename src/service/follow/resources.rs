@@ -8,16 +8,20 @@ use super::follower::Follower;
 use super::memory::Topic;
 use super::report::NAMES_MAX;
 use crate::service::caller::Caller;
-use client::Client;
+use client::{Client, Product};
 use domain::ai::copy::VersionCopy;
 use domain::ai::resource::{Kind, State};
 use domain::kinds::Copier;
 use domain::model::NamespaceId;
 use migration::left_behind;
 
+/// What stays behind in every namespace of a Nacos or r-nacos.
+const LEFT_IN_NACOS: &str =
+    "variants, histories of configs, settings of services: `rnacos import` copies them";
+
 impl Follower {
     /// Compares prompts and skills once.
-    pub(super) async fn compare_all_resources(&self, client: &mut Client) -> Result<()> {
+    pub(super) async fn compare_all_resources(&self, client: &mut Client, product: Product) -> Result<()> {
         let namespaces = self.memory().namespaces.clone();
         let (mut failures, mut left) = (Vec::new(), vec![left_behind::of_cluster(Copier::Follow)]);
         for namespace in &namespaces {
@@ -30,13 +34,17 @@ impl Follower {
                 }
                 failures.truncate(NAMES_MAX);
             }
+            if product != Product::Own {
+                continue;
+            }
             let named =
                 left_behind::of_namespace(client, namespace.as_public_str(), Copier::Follow, &[]).await;
             left.extend(named?);
             left.truncate(NAMES_MAX);
         }
         self.memory().name_failures(Topic::Resources, failures);
-        self.report().left_out = left.iter().map(ToString::to_string).collect();
+        let of_others = (product != Product::Own).then(|| LEFT_IN_NACOS.to_owned());
+        self.report().left_out = left.iter().map(ToString::to_string).chain(of_others).collect();
         Ok(())
     }
 

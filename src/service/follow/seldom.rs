@@ -38,7 +38,8 @@ impl Follower {
     }
 
     async fn look(&self, pool: &mut Pool, equal_variants: &mut HashSet<Known>) -> Result<()> {
-        let client = pool.connect(&self.task).await?;
+        pool.connect(&self.task).await?;
+        let (product, client) = (pool.product, pool.first()?);
         self.keep_claim(client).await?;
         self.namespaces(client).await?;
         self.find_uncreated(client).await?;
@@ -46,6 +47,6 @@ impl Follower {
             let failure = format!("variants of configs: {error}");
             self.memory().name_failures(Topic::Variants, vec![failure]);
         }
-        self.compare_all_resources(client).await
+        self.compare_all_resources(client, product).await
     }
 }

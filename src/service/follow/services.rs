@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::error::Result;
 use super::follower::Follower;
-use client::{Client, FullInstance, Product};
+use client::{Client, ClientError, FullInstance, Product};
 use domain::follow::{Listed, Made, Registered, There};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{Instance, Sides};
@@ -40,19 +40,24 @@ impl Follower {
         Ok(found)
     }
 
-    /// Some services of the other registry, in this order.
+    /// Some services of the other registry, in this order. Nacos refuses to be asked for some names; these are `None`.
     pub(super) async fn read_there(
         &self,
         client: &mut Client,
         product: Product,
         services: &[ServiceKey],
-    ) -> Result<Vec<There>> {
+    ) -> Result<Vec<Option<There>>> {
         let mut read = Vec::with_capacity(services.len());
         for service in services {
             let id = service.namespace_id();
             let key = (id.as_public_str(), service.group(), service.name());
-            let listed = client.all_of_service(key, product).await?;
-            read.push(self.sorted(client, service, listed).await?);
+            read.push(match client.all_of_service(key, product).await {
+                Err(ClientError::Refused(why)) => {
+                    self.memory().set_service_failure(service, Some(why));
+                    None
+                }
+                listed => Some(self.sorted(client, service, listed?).await?),
+            });
         }
         Ok(read)
     }

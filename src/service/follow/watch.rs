@@ -24,10 +24,8 @@ use domain::model::{ConfigKey, Md5, NamespaceId, ServiceKey};
 const NAMES_MAX: usize = 50_000;
 /// Number of names that are asked about together.
 const ASKED_TOGETHER: usize = 1_000;
-/// Pause after a connection has ended. It doubles with each failure.
-const PAUSE_MIN: Duration = Duration::from_millis(500);
-/// The longest of these pauses.
-const PAUSE_MAX: Duration = Duration::from_secs(16);
+/// Shortest pause after a connection has ended or failed.
+const PAUSE: Duration = Duration::from_secs(1);
 
 /// Namespace, group and name of a service that does not exist. Followers subscribe to it, so that they are known in the lists of
 /// subscribers.
@@ -111,21 +109,20 @@ impl<K: Watched> Watch<K> {
 
     /// Keeps connections until the future is dropped.
     pub(super) async fn run(self: Arc<Self>, task: Task) {
-        let (mut pool, mut pause) = (Pool::default(), PAUSE_MIN);
+        let (mut pool, mut is_logged) = (Pool::default(), false);
         loop {
             let Err(error) = self.serve(&mut pool, &task).await;
             if self.is_connected.swap(false, Ordering::AcqRel) {
                 self.break_contact();
-                pause = PAUSE_MIN;
+                is_logged = false;
             }
-            if pause == PAUSE_MIN {
+            if !std::mem::replace(&mut is_logged, true) {
                 tracing::info!(%error, "the followed registry sends no notifications; complete lists are read more often");
             }
             if task.urls().nth(1).is_some() {
                 pool.after(&error);
             }
-            sleep(pause).await;
-            pause = (pause * 2).min(PAUSE_MAX);
+            sleep(error.pause().max(PAUSE)).await;
         }
     }
 

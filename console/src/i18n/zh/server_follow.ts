@@ -2,11 +2,10 @@
 
 export const ofFollowing: Record<string, string> = {
   '{} is not a node of the same registry as the first address': '{1} 与第一个地址不属于同一个注册中心',
-  'several addresses, and decrypting, need feature level {}: it is reached when every node of the cluster runs this version': '多个地址和解密需要功能级别 {1}：集群所有节点都运行此版本后即可达到',
   'it is not the cluster that was copied before, so this one pauses': '它已不是之前复制的那个集群，因此本集群暂停',
   'it has persistent instances on one side and ephemeral ones on the other': '它在一侧是持久实例，在另一侧是临时实例',
-  'it was deleted there; delete it here, too': '对方已删除它；请在此处也删除',
-  'it was deleted here; delete it there, too': '此处已删除它；请在对方也删除',
+  'it was deleted there, and stays here': '对方已删除它，此处仍保留',
+  'it was deleted here, and stays there': '此处已删除它，对方仍保留',
   'variant {} of {}: {}': '{2} 的灰度版本 {1}：{3}',
   'it differs there': '对方的内容不同',
   'its clients get it only here; stop it here if they should get the config': '它的客户端只在此处得到它；如果应使用正式配置，请在此处停止它',
@@ -19,6 +18,8 @@ export const ofFollowing: Record<string, string> = {
   '{}; {} more differ': '{1}；另有 {2} 个不同',
   '{}, because {}': '{1}，原因：{2}',
   'its text differs': '内容不同',
+  'variants, histories of configs, settings of services': '灰度版本、配置的历史记录、服务的设置',
+  '`rnacos import` copies them': '可用 rnacos import 复制',
   copying: '复制',
   'it has stood still for {} s': '已停滞 {1} 秒',
   'the check of what consumers get: {}': '检查消费者得到的内容：{1}',

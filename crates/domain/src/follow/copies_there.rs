@@ -231,7 +231,16 @@ impl Copy {
             plan.notes
                 .push((Target::Copy, endpoint.clone(), Some(agreed(&here))));
         }
+        // An edit has kept the times of the application, or version 0.3 has registered them.
+        let has_beat_times = self.listed.is_none()
+            && listed.map(|listed| &listed.instance) != there.as_ref()
+            && there.is_some();
         let attempt = self.link.write(sides.now_ms, &wanted.instance, there.as_ref());
+        let attempt = if has_beat_times {
+            Some(Attempt::Again)
+        } else {
+            attempt
+        };
         let health = self.content.replace(wanted.clone()).map(|before| before.healthy);
         if attempt.is_some() || health.is_some_and(|before| before != wanted.healthy) {
             plan.write(Verb::Register, Target::Copy, endpoint, &wanted);
@@ -255,10 +264,8 @@ impl Copy {
             self.link.is_edited = true;
             plan.edit(sides.rules, Target::Copy, endpoint, &wanted);
         }
-        let has_beat_times = listed
-            .zip(there.as_ref())
-            .is_some_and(|(listed, there)| listed.instance != *there);
-        if sides.rules.keeps_edits && (wanted.instance != here || (has_beat_times && self.listed.is_none())) {
+        // An edit that is unmarked must exist: Nacos would otherwise make one that enables the instance.
+        if sides.rules.keeps_edits && wanted.instance != here {
             plan.write(Verb::Unmark, Target::Copy, endpoint, &wanted);
         }
         self.listed = there.or(self.listed.take());

@@ -140,7 +140,8 @@ impl Pair {
             _ if rules.is_read_only => Arc::clone(&shown),
             (Some(base), ..) => base,
             (None, Some(note), _) => base_of(note, &shown, &there.instance),
-            (None, None, Side::Theirs) => Arc::clone(&shown),
+            // What an operator has set here since the import is a change here.
+            (None, None, Side::Theirs) => Arc::clone(&here.instance),
             (None, None, Side::Ours) => Arc::clone(&there.instance),
         });
         let instance = self.link.merge(&shown, &there.instance);

@@ -114,6 +114,24 @@ fn a_copy_replaces_what_a_killed_application_has_left_and_has_no_beat_times() {
 }
 
 #[test]
+fn a_persistent_instance_that_was_taken_out_before_the_first_comparison_stays_out() {
+    let (mut there, mut here) = (There::default(), Sides::default());
+    there.persistent.insert(endpoint(), registered(true, &[]));
+    here.persistent.insert(endpoint(), registered(true, &[]));
+    here.overrides.entry(endpoint()).or_default().enabled = Some(false);
+    let plan = plan(&mut ServiceMemory::default(), &there, &here);
+    let writes = plan
+        .writes
+        .iter()
+        .map(|it| (it.verb, it.registered.instance.enabled));
+    assert_eq!(
+        Vec::from_iter(writes),
+        [(Verb::Register, false), (Verb::Edit, false)]
+    );
+    assert_eq!(plan.patches, []);
+}
+
+#[test]
 fn the_health_of_a_persistent_instance_is_copied_when_it_changes_there() {
     let (mut there, mut here, mut memory) = (There::default(), Sides::default(), ServiceMemory::default());
     let mut stored = |theirs, ours| {
