@@ -38,6 +38,8 @@ pub(super) struct Follower {
     pub(super) confirmed: Confirmed,
     /// Read during each beat. Whoever ends copies waits for these.
     pub(super) beating: RwLock<()>,
+    /// Held while the namespaces of both sides are compared.
+    pub(super) comparing_namespaces: tokio::sync::Mutex<()>,
     memory: Mutex<Memory>,
     report: Mutex<Report>,
     progress: Mutex<Progress>,
@@ -89,6 +91,7 @@ impl Follower {
             memory: Mutex::new(memory),
             report: Mutex::new(report),
             beating: RwLock::default(),
+            comparing_namespaces: tokio::sync::Mutex::default(),
             progress: Mutex::default(),
         }))
     }

@@ -1,7 +1,7 @@
 //! Which namespaces are followed. One that is new on either side is created on the other. None is ever deleted: that
 //! would remove its rules and permissions.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::error::{FollowError, Result, of_one};
 use super::follower::Follower;
@@ -14,73 +14,54 @@ use engine::error::Error;
 impl Follower {
     /// The namespaces to follow, sorted. One stays among them when it is deleted or empty: its contents outlast it.
     pub(super) async fn namespaces(&self, client: &mut Client) -> Result<Vec<NamespaceId>> {
+        // Several loops ask. One must not create what another has just seen deleted.
+        let _alone = self.comparing_namespaces.lock().await;
+        let listed = client.namespaces().await?.into_iter();
+        let mut theirs: BTreeMap<_, _> = listed.map(|one| (NamespaceId::new(&one.id), one)).collect();
         let is_wanted = |id: &NamespaceId| self.task.covers(id) && !id.is_default();
-        let mut theirs = Vec::new();
-        for namespace in client.namespaces().await? {
-            theirs.push((NamespaceId::new(&namespace.id), namespace));
-        }
-        theirs.retain(|(id, _)| is_wanted(id));
-        let mut ours = self.parts.namespaces.all();
-        ours.retain(|one| is_wanted(&one.id));
-        let is_there = |id: &NamespaceId| theirs.iter().any(|(there, _)| there == id);
-        let is_here = |id: &NamespaceId| ours.iter().any(|one| one.id == *id);
+        theirs.retain(|id, _| is_wanted(id));
+        let ours = self.parts.namespaces.all().into_iter();
+        let mut ours: BTreeMap<_, _> = ours.map(|one| (one.id.clone(), one)).collect();
+        ours.retain(|id, _| is_wanted(id));
+        let created: BTreeSet<NamespaceId> = theirs.keys().chain(ours.keys()).cloned().collect();
         let before = self.report().kept.namespaces.clone();
-        let mut failures = Vec::new();
-        for (id, namespace) in &theirs {
-            if is_here(id) {
-                continue;
-            }
-            let done = match before.contains(id.as_str()) && !self.task.is_read_only {
-                true => Err(FollowError::NeedsOperator(
-                    "it was deleted here, and stays there".to_owned(),
-                )),
-                false => self.create_here(id, namespace).await,
-            };
-            failures.extend(done.err().map(|error| format!("namespace {id}: {error}")));
-        }
-        for one in &ours {
-            if is_there(&one.id) || self.task.is_read_only {
-                continue;
-            }
-            let done = match before.contains(one.id.as_str()) {
-                true => Err(FollowError::NeedsOperator(
-                    "it was deleted there, and stays here".to_owned(),
-                )),
-                false => {
-                    let made = client.add_namespace(one.id.as_str(), &one.name, &one.description);
+        let (mut on_both, mut failures) = (BTreeSet::new(), Vec::new());
+        for id in &created {
+            let was_on_both = before.contains(id.as_str()) && !self.task.is_read_only;
+            let deleted = |why: &str| Err(FollowError::NeedsOperator(why.to_owned()));
+            let done = match (theirs.get(id), ours.get(id)) {
+                (Some(_), None) if was_on_both => deleted("it was deleted here, and stays there"),
+                (None, Some(_)) if was_on_both => deleted("it was deleted there, and stays here"),
+                (Some(there), None) => self.create_here(id, there).await,
+                (None, Some(here)) if !self.task.is_read_only => {
+                    let made = client.add_namespace(id.as_str(), &here.name, &here.description);
                     made.await.map_err(FollowError::from)
                 }
+                _ => Ok(()),
             };
+            if was_on_both || done.is_ok() {
+                on_both.insert(id.as_str().to_owned());
+            }
             failures.extend(
                 of_one(done)?
                     .err()
-                    .map(|error| format!("namespace {}: {error}", one.id)),
+                    .map(|error| format!("namespace {id}: {error}")),
             );
         }
-        let mut created: BTreeSet<NamespaceId> = theirs.iter().map(|(id, _)| id.clone()).collect();
-        created.extend(ours.iter().map(|one| one.id.clone()));
-        let on_both = created.iter();
-        let on_both = on_both.filter(|id| (is_here(id) && is_there(id)) || before.contains(id.as_str()));
-        self.report().kept.namespaces = on_both.map(|id| id.as_str().to_owned()).collect();
+        self.report().kept.namespaces = on_both;
         if self.task.is_read_only {
-            let missing = self
-                .task
-                .namespaces
-                .iter()
-                .filter(|id| is_wanted(id) && !is_there(id));
+            let named = self.task.namespaces.iter();
+            let missing = named.filter(|id| is_wanted(id) && !theirs.contains_key(id));
             failures.extend(missing.map(|id| format!("namespace {id}: nobody has created it there")));
         }
-        let listed: Vec<NamespaceId> = theirs
-            .into_iter()
-            .map(|(id, _)| id)
-            .chain([NamespaceId::default()])
-            .collect();
-        let others = created
-            .into_iter()
-            .chain(self.used_here())
-            .chain(self.task.namespaces.iter().cloned());
-        self.add_namespaces(client, listed, others.collect(), &mut failures)
-            .await?;
+        let listed = theirs.into_keys().chain([NamespaceId::default()]).collect();
+        let mut others = created;
+        others.extend(
+            self.used_here()
+                .into_iter()
+                .chain(self.task.namespaces.iter().cloned()),
+        );
+        self.add_namespaces(client, listed, others, &mut failures).await?;
         let mut memory = self.memory();
         memory.name_failures(Topic::Namespaces, failures);
         Ok(memory.namespaces.iter().cloned().collect())
@@ -116,7 +97,7 @@ impl Follower {
             .create(id.as_str(), &there.name, &there.description, &caller)
             .await
         {
-            // The loops for configs and for services may both create it.
+            // An operator may have been quicker.
             Ok(()) | Err(Error::NamespaceTaken { .. }) => Ok(()),
             Err(error) => Err(error.into()),
         }

@@ -15,7 +15,9 @@ use engine::clock;
 
 /// Shortest pause between two looks.
 const PAUSE: Duration = Duration::from_secs(10);
-/// A pause is at least this many times as long as the look before it.
+/// Longest pause, unless a look takes longer.
+const PAUSE_MAX: Duration = Duration::from_mins(1);
+/// Between these, a pause is this many times as long as the look before it.
 const PAUSE_FACTOR: u32 = 9;
 
 impl Follower {
@@ -25,7 +27,9 @@ impl Follower {
         loop {
             let began = clock::now();
             let pause = match self.look(&mut pool, &mut equal_variants).await {
-                Ok(()) => PAUSE.max(began.elapsed() * PAUSE_FACTOR),
+                Ok(()) => (began.elapsed() * PAUSE_FACTOR)
+                    .clamp(PAUSE, PAUSE_MAX)
+                    .max(began.elapsed()),
                 Err(error) => {
                     // The other loops report a registry that does not answer.
                     tracing::debug!(%error, "variants, prompts and skills are compared later");
