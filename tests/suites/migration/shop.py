@@ -170,7 +170,7 @@ class Shop:
         leader.wait_ready()
 
     def kill_nacos(self, command: str) -> None:
-        with self.restarting("Nacos"):
+        with self.restarting(NACOS):
             with subprocess.Popen(command, shell=True, stdin=subprocess.DEVNULL, stdout=self.journal) as restart:
                 wait("the end of Nacos", lambda: restart.poll() is not None or not self.answers())
                 self.publish(RNACOS)

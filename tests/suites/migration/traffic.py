@@ -104,7 +104,7 @@ def judge(shop: Shop, findings: Findings) -> None:
     timeline.judge_changes(findings)
     for team, side in itertools.product(shop.teams, SIDES):
         calls = list(team.hosts[side].calls)
-        timeline.judge_calls(f"{team.framework.name} at {side}", calls, findings)
+        timeline.judge_calls(f"{team.framework.name} at {side}", side, calls, findings)
 
 
 def finish(shop: Shop, findings: Findings) -> None:
