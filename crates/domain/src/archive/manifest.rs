@@ -11,6 +11,7 @@ use base64::Engine as _;
 use encoding_rs::UTF_8;
 use saphyr_parser::{Event, Parser, ScalarStyle};
 
+use super::old_yaml::{self, Original};
 use super::{About, paths};
 use crate::model::{Attributes, ConfigType};
 
@@ -228,33 +229,18 @@ impl Manifest {
     }
 }
 
-/// Characters that end a line in YAML 1.1, which Nacos writes, but not in YAML 1.2, which the parser reads.
-const OLD_BREAKS: [char; 3] = ['\u{85}', '\u{2028}', '\u{2029}'];
-
+/// Reads the list as YAML 1.1, which Nacos writes, and otherwise as YAML 1.2.
 fn rows_of_any_version(text: &str) -> Result<BTreeMap<String, About>, String> {
-    if !text.contains(OLD_BREAKS) {
-        return rows(text, &[]);
+    let as_it_is = || rows(text, &Original::default());
+    match old_yaml::rewritten(text) {
+        Some((text, original)) => rows(&text, &original).or_else(|_| as_it_is()),
+        None => as_it_is(),
     }
-    let text_of_unix = text.replace("\r\n", "\n");
-    let is_break = |character: &char| *character == '\n' || OLD_BREAKS.contains(character);
-    let breaks: Vec<char> = text_of_unix.chars().filter(is_break).collect();
-    rows(&text_of_unix.replace(OLD_BREAKS, "\n"), &breaks).or_else(|_| rows(text, &[]))
-}
-
-/// A literal block with the characters that end its lines in the file.
-fn with_breaks(block: &str, breaks: &[char]) -> String {
-    let mut breaks = breaks.iter().copied();
-    let restored = |character| match character {
-        '\n' => breaks.next().unwrap_or('\n'),
-        other => other,
-    };
-    block.chars().map(restored).collect()
 }
 
 /// Parses `metadata`, a list of objects whose values are all texts. Scalars are read as texts even where YAML has
-/// another type for them, so that a name such as `0o17` is kept. `breaks` has the character that ended each line
-/// in the file; it may be empty if all were line feeds.
-fn rows(text: &str, breaks: &[char]) -> Result<BTreeMap<String, About>, String> {
+/// another type for them, so that a name such as `0o17` is kept.
+fn rows(text: &str, original: &Original) -> Result<BTreeMap<String, About>, String> {
     let (mut rows, mut depth) = (BTreeMap::new(), 0);
     let (mut row, mut name) = (BTreeMap::new(), None::<String>);
     // Line of the newest name, from 1. A block begins in the next one.
@@ -287,13 +273,11 @@ fn rows(text: &str, breaks: &[char]) -> Result<BTreeMap<String, About>, String> 
                     Some(name) if is_binary => {
                         row.insert(name, binary(&value).ok_or("a text is not base64")?);
                     }
-                    Some(name) if style == ScalarStyle::Literal => {
-                        row.insert(name, with_breaks(&value, breaks.get(line..).unwrap_or_default()));
-                    }
                     Some(name) => {
                         let is_null = style == ScalarStyle::Plain && matches!(&*value, "" | "~" | "null");
                         if !is_null {
-                            row.insert(name, value.into_owned());
+                            let block_after = (style == ScalarStyle::Literal).then_some(line);
+                            row.insert(name, original.value(&value, block_after));
                         }
                     }
                 }

@@ -6,6 +6,7 @@
 //! People unpack archives, edit the files and pack them again. `paths` finds the configs in what they pack.
 
 mod manifest;
+mod old_yaml;
 mod paths;
 
 use std::fmt;

@@ -396,7 +396,7 @@ fn types_are_read_as_people_write_them() {
 }
 
 #[test]
-fn line_breaks_of_yaml_1_1_stay_in_a_description() {
+fn line_breaks_and_marks_of_yaml_1_1_stay_in_a_description() {
     let description = |written: &str| {
         let list = format!("metadata:\n- dataId: a\n  desc: {written}  group: g\n  type: text\n");
         let mut configs = read_back(foreign(&[("g/a", "1"), (".metadata.yml", &list)]));
@@ -409,6 +409,7 @@ fn line_breaks_of_yaml_1_1_stay_in_a_description() {
         "a\u{85}b\n\u{2029}c"
     );
     assert_eq!(&*description("\"a \\Lb\\N\"\n"), "a \u{2028}b\u{85}");
+    assert_eq!(&*description("a\u{feff}b\n"), "a\u{feff}b");
     // As YAML 1.2 allows them.
     assert_eq!(&*description("a\u{2028}b\n"), "a\u{2028}b");
 }

@@ -1,0 +1,50 @@
+//! Nacos writes YAML 1.1, and the parser reads YAML 1.2. This rewrites the characters in which they differ, and puts them
+//! back into the values.
+
+/// Characters that end a line only in YAML 1.1.
+const BREAKS: [char; 3] = ['\u{85}', '\u{2028}', '\u{2029}'];
+/// The byte order mark. Only YAML 1.1 allows it in a value without quotes.
+const MARK: char = '\u{feff}';
+
+/// What a file had in the places that were rewritten. The default is for a file that is parsed as it is.
+#[derive(Debug, Default)]
+pub(super) struct Original {
+    /// The character that ended each line.
+    breaks: Vec<char>,
+    /// The character that stands for [`MARK`]; the file does not have it.
+    stand_in: Option<char>,
+}
+
+/// The text as YAML 1.2; `None` if it has none of these characters.
+pub(super) fn rewritten(text: &str) -> Option<(String, Original)> {
+    if !text.contains(BREAKS) && !text.contains(MARK) {
+        return None;
+    }
+    let text = text.replace("\r\n", "\n");
+    let is_break = |character: &char| *character == '\n' || BREAKS.contains(character);
+    let original = Original {
+        breaks: text.chars().filter(is_break).collect(),
+        // Unicode reserves these for use within a program.
+        stand_in: ('\u{fdd0}'..='\u{fdef}').find(|character| !text.contains(*character)),
+    };
+    let modern = |character| match character {
+        MARK => original.stand_in.unwrap_or(MARK),
+        _ if BREAKS.contains(&character) => '\n',
+        _ => character,
+    };
+    Some((text.chars().map(modern).collect(), original))
+}
+
+impl Original {
+    /// A value as the file has it. `block_after` is the line, from 1, after which the value begins as a literal block.
+    pub(super) fn value(&self, value: &str, block_after: Option<usize>) -> String {
+        let breaks = block_after.and_then(|line| self.breaks.get(line..));
+        let mut breaks = breaks.unwrap_or_default().iter().copied();
+        let restored = |character| match character {
+            '\n' => breaks.next().unwrap_or('\n'),
+            _ if Some(character) == self.stand_in => MARK,
+            _ => character,
+        };
+        value.chars().map(restored).collect()
+    }
+}
