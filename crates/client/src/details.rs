@@ -71,7 +71,11 @@ impl Client {
                 Ok(None) => break,
                 Err(ClientError::NotFound(_)) => return Ok(Vec::new()),
                 // Not every version of API v3 has both routes, and Nacos needs a name for the first.
-                Err(ClientError::Refused(text)) => tracing::debug!(%path, %text, "no variants"),
+                Err(ClientError::Refused(text))
+                    if path.ends_with("/gray") || text.contains("cannot do this") =>
+                {
+                    tracing::debug!(%path, %text, "no variants");
+                }
                 Err(error) => return Err(error),
             }
         }
@@ -82,6 +86,10 @@ impl Client {
         match self.old(Method::GET, "/v1/cs/configs", &params).await {
             Ok(answer) => {
                 let body: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
+                // Nacos 1 and 2 tell a failure only in the body.
+                if body["code"] == 500 {
+                    return Err(ClientError::Refused(text(&body, &["message"])));
+                }
                 Ok(body.get("data").and_then(beta).into_iter().collect())
             }
             Err(ClientError::NotFound(_)) => Ok(Vec::new()),

@@ -3,7 +3,7 @@
 use http::Method;
 use serde_json::Value;
 
-use super::{Attributes, Client, ClientError, Result, text};
+use super::{Attributes, Client, ClientError, Login, Result, text};
 use domain::model::validate::{self, AttributeLimits};
 
 /// Why an encrypted config is not copied to a server without a place for its key.
@@ -28,7 +28,7 @@ pub(super) enum KeyRoute {
 pub struct About {
     /// Its version.
     pub version: String,
-    /// Whether applications must log in.
+    /// Whether applications must log in. Nacos 1 does not tell; see [`Client::wants_logins`].
     pub has_logins: bool,
     /// The kind of its database, such as `mysql` or `derby`.
     pub database: String,
@@ -174,6 +174,19 @@ impl Client {
             has_logins: text(&state, &["auth_enabled"]) == "true",
             database: text(&state, &["datasource_platform"]),
         })
+    }
+
+    /// Whether the server refuses a client that has not logged in.
+    ///
+    /// # Errors
+    /// No answer.
+    pub async fn wants_logins(&self) -> Result<bool> {
+        let mut without = self.clone();
+        (without.transport.login, without.transport.token) = (Login::None, None);
+        match without.config_count("public").await {
+            Err(error @ ClientError::Unreachable(_)) => Err(error),
+            counted => Ok(matches!(counted, Err(ClientError::NotAllowed(_)))),
+        }
     }
 
     /// The limits of the server.

@@ -52,6 +52,53 @@ impl Client {
             .unwrap_or_default())
     }
 
+    /// The same, with the descriptions that Nacos before 2.2 leaves out of its list. That takes a request for each.
+    ///
+    /// # Errors
+    /// A refusal, or no answer.
+    pub async fn described_namespaces(&mut self) -> Result<Vec<Namespace>> {
+        let mut all = self.namespaces().await?;
+        if !((1, 0)..(2, 2)).contains(&self.about().await?.release()) {
+            return Ok(all);
+        }
+        for one in all
+            .iter_mut()
+            .filter(|one| one.id != "public" && one.description.is_empty())
+        {
+            let params = [("show", "all"), ("namespaceId", &one.id)];
+            let found = self
+                .old_json(Method::GET, "/v1/console/namespaces", &params)
+                .await?;
+            one.description = text(&found, &["namespaceDesc"]);
+        }
+        Ok(all)
+    }
+
+    /// Changes name and description of a namespace.
+    ///
+    /// # Errors
+    /// A refusal, or no answer.
+    pub async fn rename_namespace(&mut self, id: &str, name: &str, description: &str) -> Result<()> {
+        let modern = [
+            ("namespaceId", id),
+            ("namespaceName", name),
+            ("namespaceDesc", description),
+        ];
+        let old = [
+            ("namespace", id),
+            ("namespaceShowName", name),
+            ("namespaceDesc", description),
+        ];
+        let done = match self
+            .modern(Method::PUT, "/v3/admin/core/namespace", &modern)
+            .await?
+        {
+            Some(done) => done,
+            None => self.old_json(Method::PUT, "/v1/console/namespaces", &old).await?,
+        };
+        is_done(&done, "the namespace was not changed")
+    }
+
     /// Creates a namespace.
     ///
     /// # Errors

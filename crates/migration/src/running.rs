@@ -102,7 +102,7 @@ impl Reader<'_> {
 
     /// Hands over the wanted namespaces that somebody has created. Returns their ids, and those of the others in use.
     async fn namespaces(&mut self, wanted: &Wanted) -> Result<Vec<String>> {
-        let mut created = self.client.namespaces().await?;
+        let mut created = self.client.described_namespaces().await?;
         // r-nacos lists all that are in use.
         let mut uncreated = match self.kind {
             Kind::Nacos => self.client.uncreated_namespaces(&created).await?,
@@ -229,7 +229,7 @@ impl Reader<'_> {
 
     /// What follows from the settings of the server.
     async fn notices(&self, about: &About) -> Result<()> {
-        if about.has_logins {
+        if about.has_logins || (about.release().0 == 1 && self.client.wants_logins().await?) {
             self.hand(Found::Notice(Topic::Logins, None)).await?;
         }
         if self.kind == Kind::RNacos || self.is_rnacos {

@@ -3,8 +3,6 @@
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::thread::sleep;
-use std::time::Duration;
 
 use serde_json::Value;
 use tempfile::TempDir;
@@ -101,6 +99,7 @@ impl Database {
 }
 
 #[test]
+#[expect(clippy::print_stdout, reason = "a skipped test says so")]
 fn everything_in_the_database_of_a_nacos_comes_along() {
     let Some(database) = Database::start() else {
         println!("SKIPPED: this machine has no MariaDB");

@@ -267,6 +267,47 @@ fn what_one_side_has_deleted_is_named_and_does_not_come_back() {
     }
 }
 
+#[test]
+fn an_export_to_nacos_2_2_names_what_it_cannot_hold_and_can_be_repeated() {
+    let (folder, node) = started();
+    let folder = folder.path();
+    let old = Mock::start(Kind::Nacos22);
+    old.state()
+        .others
+        .namespaces
+        .insert("dev".to_owned(), "Before".to_owned());
+    node.ask(
+        "POST",
+        "/nacos/v1/cs/configs?dataId=a&group=g&content=a%3D1&type=toml",
+    );
+    run(folder, &["namespace", "add", "dev"]);
+    run(folder, &["user", "add", "anna"]);
+    run(folder, &["role", "add", "shop", "anna"]);
+    run(folder, &["permission", "grant", "shop", "public:*:*", "r"]);
+    old.state()
+        .others
+        .users
+        .insert("anna".to_owned(), "hash".to_owned());
+
+    let export = ["export", "nacos", &old.url, "--policy", "overwrite"];
+    let (_, text) = said(folder, &export);
+    for line in [
+        "~ namespace dev",
+        "+ config public/g/a: without type",
+        // It checks requests for services over gRPC against the second one.
+        "+ permission shop public:*:* r: as :*:* and public:*:*",
+    ] {
+        assert!(text.contains(line), "{line}: {text}");
+    }
+    let again = report(folder, &export);
+    assert_eq!(
+        [&again["counts"]["created"], &again["counts"]["changed"]],
+        [0, 0],
+        "{again:#}"
+    );
+    node.stop();
+}
+
 #[cfg(not(feature = "mysql"))]
 #[test]
 fn a_program_without_the_database_says_how_to_get_it() {

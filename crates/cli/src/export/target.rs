@@ -1,12 +1,15 @@
 //! A registry of another maker, into which items are written one by one.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use super::accounts::Accounts;
 use super::instances::Registered;
 use super::surplus::newest_change;
 use crate::Failure;
-use client::{About, Attributes, Audience, Client, ClientError, Condition, NewConfig, ServiceSettings};
+use client::{
+    About, Attributes, Audience, Client, ClientError, ClusterSettings, Condition, NewConfig, ServiceSettings,
+};
 use domain::ai::resource;
 use domain::model::Md5;
 use migration::item::{
@@ -24,13 +27,18 @@ pub(super) struct Target {
     about: About,
     /// Whether the server has a place for prompts and skills.
     holds_resources: bool,
-    /// Names of the namespaces by id.
-    namespaces: BTreeMap<String, String>,
+    /// The namespaces by id.
+    namespaces: BTreeMap<String, client::Namespace>,
     accounts: Accounts,
     registered: Registered,
     /// The newest config that was missing there. The variants of a config follow it.
     missing: Option<Name>,
 }
+
+/// Number of attempts to set the clusters of a service in Nacos 1.
+const ATTEMPTS: u32 = 5;
+/// Time that Nacos 1 usually needs to apply a change of a service.
+const APPLIED_WITHIN: Duration = Duration::from_millis(500);
 
 const ANOTHER: &str = "another one is there; --policy overwrite replaces it";
 
@@ -52,10 +60,10 @@ pub(super) fn step(differs: Option<bool>, overwrites: bool, what: &str) -> Resul
 
 impl Target {
     pub(super) async fn open(mut client: Client, own: Client, kind: Kind) -> Result<Target, Failure> {
-        let namespaces = client.namespaces().await?;
+        let namespaces = client.described_namespaces().await?;
         let named = namespaces
             .into_iter()
-            .map(|it| (default_as_empty(&it.id).to_owned(), it.name));
+            .map(|it| (default_as_empty(&it.id).to_owned(), it));
         let (mut about, mut accounts) = (About::default(), Accounts::default());
         if kind == Kind::Nacos {
             about = client.about().await?;
@@ -105,7 +113,7 @@ impl Target {
         dry_run: bool,
     ) -> Result<Option<Imported>, Failure> {
         let done = match item {
-            Item::Namespace(it) => self.namespace(it, dry_run).await,
+            Item::Namespace(it) => self.namespace(it, overwrites, dry_run).await,
             Item::Config(it) => self.config(it, overwrites, dry_run).await,
             Item::Variant(it) => self.variant(it, overwrites, dry_run).await,
             Item::Service(it) => self.service(it, overwrites, dry_run).await,
@@ -147,42 +155,42 @@ impl Target {
             .await?)
     }
 
-    async fn namespace(&mut self, it: &Namespace, dry_run: bool) -> Written {
-        match self.namespaces.get(&it.id) {
-            Some(name) if *name == it.name => return Ok(Outcome::Equal.into()),
-            Some(name) => return Ok(Imported::new(Outcome::Kept, format!("it is called {name} there"))),
-            None if dry_run => {}
-            None => {
-                self.client
-                    .add_namespace(&it.id, &it.name, &it.description)
-                    .await?
-            }
+    async fn namespace(&mut self, it: &Namespace, overwrites: bool, dry_run: bool) -> Written {
+        let is_nacos = self.kind == Kind::Nacos;
+        let there = self.namespaces.get(&it.id);
+        // r-nacos has no descriptions.
+        let differs =
+            there.map(|there| there.name != it.name || (is_nacos && there.description != it.description));
+        let what = match there {
+            Some(there) if there.name != it.name => format!("it is called {} there", there.name),
+            _ => "it has another description there".to_owned(),
+        };
+        let done = match step(differs, overwrites && is_nacos, &what) {
+            Ok(done) => done,
+            Err(outcome) => return Ok(outcome),
+        };
+        let Namespace {
+            id,
+            name,
+            description,
+        } = it;
+        match done {
+            _ if dry_run => {}
+            Outcome::Created => self.client.add_namespace(id, name, description).await?,
+            _ => self.client.rename_namespace(id, name, description).await?,
         }
-        Ok(Outcome::Created.into())
+        Ok(done.into())
     }
 
     async fn config(&mut self, it: &Config, overwrites: bool, dry_run: bool) -> Written {
         let key = it.name.key();
         let there = self.client.config(key).await?;
         self.missing = there.is_none().then(|| it.name.clone());
-        let mut lost = Vec::new();
-        let attributes = match self.kind {
-            Kind::Nacos => it.attributes.clone(),
-            // It keeps no others.
-            Kind::RNacos => {
-                let kept = Attributes {
-                    kind: it.attributes.kind.clone(),
-                    description: it.attributes.description.clone(),
-                    encrypted_data_key: it.attributes.encrypted_data_key.clone(),
-                    ..Attributes::default()
-                };
-                lost = it.attributes.differences(&kept);
-                kept
-            }
-        };
+        let attributes = self.kept_of(&it.attributes);
+        let lost = it.attributes.differences(&attributes);
         let differs = there
             .as_ref()
-            .map(|there| !has_text(there, it) || self.has_other_attributes(there, it));
+            .map(|there| !has_text(there, it) || self.has_other_attributes(there, &attributes));
         let done = match step(differs, overwrites, ANOTHER) {
             Ok(done) => done,
             Err(outcome) => return Ok(outcome),
@@ -208,16 +216,35 @@ impl Target {
         Ok(Imported::new(done, why))
     }
 
+    /// The attributes that the registry has a place for.
+    fn kept_of(&self, all: &Attributes) -> Attributes {
+        match self.kind {
+            Kind::Nacos if all.kind == "toml" && ((1, 0)..(2, 3)).contains(&self.about.release()) => {
+                Attributes {
+                    kind: "text".to_owned(),
+                    ..all.clone()
+                }
+            }
+            Kind::Nacos => all.clone(),
+            Kind::RNacos => Attributes {
+                kind: all.kind.clone(),
+                description: all.description.clone(),
+                encrypted_data_key: all.encrypted_data_key.clone(),
+                ..Attributes::default()
+            },
+        }
+    }
+
     /// Compares the attributes that the registry tells.
-    fn has_other_attributes(&self, there: &client::Config, it: &Config) -> bool {
+    fn has_other_attributes(&self, there: &client::Config, wanted: &Attributes) -> bool {
         let sorted = |tags: &str| tags.split(',').map(str::to_owned).collect::<BTreeSet<_>>();
         let counts = |name: &&str| match *name {
             "key" => !there.is_decrypted,
-            "tags" => sorted(&there.attributes.tags) != sorted(&it.attributes.tags),
+            "tags" => sorted(&there.attributes.tags) != sorted(&wanted.tags),
             "use" | "effect" | "schema" => self.about.release() < (3, 0),
             _ => true,
         };
-        self.kind == Kind::Nacos && it.attributes.differences(&there.attributes).iter().any(counts)
+        self.kind == Kind::Nacos && wanted.differences(&there.attributes).iter().any(counts)
     }
 
     async fn variant(&mut self, it: &Variant, overwrites: bool, dry_run: bool) -> Written {
@@ -295,10 +322,31 @@ impl Target {
                 all.clusters.entry(name.clone()).or_default();
             }
             writing::set_clusters(&mut self.client, &all).await?;
+            if self.about.release().0 == 1 && !all.clusters.is_empty() && !self.keeps_clusters(&all).await? {
+                return refused("Nacos has accepted its settings, but does not keep them");
+            }
         }
         let is_empty = there.is_none() && it.ephemeral && self.about.release() >= (2, 0);
         let why = "Nacos removes it after a minute unless an application registers; export again then";
         Ok(Imported::new(done, if is_empty { why } else { "" }))
+    }
+
+    /// Nacos 1 applies a change of a service after its answer, which can undo the next change of a cluster. That is then
+    /// written again.
+    async fn keeps_clusters(&mut self, it: &Service) -> Result<bool, ClientError> {
+        let mut wanted = it.clone();
+        wanted
+            .clusters
+            .retain(|_, cluster| *cluster != ClusterSettings::default());
+        for _ in 0..ATTEMPTS {
+            tokio::time::sleep(APPLIED_WITHIN).await;
+            let there = self.client.service_settings(it.name.key()).await?;
+            if there.is_some_and(|there| has_settings(&there, &wanted)) {
+                return Ok(true);
+            }
+            writing::set_clusters(&mut self.client, it).await?;
+        }
+        Ok(false)
     }
 }
 

@@ -52,18 +52,18 @@ impl Reader<'_> {
         if config.is_decrypted {
             self.notice(Topic::Decrypted, &name).await?;
         }
-        let variants = match self.kind {
-            Kind::Nacos => self.client.variants(name.key()).await?,
-            Kind::RNacos => Vec::new(),
-        };
+        let variants = self.variants(&name).await?;
         self.hand(Item::Config(Box::new(Config {
             name: name.clone(),
             content: config.content,
             attributes: config.attributes,
             history: Vec::new(),
-            has_no_beta: self.kind == Kind::Nacos && variants.iter().all(|it| it.name != "beta"),
+            has_no_beta: variants
+                .as_ref()
+                .is_some_and(|all| all.iter().all(|it| it.name != "beta")),
         })))
         .await?;
+        let variants = variants.unwrap_or_default();
         let count = variants.len();
         for mut it in variants {
             // Not every version tells the MD5 of a variant, which shows whether it was decrypted.
@@ -81,6 +81,21 @@ impl Reader<'_> {
             self.hand(variant(name.clone(), it)).await?;
         }
         Ok(count)
+    }
+
+    /// The variants of a config; `None` if the server does not tell them.
+    async fn variants(&mut self, name: &Name) -> Result<Option<Vec<client::Variant>>> {
+        if self.kind == Kind::RNacos {
+            return Ok(None);
+        }
+        match self.client.variants(name.key()).await {
+            Err(ClientError::Refused(why)) => {
+                self.hand(Left::failed(format!("variant beta of {name}"), why))
+                    .await?;
+                Ok(None)
+            }
+            read => Ok(Some(read?)),
+        }
     }
 
     /// A config as it is wanted, and whether the server decrypts it for operators.

@@ -118,6 +118,9 @@ impl State {
             ("POST", "/v1/console/namespaces") => json(&json!(
                 others.add_namespace(asked.text("customNamespaceId"), asked.text("namespaceName"))
             )),
+            ("PUT", "/v1/console/namespaces") => json(&json!(
+                !others.add_namespace(asked.text("namespace"), asked.text("namespaceShowName"))
+            )),
             ("DELETE", "/v1/console/namespaces") => json(&json!(
                 others.namespaces.remove(asked.text("namespaceId")).is_some()
             )),
