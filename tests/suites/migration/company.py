@@ -129,7 +129,8 @@ def services(nacos: Registry, stack: ExitStack) -> None:
 def register(nacos: Registry, stack: ExitStack, namespace: str, service: str, port: int, **more: object) -> None:
     key = {"namespaceId": namespace, "serviceName": service, "ip": server.HOST, "port": port, "ephemeral": False}
     fields = {"groupName": GROUP, "clusterName": "DEFAULT"} | key | more
-    nacos.ask("POST", "/v1/ns/instance", None, **fields)
+    # A cluster that has just started is slow to store its first instance.
+    wait(f"the registration for {service}", lambda: nacos.ask("POST", "/v1/ns/instance", None, **fields), pause=1)
     stack.callback(nacos.ask, "DELETE", "/v1/ns/instance", None, **fields)
 
 

@@ -95,8 +95,8 @@ def remarks(report: Any) -> list[str]:
     """The lines of a report that say that something did not arrive as it was."""
     items = [f"{row['item']}: {row['why']}" for row in report["items"] if row.get("why")]
     left = [f"{row['what']}: {row['why']}" for row in report["leftOut"]]
-    # The other notices give advice, and excuse no difference.
-    created = [f"{row['text']}: {row['names']}" for row in report["notices"] if row["topic"] == "uncreated"]
+    uncreated = f"namespace {company.UNCREATED}"
+    created = [f"{row['item']}: {row['outcome']}" for row in report["items"] if row["item"] == uncreated]
     return items + left + created
 
 
