@@ -33,11 +33,19 @@ def is_free(port: int) -> bool:
         return True
 
 
+# A port looks free until its server has started, so none is handed out twice.
+handed_out: set[int] = set()
+choosing = threading.Lock()
+
+
 def free_port() -> int:
-    while True:
-        port = random.choice(PORTS)
-        if is_free(port) and is_free(port + GRPC_OFFSET):
-            return port
+    with choosing:
+        while True:
+            port = random.choice(PORTS)
+            pair = {port, port + GRPC_OFFSET}
+            if not pair & handed_out and all(map(is_free, pair)):
+                handed_out.update(pair)
+                return port
 
 
 class Process:

@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import Protocol
 
+import server
 from mock.access import ADMIN, ADMIN_PASSWORD
 from mock.check import compare_with
 from mock.serving import Mock
@@ -23,6 +24,8 @@ from .scene import Case, Scene, Skipped
 
 # Tokens of the mock expire within a run. rnacos logs in again only if its token is older than a minute.
 TOKEN_TTL_S = 62
+# With their gRPC ports, these lie below those of the SDK tests and the fault runs, which .ci/run starts beside them.
+PORTS = range(10_000, 11_000)
 
 
 class Script(Protocol):
@@ -49,6 +52,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 def run(options: argparse.Namespace) -> int:
     """Returns the exit code."""
+    server.PORTS = PORTS
     login = os.environ.get("RNACOS_REMOTE_USER", ""), os.environ.get("RNACOS_REMOTE_PASSWORD", "")
     if options.check_mock:
         return min(1, compare_with(options.check_mock, *login))
