@@ -9,6 +9,7 @@ mod api_token;
 mod company;
 mod denied;
 mod directory;
+mod jwt;
 mod password;
 mod renewal;
 mod resource;
@@ -22,6 +23,7 @@ pub use denied::Denied;
 pub use directory::{
     ADMINISTRATOR, Directory, DirectoryChange, DirectoryRefusal, ENTRIES_MAX, Edit, NAME_BYTES_MAX, User,
 };
+pub use jwt::{Jwt, JwtHeader};
 pub use password::{PasswordError, PasswordHash};
 pub use renewal::{ConsoleLogin, EndedLogins};
 pub use resource::{Action, Actions, Kind, Resource};

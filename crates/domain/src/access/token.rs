@@ -2,14 +2,12 @@
 
 use std::fmt;
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use hmac::{Hmac, KeyInit, Mac};
-use jsonwebtoken::crypto::{CryptoProvider, JwtSigner, JwtVerifier, KeyUtils};
-use jsonwebtoken::errors::{Error as JwtError, ErrorKind};
-use jsonwebtoken::signature::{self, Signer, Verifier};
-use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation, decode, encode};
 use serde::{Deserialize, Serialize};
 use sha2::{Sha256, Sha384, Sha512};
 
+use super::jwt::{self, Jwt};
 use super::renewal::ConsoleLogin;
 
 /// Minimum length of a secret in bytes.
@@ -78,16 +76,14 @@ pub enum KeyError {
 
 /// The secrets of a cluster. The first one signs new tokens; tokens signed with any of them are accepted.
 pub struct TokenKeys {
-    signs: EncodingKey,
-    header: Header,
+    signs: SigningKey,
     accepted: Vec<Accepted>,
     /// The secrets in base64, as they were given.
     secrets: Vec<Box<str>>,
 }
 
 struct Accepted {
-    key: DecodingKey,
-    validation: Validation,
+    key: SigningKey,
     /// Time from which on the key is not accepted any more, seconds since the epoch.
     until_s: u64,
 }
@@ -98,18 +94,15 @@ impl TokenKeys {
     /// # Errors
     /// One of them cannot be used.
     pub fn parse(secrets: &str) -> Result<TokenKeys, KeyError> {
-        // The provider is global; only the first call installs it.
-        let _already_there = PROVIDER.install_default();
         let secrets: Vec<Box<str>> = secrets.split(',').map(|secret| secret.trim().into()).collect();
-        let mut keys = secrets.iter().map(|secret| SigningKey::parse(secret));
-        let first = keys.next().unwrap_or(Err(KeyError::Short))?;
-        let mut accepted = vec![first.accepts(u64::MAX)?];
-        for key in keys {
-            accepted.push(key?.accepts(u64::MAX)?);
-        }
+        let accepted = secrets.iter().map(|secret| {
+            let key = SigningKey::parse(secret)?;
+            let until_s = u64::MAX;
+            Ok(Accepted { key, until_s })
+        });
+        let accepted: Vec<Accepted> = accepted.collect::<Result<_, KeyError>>()?;
         Ok(TokenKeys {
-            header: Header::new(first.algorithm),
-            signs: first.key,
+            signs: accepted.first().ok_or(KeyError::Short)?.key.clone(),
             accepted,
             secrets,
         })
@@ -122,14 +115,14 @@ impl TokenKeys {
 
     /// Accepts a further secret until a time, in seconds since the epoch. A secret that cannot be used is left out.
     pub fn accept(&mut self, secret: &str, until_s: u64) {
-        if let Ok(accepted) = SigningKey::parse(secret).and_then(|key| key.accepts(until_s)) {
-            self.accepted.push(accepted);
+        if let Ok(key) = SigningKey::parse(secret) {
+            self.accepted.push(Accepted { key, until_s });
         }
     }
 
     /// Makes a token with these claims.
     pub fn sign(&self, claims: &Claims) -> String {
-        encode(&self.header, claims, &self.signs).expect("text and numbers can be written as JSON and signed")
+        jwt::encode(self.signs.algorithm(), claims, |text| self.signs.sign(text))
     }
 
     /// Verifies a token and returns its claims.
@@ -137,16 +130,17 @@ impl TokenKeys {
     /// # Errors
     /// See [`TokenError`].
     pub fn read(&self, token: &str, now_s: u64) -> Result<Claims, TokenError> {
+        let token = Jwt::parse(token).ok_or(TokenError::Malformed)?;
+        let fits = |one: &&Accepted| now_s < one.until_s && one.key.algorithm() == token.header.alg;
         let mut why = TokenError::Malformed;
-        for accepted in self.accepted.iter().filter(|accepted| now_s < accepted.until_s) {
-            match decode::<Claims>(token, &accepted.key, &accepted.validation) {
-                Ok(token) if token.claims.expires_s > now_s => return Ok(token.claims),
-                Ok(_) => return Err(TokenError::Expired),
-                Err(error) if matches!(error.kind(), ErrorKind::InvalidSignature) => {
-                    why = TokenError::Signature
-                }
-                Err(_) => {}
+        for accepted in self.accepted.iter().filter(fits) {
+            if accepted.key.has_signed(&token) {
+                let claims: Claims = token.claims().ok_or(TokenError::Malformed)?;
+                return (claims.expires_s > now_s)
+                    .then_some(claims)
+                    .ok_or(TokenError::Expired);
             }
+            why = TokenError::Signature;
         }
         Err(why)
     }
@@ -158,9 +152,11 @@ impl fmt::Debug for TokenKeys {
     }
 }
 
-struct SigningKey {
-    key: EncodingKey,
-    algorithm: Algorithm,
+#[derive(Clone)]
+enum SigningKey {
+    Sha256(Hmac<Sha256>),
+    Sha384(Hmac<Sha384>),
+    Sha512(Hmac<Sha512>),
 }
 
 impl SigningKey {
@@ -168,105 +164,54 @@ impl SigningKey {
         if WELL_KNOWN.contains(&secret.as_bytes()) {
             return Err(KeyError::WellKnown);
         }
-        let key = EncodingKey::from_base64_secret(secret).map_err(|_cause| KeyError::Encoding)?;
-        let bytes = key.as_bytes();
-        if WELL_KNOWN.contains(&bytes) {
+        let bytes = BASE64_STANDARD
+            .decode(secret)
+            .map_err(|_cause| KeyError::Encoding)?;
+        if WELL_KNOWN.contains(&bytes.as_slice()) {
             return Err(KeyError::WellKnown);
         }
         // Nacos chooses the algorithm by the length of the secret in the same way.
-        let algorithm = match bytes.len() {
-            0..SECRET_BYTES_MIN => return Err(KeyError::Short),
-            SECRET_BYTES_MIN..48 => Algorithm::HS256,
-            48..64 => Algorithm::HS384,
-            _ => Algorithm::HS512,
+        let key = match bytes.len() {
+            0 => return Err(KeyError::Encoding),
+            1..SECRET_BYTES_MIN => return Err(KeyError::Short),
+            SECRET_BYTES_MIN..48 => Hmac::new_from_slice(&bytes).map(SigningKey::Sha256),
+            48..64 => Hmac::new_from_slice(&bytes).map(SigningKey::Sha384),
+            _ => Hmac::new_from_slice(&bytes).map(SigningKey::Sha512),
         };
-        Ok(SigningKey { key, algorithm })
+        key.map_err(|_cause| KeyError::Encoding)
     }
 
-    fn accepts(&self, until_s: u64) -> Result<Accepted, KeyError> {
-        let key = DecodingKey::from_secret(self.key.as_bytes()).map_err(|_cause| KeyError::Encoding)?;
-        let mut validation = Validation::new(self.algorithm);
-        // The expiry is checked below with the time given by the caller.
-        validation.validate_exp = false;
-        Ok(Accepted {
-            key,
-            validation,
-            until_s,
-        })
+    fn algorithm(&self) -> &'static str {
+        match self {
+            SigningKey::Sha256(_) => "HS256",
+            SigningKey::Sha384(_) => "HS384",
+            SigningKey::Sha512(_) => "HS512",
+        }
+    }
+
+    fn sign(&self, text: &[u8]) -> Vec<u8> {
+        match self {
+            SigningKey::Sha256(mac) => mac.clone().chain_update(text).finalize().into_bytes().to_vec(),
+            SigningKey::Sha384(mac) => mac.clone().chain_update(text).finalize().into_bytes().to_vec(),
+            SigningKey::Sha512(mac) => mac.clone().chain_update(text).finalize().into_bytes().to_vec(),
+        }
+    }
+
+    /// Takes the same time, whatever the signature is.
+    fn has_signed(&self, token: &Jwt<'_>) -> bool {
+        let (text, signature) = (token.signed, &token.signature);
+        let verified = match self {
+            SigningKey::Sha256(mac) => mac.clone().chain_update(text).verify_slice(signature),
+            SigningKey::Sha384(mac) => mac.clone().chain_update(text).verify_slice(signature),
+            SigningKey::Sha512(mac) => mac.clone().chain_update(text).verify_slice(signature),
+        };
+        verified.is_ok()
     }
 }
 
 /// Encodes bytes in base64, as secrets are written in the settings and the replicated state.
 pub fn encoded(bytes: &[u8]) -> String {
-    use base64::prelude::{BASE64_STANDARD, Engine as _};
     BASE64_STANDARD.encode(bytes)
-}
-
-/// HMAC functions for `jsonwebtoken`. Its built-in providers would add RSA and elliptic curves as dependencies.
-static PROVIDER: CryptoProvider = CryptoProvider {
-    signer_factory: |algorithm, key| Ok(Box::new(Signature::new(*algorithm, key.as_bytes())?)),
-    verifier_factory: |algorithm, key| Ok(Box::new(Signature::new(*algorithm, key.try_get_as_bytes()?)?)),
-    key_utils: KeyUtils::new_unimplemented(),
-};
-
-enum Signature {
-    Sha256(Hmac<Sha256>),
-    Sha384(Hmac<Sha384>),
-    Sha512(Hmac<Sha512>),
-}
-
-impl Signature {
-    fn new(algorithm: Algorithm, key: &[u8]) -> Result<Signature, JwtError> {
-        let unusable = |_cause| JwtError::from(ErrorKind::InvalidKeyFormat);
-        Ok(match algorithm {
-            Algorithm::HS256 => Signature::Sha256(Hmac::new_from_slice(key).map_err(unusable)?),
-            Algorithm::HS384 => Signature::Sha384(Hmac::new_from_slice(key).map_err(unusable)?),
-            Algorithm::HS512 => Signature::Sha512(Hmac::new_from_slice(key).map_err(unusable)?),
-            _ => return Err(ErrorKind::InvalidAlgorithm.into()),
-        })
-    }
-
-    fn algorithm(&self) -> Algorithm {
-        match self {
-            Signature::Sha256(_) => Algorithm::HS256,
-            Signature::Sha384(_) => Algorithm::HS384,
-            Signature::Sha512(_) => Algorithm::HS512,
-        }
-    }
-}
-
-impl Signer<Vec<u8>> for Signature {
-    fn try_sign(&self, message: &[u8]) -> Result<Vec<u8>, signature::Error> {
-        Ok(match self {
-            Signature::Sha256(mac) => mac.clone().chain_update(message).finalize().into_bytes().to_vec(),
-            Signature::Sha384(mac) => mac.clone().chain_update(message).finalize().into_bytes().to_vec(),
-            Signature::Sha512(mac) => mac.clone().chain_update(message).finalize().into_bytes().to_vec(),
-        })
-    }
-}
-
-impl Verifier<Vec<u8>> for Signature {
-    fn verify(&self, message: &[u8], signature: &Vec<u8>) -> Result<(), signature::Error> {
-        // Constant time, whatever the signature is.
-        let verified = match self {
-            Signature::Sha256(mac) => mac.clone().chain_update(message).verify_slice(signature),
-            Signature::Sha384(mac) => mac.clone().chain_update(message).verify_slice(signature),
-            Signature::Sha512(mac) => mac.clone().chain_update(message).verify_slice(signature),
-        };
-        verified.map_err(|_cause| signature::Error::new())
-    }
-}
-
-impl JwtSigner for Signature {
-    fn algorithm(&self) -> Algorithm {
-        self.algorithm()
-    }
-}
-
-impl JwtVerifier for Signature {
-    fn algorithm(&self) -> Algorithm {
-        self.algorithm()
-    }
 }
 
 #[cfg(test)]
@@ -303,6 +248,35 @@ mod tests {
             // The last character of a part contains bits that are ignored, so changing it may leave the token valid.
             let is_the_same = keys.read(&changed, 0) == Ok(claims());
             assert!(!is_the_same || at + 1 == token.len(), "letter {at}");
+        }
+    }
+
+    /// Nodes of other versions must read these tokens, and the other way round. Python's `hmac` has made the signatures.
+    #[test]
+    fn tokens_keep_their_form() {
+        for (length, header, signature) in [
+            (
+                32,
+                "eyJ0eXAiOiJKV1QiLCJhbGciOiJIUzI1NiJ9",
+                "4Zxb5cclWZ7HZg1UD_qkzmZVv0VAJ-bpQjEUWHvHRKc",
+            ),
+            (
+                48,
+                "eyJ0eXAiOiJKV1QiLCJhbGciOiJIUzM4NCJ9",
+                "Cvnwg7qFdudwCv6wrSptqssrW3OV9XMie60pEmPdNCZqHqwlsu_PQsRxyPXa6i_D",
+            ),
+            (
+                64,
+                "eyJ0eXAiOiJKV1QiLCJhbGciOiJIUzUxMiJ9",
+                "wMabvhUipPfZSLX0pxv81gf7yut4TW7GVZBfIHOnmgyupFNlHzx_jUwVNsccb4UMHhTo2OMETzPwV_fllSjY0A",
+            ),
+        ] {
+            let token = format!("{header}.eyJzdWIiOiJhbm4iLCJleHAiOjEwMDAsInVpZCI6NywiYXQiOjl9.{signature}");
+            let keys = TokenKeys::parse(&encoded(&vec![7; length])).unwrap();
+            assert_eq!(keys.sign(&claims()), token);
+            assert_eq!(keys.read(&token, 0), Ok(claims()));
+            let cut = &token[..token.len() - signature.len() + 8];
+            assert_eq!(keys.read(cut, 0), Err(TokenError::Signature));
         }
     }
 

@@ -13,6 +13,8 @@ use ring::signature::{
 };
 use serde::Deserialize;
 
+use domain::access::Jwt;
+
 /// Maximum number of keys of a provider.
 const KEYS_MAX: usize = 100;
 
@@ -87,16 +89,12 @@ impl Keys {
         self.with(id).next().is_some()
     }
 
-    /// True if one of the keys with this id has signed the text.
-    pub(super) fn have_signed(
-        &self,
-        id: Option<&str>,
-        algorithm: &str,
-        text: &[u8],
-        signature: &[u8],
-    ) -> bool {
-        self.with(id)
-            .any(|key| key.public.has_signed(algorithm, text, signature))
+    /// True if one of the keys with the id that the token names has signed it.
+    pub(super) fn have_signed(&self, token: &Jwt<'_>) -> bool {
+        self.with(token.header.kid.as_deref()).any(|key| {
+            key.public
+                .has_signed(&token.header.alg, token.signed, &token.signature)
+        })
     }
 
     fn with(&self, id: Option<&str>) -> impl Iterator<Item = &SigningKey> {

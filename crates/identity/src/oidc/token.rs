@@ -1,33 +1,16 @@
 //! Signed tokens of a provider (RFC 7519): reading them, and the claims that each must have.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use serde::Deserialize;
 use serde_json::Value;
 
 use super::flow::CLOCKS_S;
 use super::keys::Keys;
-
-/// Maximum length of a token, bytes.
-const BYTES_MAX: usize = 64 << 10;
+use domain::access::Jwt;
 
 /// A token whose signature was not checked yet.
 #[derive(Debug)]
 pub(super) struct Unchecked<'t> {
-    /// The part that is signed.
-    text: &'t str,
-    signature: Vec<u8>,
-    header: Header,
+    token: Jwt<'t>,
     claims: Value,
-}
-
-#[derive(Debug, Deserialize)]
-struct Header {
-    alg: String,
-    kid: Option<String>,
-    typ: Option<String>,
-    /// Extensions that must be understood. None is.
-    crit: Option<Value>,
 }
 
 /// The claims of a token that the provider has signed.
@@ -57,20 +40,9 @@ pub(super) enum Invalid {
 
 impl<'t> Unchecked<'t> {
     pub(super) fn parse(token: &'t str) -> Option<Unchecked<'t>> {
-        if token.len() > BYTES_MAX {
-            return None;
-        }
-        let (text, signature) = token.rsplit_once('.')?;
-        let (header, claims) = text.split_once('.')?;
-        let decoded = |part: &str| URL_SAFE_NO_PAD.decode(part).ok();
-        let header: Header = serde_json::from_slice(&decoded(header)?).ok()?;
-        let claims: Value = serde_json::from_slice(&decoded(claims)?).ok()?;
-        (header.crit.is_none() && claims.is_object()).then_some(Unchecked {
-            text,
-            signature: decoded(signature)?,
-            header,
-            claims,
-        })
+        let token = Jwt::parse(token)?;
+        let claims = token.claims().filter(Value::is_object)?;
+        Some(Unchecked { token, claims })
     }
 
     /// True if the token says that this provider has issued it.
@@ -80,13 +52,12 @@ impl<'t> Unchecked<'t> {
 
     /// Id of the key that is said to have signed it.
     pub(super) fn key_id(&self) -> Option<&str> {
-        self.header.kid.as_deref()
+        self.token.header.kid.as_deref()
     }
 
     /// Checks the signature, the issuer and the time.
     pub(super) fn check(&self, keys: &Keys, issuer: &str, now_s: u64) -> Result<Claims, Invalid> {
-        let id = self.header.kid.as_deref();
-        if !keys.have_signed(id, &self.header.alg, self.text.as_bytes(), &self.signature) {
+        if !keys.have_signed(&self.token) {
             return Err(Invalid::Signature);
         }
         if !self.claims_issuer(issuer) {
@@ -101,6 +72,7 @@ impl<'t> Unchecked<'t> {
             return Err(Invalid::Early);
         }
         let is_id_token = self
+            .token
             .header
             .typ
             .as_deref()
