@@ -4,7 +4,9 @@
 
 mod body;
 mod connect;
+mod race;
 mod tls;
+mod trust;
 mod url;
 
 use std::fmt;
@@ -21,8 +23,10 @@ use hyper::client::conn::http1::SendRequest;
 use tokio::time::timeout;
 
 pub use self::body::Body;
+pub use self::connect::open_socket;
+pub use self::race::first_success;
 pub use self::tls::{Tls, TlsFiles};
-pub use self::url::{ProxyLogin, Url};
+pub use self::url::{Url, UrlLogin};
 use engine::error::with_causes;
 
 /// Reason why there is no answer, or no complete one.
@@ -241,7 +245,7 @@ impl HttpClient {
         HttpError::NoAnswer { server, why }
     }
 
-    /// Adds what depends on the route: the prefix of paths, the header `Host`, and what a proxy needs.
+    /// Adds what depends on the route: the prefix of paths, the header `Host` unless the caller has set it, and what a proxy needs.
     fn complete(&self, request: Request<Bytes>) -> Result<Request<Full<Bytes>>> {
         let url = &self.route.url;
         let (mut head, body) = request.into_parts();
@@ -249,16 +253,16 @@ impl HttpClient {
         let target = format!("{}{path}", url.prefix);
         let proxy = self.route.proxy.as_ref().filter(|_| !url.is_tls);
         let target = match proxy {
-            Some(_) => format!("http://{}{target}", url.authority()),
+            Some(_) => format!("http://{}{target}", url.host_header()),
             None => target,
         };
         let wrong = || HttpError::NotUrl(target.clone());
         head.uri = target.parse().map_err(|_| wrong())?;
-        let host = HeaderValue::try_from(url.authority()).map_err(|_| wrong())?;
-        head.headers.insert(HOST, host);
+        let host = HeaderValue::try_from(url.host_header()).map_err(|_| wrong())?;
+        head.headers.entry(HOST).or_insert(host);
         if let Some(login) = proxy.and_then(|proxy| proxy.login.as_ref()) {
             let name = http::header::PROXY_AUTHORIZATION;
-            head.headers.insert(name, connect::basic(login)?);
+            head.headers.insert(name, login.basic());
         }
         Ok(Request::from_parts(head, Full::new(body)))
     }

@@ -164,7 +164,19 @@ async fn a_proxy_gets_the_whole_url_and_its_login() {
     assert_eq!(answer.expect("an answer").body(), "hello");
 }
 
-/// Accepts one connection over TLS and answers requests on it.
+/// An answer whose body is this header of the request.
+fn echo(asked: &str, header: &str) -> String {
+    let value = asked
+        .lines()
+        .find_map(|line| line.strip_prefix(&format!("{header}: ")));
+    let value = value.unwrap_or_default();
+    format!(
+        "HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{value}",
+        value.len()
+    )
+}
+
+/// Accepts one connection over TLS, and answers each request on it with its header `Host`.
 async fn secured_server(certificate: rcgen::CertifiedKey<rcgen::KeyPair>) -> SocketAddr {
     let key = PrivateKeyDer::try_from(certificate.signing_key.serialize_der()).expect("a key");
     let config = ServerConfig::builder()
@@ -175,8 +187,10 @@ async fn secured_server(certificate: rcgen::CertifiedKey<rcgen::KeyPair>) -> Soc
     let at = listener.local_addr().expect("an address");
     tokio::task::spawn(async move {
         let (socket, _) = listener.accept().await.expect("a connection");
-        let socket = TlsAcceptor::from(Arc::new(config)).accept(socket).await;
-        talk(socket.expect("a handshake"), |_| HELLO.to_owned()).await;
+        // The client may refuse the certificate.
+        if let Ok(socket) = TlsAcceptor::from(Arc::new(config)).accept(socket).await {
+            talk(socket, |asked| echo(asked, "host")).await;
+        }
     });
     at
 }
@@ -216,7 +230,77 @@ async fn tls_goes_through_a_tunnel_of_the_proxy() {
         ..Route::to(Url::parse("https://nacos.test").expect("a URL"))
     };
     let answer = HttpClient::new(proxied).expect("a client").ask(get("/v1")).await;
-    assert_eq!(answer.expect("an answer").body(), "hello");
+    assert_eq!(answer.expect("an answer").body(), "nacos.test");
+}
+
+#[tokio::test]
+async fn the_header_host_has_no_default_port() {
+    let (at, _) = server(|asked| echo(asked, "host")).await;
+    for (url, host) in [
+        ("http://a.test:80", "a.test"),
+        ("http://a.test:443", "a.test:443"),
+        ("http://[fd00::1]", "[fd00::1]"),
+        ("http://[fd00::1%eth0]:81", "[fd00::1]:81"),
+    ] {
+        let proxied = Route {
+            proxy: Some(route(at).url),
+            ..Route::to(Url::parse(url).expect("a URL"))
+        };
+        let answer = HttpClient::new(proxied).expect("a client").ask(get("/")).await;
+        assert_eq!(answer.expect("an answer").body(), host);
+    }
+}
+
+/// A self-signed certificate that is marked as an authority, as `openssl req -x509` makes it.
+fn self_signed(cn: &str, names: &[&str], years: [i32; 2]) -> rcgen::CertifiedKey<rcgen::KeyPair> {
+    let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
+    let mut content = rcgen::CertificateParams::new(names).expect("names");
+    content.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    content.distinguished_name.push(rcgen::DnType::CommonName, cn);
+    [content.not_before, content.not_after] = years.map(|year| rcgen::date_time_ymd(year, 1, 1));
+    let signing_key = rcgen::KeyPair::generate().expect("a key");
+    let cert = content.self_signed(&signing_key).expect("a certificate");
+    rcgen::CertifiedKey { cert, signing_key }
+}
+
+#[tokio::test]
+async fn a_certificate_in_the_file_is_trusted_for_its_names_and_its_time() {
+    const HERE: &str = "127.0.0.1";
+    const VALID: [i32; 2] = [2000, 3000];
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("trusted.pem");
+    let twin = self_signed("a", &[HERE], VALID).cert.pem();
+    for (shown, is_in_file, refusal) in [
+        (self_signed("a", &[HERE], VALID), true, None),
+        (self_signed(HERE, &[], VALID), true, None),
+        (self_signed("a", &[HERE], VALID), false, Some("UnknownIssuer")),
+        (self_signed("a", &[], VALID), true, Some("not valid for name")),
+        (self_signed(HERE, &["a"], VALID), true, Some("not valid for name")),
+        (self_signed("a", &[HERE], [2000, 2001]), true, Some("Expired")),
+        (self_signed("a", &[HERE], [2999, 3000]), true, Some("NotValidYet")),
+    ] {
+        let trusted = if is_in_file {
+            shown.cert.pem()
+        } else {
+            twin.clone()
+        };
+        std::fs::write(&file, trusted).expect("a file");
+        let files = TlsFiles {
+            authorities: Some(file.clone()),
+            ..TlsFiles::default()
+        };
+        let at = secured_server(shown).await;
+        let secured = Route {
+            tls: Some(Tls::new(&files).expect("a certificate")),
+            ..Route::to(Url::parse(&format!("https://{at}")).expect("a URL"))
+        };
+        let answer = HttpClient::new(secured).expect("a client").ask(get("/")).await;
+        match (answer, refusal) {
+            (Ok(_), None) => {}
+            (Err(error), Some(why)) if error.to_string().contains(why) => {}
+            other => panic!("{other:?}"),
+        }
+    }
 }
 
 #[test]
@@ -247,21 +331,19 @@ fn hosts_and_prefixes_stay_as_written() {
     }
 }
 
-#[tokio::test]
-async fn the_password_for_a_proxy_is_sent_as_written() {
-    let at = server(|head| {
-        // "me:a;b=%41@c"
-        assert!(head.contains("Basic bWU6YTtiPSU0MUBj"), "{head}");
-        HELLO.to_owned()
-    })
-    .await
-    .0;
-    let proxied = Route {
-        proxy: Some(Url::parse(&format!("http://me:a;b=%41@c@{at}")).expect("a URL")),
-        ..Route::to(Url::parse("http://nacos.test").expect("a URL"))
-    };
-    let answer = HttpClient::new(proxied).expect("a client").ask(get("/")).await;
-    assert_eq!(answer.expect("an answer").body(), "hello");
+#[test]
+fn the_login_in_a_url_loses_its_escapes() {
+    use base64::prelude::{BASE64_STANDARD, Engine as _};
+    for (written, sent) in [
+        ("CORP%5Cme:a%23b%2541", &br"CORP\me:a#b%41"[..]),
+        ("me:a;b=50%@c:d", b"me:a;b=50%@c:d"),
+        ("me:%E4", b"me:\xe4"),
+        ("token", b"token:"),
+    ] {
+        let url = Url::parse(&format!("http://{written}@a.test")).expect(written);
+        let basic = format!("Basic {}", BASE64_STANDARD.encode(sent));
+        assert_eq!(url.login.expect("a login").basic(), basic, "{written}");
+    }
 }
 
 #[test]

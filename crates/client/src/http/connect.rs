@@ -2,12 +2,11 @@
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
 
-use base64::Engine as _;
-use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use http::header::{HOST, PROXY_AUTHORIZATION};
-use http::{HeaderValue, Method, Request};
+use http::{Method, Request};
 use http_body_util::{Empty, Full};
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
@@ -15,7 +14,10 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
-use super::{HttpError, ProxyLogin, Result, Route, Url};
+use super::{HttpError, Result, Route, Url, first_success};
+
+/// Time after which the next address of a name is tried too, as RFC 8305 recommends.
+const HEAD_START: Duration = Duration::from_millis(250);
 
 type Sender = SendRequest<Full<Bytes>>;
 
@@ -50,7 +52,7 @@ async fn connect_without_timeout(route: &Route) -> Result<Sender> {
         return Err(forbidden(url, address));
     }
     let through = |why: String| unreachable(url, format!("proxy {}: {why}", proxy.authority()));
-    let socket = TcpStream::connect((&*proxy.host, proxy.port)).await;
+    let socket = open_socket(&proxy.host, proxy.port).await;
     let socket = socket.map_err(|error| through(error.to_string()))?;
     match tls {
         None => shake_hands(socket).await.map_err(through),
@@ -64,16 +66,25 @@ async fn connect_without_timeout(route: &Route) -> Result<Sender> {
 
 /// Connects to the first allowed address of the server that answers.
 async fn open(route: &Route) -> Result<TcpStream> {
-    let resolve = |host: String, port: u16| async move {
-        let found = lookup_host((host, port)).await?;
-        Ok::<Vec<_>, io::Error>(found.collect())
-    };
-    open_with(route, resolve, |address| async move {
-        let socket = TcpStream::connect(address).await?;
-        socket.set_nodelay(true)?;
-        Ok(socket)
-    })
-    .await
+    open_with(route, resolve, connect_to).await
+}
+
+/// Connects to the first address of a host that answers. The caller limits the time.
+///
+/// # Errors
+/// The host has no address, or all refuse.
+pub async fn open_socket(host: &str, port: u16) -> io::Result<TcpStream> {
+    first_answering(resolve(host.to_owned(), port).await?, connect_to).await
+}
+
+async fn resolve(host: String, port: u16) -> io::Result<Vec<SocketAddr>> {
+    Ok(lookup_host((host, port)).await?.collect())
+}
+
+async fn connect_to(address: SocketAddr) -> io::Result<TcpStream> {
+    let socket = TcpStream::connect(address).await?;
+    socket.set_nodelay(true)?;
+    Ok(socket)
 }
 
 /// As [`open`], with other ways to resolve names and to connect. The name is resolved once. Each of its addresses is checked,
@@ -90,18 +101,36 @@ where
     let url = &route.url;
     let found = resolve(url.host.clone(), url.port).await;
     let found = found.map_err(|error| unreachable(url, error.to_string()))?;
-    let allowed = found.iter().filter(|at| route.rule.allows(at.ip(), at.port()));
-    let mut last = match found.first() {
-        Some(at) => forbidden(url, at.ip()),
-        None => unreachable(url, "the name has no address".to_owned()),
-    };
-    for address in allowed {
-        match connect(*address).await {
-            Ok(socket) => return Ok(socket),
-            Err(error) => last = unreachable(url, error.to_string()),
+    let is_allowed = |at: &SocketAddr| route.rule.allows(at.ip(), at.port());
+    let (allowed, refused): (Vec<_>, Vec<_>) = found.into_iter().partition(is_allowed);
+    if let (None, Some(at)) = (allowed.first(), refused.first()) {
+        return Err(forbidden(url, at.ip()));
+    }
+    let opened = first_answering(allowed, connect).await;
+    opened.map_err(|error| unreachable(url, error.to_string()))
+}
+
+/// IPv4 and IPv6 take turns, because a network that loses the packets of one address often loses all of its family.
+async fn first_answering<Socket, Opened>(
+    mut addresses: Vec<SocketAddr>,
+    connect: impl Fn(SocketAddr) -> Opened,
+) -> io::Result<Socket>
+where
+    Opened: Future<Output = io::Result<Socket>>,
+{
+    for at in 1..addresses.len() {
+        let was_ipv4 = addresses[at - 1].is_ipv4();
+        if let Some(other) = addresses[at..].iter().position(|one| one.is_ipv4() != was_ipv4) {
+            addresses[at..=at + other].rotate_right(1);
         }
     }
-    Err(last)
+    let attempts = addresses.into_iter().map(connect).collect();
+    let opened = first_success(attempts, HEAD_START).await;
+    opened.map_err(|mut errors| {
+        errors
+            .pop()
+            .unwrap_or_else(|| io::Error::other("the name has no address"))
+    })
 }
 
 /// Asks the proxy for a connection to the server.
@@ -119,8 +148,7 @@ async fn tunnel(
         .uri(url.authority())
         .header(HOST, url.authority());
     if let Some(login) = &proxy.login {
-        let login = basic(login).map_err(|error| error.to_string())?;
-        request = request.header(PROXY_AUTHORIZATION, login);
+        request = request.header(PROXY_AUTHORIZATION, login.basic());
     }
     let request = request.body(Empty::new()).map_err(|error| error.to_string())?;
     let answer = sender
@@ -143,13 +171,6 @@ async fn shake_hands(
     // Errors of the connection are also returned by the request that they affect.
     tokio::task::spawn(async move { drop(connection.await) });
     Ok(sender)
-}
-
-/// The value of the header for a login at a proxy.
-pub(super) fn basic(ProxyLogin { name, password }: &ProxyLogin) -> Result<HeaderValue> {
-    let login = BASE64_STANDARD.encode(format!("{name}:{password}"));
-    let value = HeaderValue::try_from(format!("Basic {login}"));
-    value.map_err(|_| HttpError::NotUrl("the login at the proxy".to_owned()))
 }
 
 fn unreachable(url: &Url, why: String) -> HttpError {
@@ -215,6 +236,22 @@ mod tests {
         let (contacted, error) = contacted(&REFUSED).await;
         assert_eq!(contacted, Vec::<String>::new());
         assert!(matches!(error, HttpError::Forbidden { .. }), "{error}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn silent_addresses_are_passed_over() {
+        let silent = (1..40).map(|number| format!("[fd00::{number}]:80"));
+        let all = silent.chain(["10.0.0.1:80".to_owned(), "10.0.0.2:80".to_owned()]);
+        let all: Vec<SocketAddr> = all.map(|text| text.parse().expect("an address")).collect();
+        let (well, begin) = (all[40], tokio::time::Instant::now());
+        let connect = |address| async move {
+            if address != well {
+                std::future::pending::<()>().await;
+            }
+            Ok(address)
+        };
+        assert_eq!(first_answering(all, connect).await.expect("a socket"), well);
+        assert_eq!(begin.elapsed(), 3 * HEAD_START);
     }
 
     #[tokio::test]

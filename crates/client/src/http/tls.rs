@@ -1,22 +1,25 @@
 //! TLS of the client: which authorities it trusts, and the certificate by which a server knows it.
 
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
+use tokio_rustls::rustls::ClientConfig;
+use tokio_rustls::rustls::client::Resumption;
 use tokio_rustls::rustls::pki_types::pem::{self, PemObject};
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
+use super::trust::Trust;
 use super::{HttpError, Result};
 use engine::error::with_causes;
 
 /// PEM files for TLS.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TlsFiles {
-    /// Authorities that sign the server's certificate; by default those that this machine trusts.
+    /// Authorities that sign the server's certificate, or that certificate itself; by default what this machine trusts.
     pub authorities: Option<PathBuf>,
     /// Certificate of the client, for servers that ask for one.
     pub certificate: Option<PathBuf>,
@@ -42,6 +45,7 @@ impl TlsFiles {
 #[derive(Clone)]
 pub struct Tls {
     files: TlsFiles,
+    trust: Trust,
     connector: TlsConnector,
 }
 
@@ -57,7 +61,10 @@ impl Tls {
     /// # Errors
     /// There are no usable authorities, or certificate and key cannot be used.
     pub fn new(files: &TlsFiles) -> Result<Tls> {
-        let config = ClientConfig::builder().with_root_certificates(authorities(files)?);
+        let trust = trust(files)?;
+        let config = ClientConfig::builder()
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(trust.clone()));
         let config = match files.of_client()? {
             None => config.with_no_client_auth(),
             Some((certificate, key)) => {
@@ -74,6 +81,7 @@ impl Tls {
         };
         Ok(Tls {
             files: files.clone(),
+            trust,
             connector: TlsConnector::from(Arc::new(config)),
         })
     }
@@ -88,6 +96,17 @@ impl Tls {
         Arc::clone(self.connector.config())
     }
 
+    /// As [`Tls::config`], for a library that cannot pass this address on as the name of the server. The certificate must
+    /// have the address, whatever name the library passes.
+    pub fn config_for(&self, address: IpAddr) -> Arc<ClientConfig> {
+        let mut config = ClientConfig::clone(self.connector.config());
+        // Sessions are remembered by that other name.
+        config.resumption = Resumption::disabled();
+        let trust = self.trust.only(address.into());
+        config.dangerous().set_certificate_verifier(Arc::new(trust));
+        Arc::new(config)
+    }
+
     pub(super) async fn connect<S>(&self, host: &str, socket: S) -> std::result::Result<TlsStream<S>, String>
     where
         S: AsyncRead + AsyncWrite + Unpin,
@@ -98,20 +117,12 @@ impl Tls {
     }
 }
 
-fn authorities(files: &TlsFiles) -> Result<RootCertStore> {
-    let mut roots = RootCertStore::empty();
+fn trust(files: &TlsFiles) -> Result<Trust> {
     match &files.authorities {
         Some(file) => {
-            roots.add_parsable_certificates(certificates(file)?);
+            Trust::new(certificates(file)?).ok_or_else(|| unusable(file, "it holds no usable authority"))
         }
-        None => {
-            roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        }
-    }
-    match &files.authorities {
-        _ if !roots.is_empty() => Ok(roots),
-        Some(file) => Err(unusable(file, "it holds no usable authority")),
-        None => Err(HttpError::NoAuthority),
+        None => Trust::new(rustls_native_certs::load_native_certs().certs).ok_or(HttpError::NoAuthority),
     }
 }
 

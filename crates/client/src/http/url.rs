@@ -1,5 +1,8 @@
 //! The address of a server.
 
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use http::HeaderValue;
 use percent_encoding::percent_decode_str;
 
 use super::{HttpError, Result};
@@ -15,15 +18,22 @@ pub struct Url {
     pub port: u16,
     /// Beginning of all paths of the server, without a slash at the end.
     pub prefix: String,
-    /// Name and password before an `@`.
-    pub login: Option<ProxyLogin>,
+    /// Name and password before an `@`. The client sends only those of a proxy by itself.
+    pub login: Option<UrlLogin>,
 }
 
-/// Name and password in a URL, as they are written there. Only proxies are sent them.
+/// Name and password in a URL, without their escapes, and with a colon between them.
 #[derive(Clone, PartialEq, Eq)]
-pub struct ProxyLogin {
-    pub(super) name: String,
-    pub(super) password: String,
+pub struct UrlLogin(Vec<u8>);
+
+impl UrlLogin {
+    /// The value of a header for the scheme Basic (RFC 7617).
+    pub fn basic(&self) -> HeaderValue {
+        let value = HeaderValue::try_from(format!("Basic {}", BASE64_STANDARD.encode(&self.0)));
+        let mut value = value.expect("base64 is allowed in headers");
+        value.set_sensitive(true);
+        value
+    }
 }
 
 impl std::fmt::Debug for Url {
@@ -71,14 +81,29 @@ impl Url {
             host: host.ok_or_else(wrong)?.trim_matches(['[', ']']).to_owned() + zone,
             port: url.port().unwrap_or(if is_tls { 443 } else { http_port }),
             prefix: as_written(url.path().trim_end_matches('/')),
-            login: has_login.then(|| ProxyLogin {
-                name: as_written(url.username()),
-                password: as_written(url.password().unwrap_or_default()),
+            login: has_login.then(|| {
+                let parts = [url.username(), url.password().unwrap_or_default()];
+                UrlLogin(percent_decode_str(&parts.map(as_written).join(":")).collect())
             }),
         })
     }
 
-    /// Host and port, as in the header `Host`.
+    /// The value of the header `Host`. As in browsers, it has no default port: some servers make their own name of it. The
+    /// zone of an address means nothing to another machine (RFC 6874, section 4).
+    pub(super) fn host_header(&self) -> String {
+        let host = self.host.split('%').next().unwrap_or_default();
+        let host = if host.contains(':') {
+            format!("[{host}]")
+        } else {
+            host.to_owned()
+        };
+        match (self.is_tls, self.port) {
+            (true, 443) | (false, 80) => host,
+            (_, port) => format!("{host}:{port}"),
+        }
+    }
+
+    /// Host and port.
     pub fn authority(&self) -> String {
         if self.host.contains(':') {
             format!("[{}]:{}", self.host, self.port)

@@ -6,7 +6,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
-use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
+use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, USER_AGENT};
 use http::{HeaderValue, Request, Uri};
 use serde::Deserialize;
 use serde_json::Value;
@@ -221,6 +221,7 @@ impl Provider {
 
     async fn send(&self, url: &str, request: http::request::Builder, body: Bytes) -> Outcome<(u16, Bytes)> {
         let request = request
+            .header(HOST, host(url)?)
             .header(ACCEPT, "application/json")
             .header(USER_AGENT, HeaderValue::from_static("rnacos"))
             .body(body);
@@ -285,6 +286,14 @@ fn server(url: &str) -> Outcome<Url> {
     })
 }
 
+/// Host and port exactly as the address has them. Some providers make their issuer of the header `Host`, and accounts belong
+/// to the issuer as it is written in the settings, with or without a default port.
+fn host(url: &str) -> Outcome<String> {
+    let uri: Uri = url.parse().map_err(|_| format!("{} is not a URL", plain(url)))?;
+    let authority = uri.authority().map_or("", |authority| authority.as_str());
+    Ok(authority.rsplit('@').next().unwrap_or_default().to_owned())
+}
+
 /// The path of an address, with the query.
 fn target(url: &str) -> Outcome<String> {
     let uri: Uri = url.parse().map_err(|_| format!("{} is not a URL", plain(url)))?;
@@ -296,4 +305,17 @@ fn target(url: &str) -> Outcome<String> {
 /// A text of somebody else for the log: one line of limited length.
 pub(super) fn plain(text: &str) -> String {
     text.chars().filter(|sign| !sign.is_control()).take(200).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_provider_is_called_as_its_address_is_written() {
+        for host in ["a.test", "a.test:443", "[::1]:8443"] {
+            assert_eq!(
+                super::host(&format!("https://{host}/realms/a@b")).as_deref(),
+                Ok(host)
+            );
+        }
+    }
 }

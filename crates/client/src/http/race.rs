@@ -1,0 +1,60 @@
+//! Tries several ways to the same goal, without waiting long for one that is silent (RFC 8305, section 5).
+
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use tokio::time::timeout;
+
+/// Returns the result of the first attempt that succeeds, and cancels the others. The next attempt begins when one has failed,
+/// or after `head_start`. Earlier ones go on meanwhile, so a slow one can still win.
+///
+/// # Errors
+/// All have failed. Their errors are in the order of time.
+pub async fn first_success<T, E>(
+    attempts: Vec<impl Future<Output = Result<T, E>>>,
+    head_start: Duration,
+) -> Result<T, Vec<E>> {
+    let (mut waiting, mut running) = (attempts.into_iter(), FuturesUnordered::new());
+    let mut errors = Vec::new();
+    loop {
+        running.extend(waiting.next());
+        match timeout(head_start, running.next()).await {
+            Ok(Some(Ok(won))) => return Ok(won),
+            Ok(Some(Err(error))) => errors.push(error),
+            Ok(None) => return Err(errors),
+            Err(_) => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::{Instant, sleep};
+
+    use super::*;
+
+    /// The outcome and its second, for attempts that take so many seconds and then succeed or not.
+    async fn race(attempts: &[(u64, bool)]) -> (Result<usize, Vec<usize>>, u64) {
+        let begin = Instant::now();
+        let attempts = attempts
+            .iter()
+            .enumerate()
+            .map(|(number, &(seconds, succeeds))| async move {
+                sleep(Duration::from_secs(seconds)).await;
+                if succeeds { Ok(number) } else { Err(number) }
+            });
+        let outcome = first_success(attempts.collect(), Duration::from_secs(10)).await;
+        (outcome, begin.elapsed().as_secs())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn neither_a_silent_nor_a_slow_attempt_spoils_the_others() {
+        assert_eq!(race(&[(9, true), (0, true)]).await, (Ok(0), 9));
+        assert_eq!(race(&[(1, false), (1, true)]).await, (Ok(1), 2));
+        assert_eq!(race(&[(99, true), (99, true), (1, true)]).await, (Ok(2), 21));
+        assert_eq!(race(&[(35, true), (35, true)]).await, (Ok(0), 35));
+        assert_eq!(race(&[(35, false), (1, false)]).await, (Err(vec![1, 0]), 35));
+        assert_eq!(race(&[]).await, (Err(Vec::new()), 0));
+    }
+}
