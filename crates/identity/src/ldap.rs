@@ -2,16 +2,21 @@
 //!
 //! | part | what it does |
 //! |---|---|
-//! | `query` | asks the directory: finds the entry, proves the password, reads the groups |
+//! | `query` | asks the directory: finds the entry, proves the password |
+//! | `groups` | reads the groups of the entry |
+//! | `connection` | a connection to one server |
 //! | `cache` | answers that count for a while, so that an application with many processes asks once |
 //! | `single_flight` | lets equal queries wait for the first one, whose answer they then find in the cache |
 //! | `dn` | compares names of entries |
 
 mod cache;
+mod connection;
 mod dn;
+mod groups;
 mod query;
 mod single_flight;
 
+use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -31,6 +36,9 @@ const WITHIN: Duration = Duration::from_secs(5);
 /// Time for which a directory that did not answer is not asked again. Otherwise each login would wait for it.
 const BACKOFF: Duration = Duration::from_secs(10);
 
+/// Maximum number of names that wait for the end of their own [`BACKOFF`]. Further ones are asked about at each login.
+const FAILED_USERS_MAX: usize = 1_000;
+
 /// Logins through the directory.
 #[derive(Debug)]
 pub struct LdapLogins {
@@ -39,6 +47,8 @@ pub struct LdapLogins {
     single_flight: SingleFlight,
     /// When the directory has last failed to answer, and why. `None` while it answers.
     silence: Mutex<Option<(Instant, String)>>,
+    /// When it has failed for single names, in lower case.
+    failed_users: Mutex<HashMap<String, Instant>>,
 }
 
 /// What is known of a name and a password.
@@ -65,6 +75,7 @@ impl LdapLogins {
             cache: Mutex::default(),
             single_flight: SingleFlight::default(),
             silence: Mutex::default(),
+            failed_users: Mutex::default(),
         })
     }
 
@@ -99,7 +110,7 @@ impl LdapLogins {
         if let Some(verdict) = self.cached_verdict(user, password) {
             return Ok(verdict);
         }
-        if self.is_backing_off() {
+        if self.is_backing_off(user) {
             return Ok(self.without_answer(user, password));
         }
         match self.directory.ask(user, password, id, deadline).await {
@@ -117,6 +128,10 @@ impl LdapLogins {
                 Ok(if is_gone { Verdict::Gone } else { Verdict::Refused })
             }
             Err(NoAnswer::Busy) => Ok(self.without_answer(user, password)),
+            Err(NoAnswer::ForThisUser(why)) => {
+                self.has_failed_for(user, &why);
+                Ok(self.without_answer(user, password))
+            }
             Err(NoAnswer::Silent(why)) => {
                 self.has_failed(why);
                 Ok(self.without_answer(user, password))
@@ -156,11 +171,12 @@ impl LdapLogins {
         }
     }
 
-    fn is_backing_off(&self) -> bool {
-        let silence = self.silence();
-        silence
-            .as_ref()
-            .is_some_and(|(since, _)| clock::now() < *since + BACKOFF)
+    fn is_backing_off(&self, user: &str) -> bool {
+        let of_all = self.silence().as_ref().map(|(since, _)| *since);
+        let of_user = self.failed_users().get(&user.to_lowercase()).copied();
+        of_all
+            .max(of_user)
+            .is_some_and(|since| clock::now() < since + BACKOFF)
     }
 
     fn has_answered(&self) {
@@ -178,6 +194,19 @@ impl LdapLogins {
             );
         }
         *silence = Some((clock::now(), why));
+    }
+
+    fn has_failed_for(&self, user: &str, why: &str) {
+        tracing::warn!("the LDAP directory does not answer for the user {user}: {why}");
+        let (now, mut failed) = (clock::now(), self.failed_users());
+        failed.retain(|_, since| now < *since + BACKOFF);
+        if failed.len() < FAILED_USERS_MAX {
+            failed.insert(user.to_lowercase(), now);
+        }
+    }
+
+    fn failed_users(&self) -> MutexGuard<'_, HashMap<String, Instant>> {
+        self.failed_users.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn cache(&self) -> MutexGuard<'_, Cache> {

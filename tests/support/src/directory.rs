@@ -14,6 +14,9 @@ pub const BASE: &str = "dc=example,dc=com";
 pub const ACCOUNT: &str = "cn=rnacos,dc=example,dc=com";
 pub const PASSWORD: &str = "secret of rnacos";
 
+/// An entry with this password answers each bind with the code 80, as if the service that checks it were away.
+pub const BROKEN: &str = "{SASL}";
+
 /// An entry: its name, its password, and its attributes.
 #[derive(Clone, Debug)]
 pub struct MockEntry {
@@ -158,6 +161,11 @@ fn bind(request: &[u8], shared: &Shared) -> Vec<u8> {
     let is_right = |entry: &MockEntry| entry.dn == dn && entry.password == password;
     let code = if password.is_empty() || entries.iter().any(is_right) {
         0
+    } else if entries
+        .iter()
+        .any(|entry| entry.dn == dn && entry.password == BROKEN)
+    {
+        80
     } else {
         49
     };
@@ -195,7 +203,11 @@ fn search(request: &[u8], shared: &Shared) -> Vec<Vec<u8>> {
         .iter()
         .map(|entry| encode_entry(entry, &wanted))
         .collect();
-    let code = match (shown < found.len(), scope == 0 && found.is_empty()) {
+    // The entries above those of the test are implied.
+    let has_base = entries
+        .iter()
+        .any(|entry| entry.dn.to_lowercase().ends_with(&base));
+    let code = match (shown < found.len(), !has_base) {
         (true, _) => 4,
         (false, true) => 32,
         _ => 0,
@@ -235,14 +247,23 @@ fn matches((kind, content): (u8, &[u8]), entry: &MockEntry, all: &[MockEntry]) -
         }
         // Any value.
         0x87 => true,
-        // `member:1.2.840.113556.1.4.1941:=…`: also through other groups.
+        // `memberOf:1.2.840.113556.1.4.1941:=…`: also through other groups.
         0xa9 => {
             let fields = parts(content);
-            let member = fields
+            let field = |wanted: u8| {
+                text(
+                    fields
+                        .iter()
+                        .find(|(kind, _)| *kind == wanted)
+                        .expect("a field")
+                        .1,
+                )
+            };
+            assert_eq!(field(0x82), "memberOf", "`member` takes a large domain too long");
+            let group = all
                 .iter()
-                .find(|(kind, _)| *kind == 0x83)
-                .map(|(_, value)| text(value));
-            has_member(entry, &member.expect("a value"), all, 5)
+                .find(|group| group.dn.eq_ignore_ascii_case(&field(0x83)));
+            group.is_some_and(|group| has_member(group, &entry.dn, all, 20))
         }
         _ => false,
     }

@@ -607,7 +607,7 @@ pub const SETTINGS: &[Setting] = &[
         "ldap-ca-file",
         "FILE",
         "the authorities that this machine trusts",
-        "Certificates (PEM) of the authorities that sign the certificate of the directory.",
+        "Certificates (PEM) of the authorities that sign the certificate of the directory, or that certificate itself.",
     ),
     row(
         COMPANY,
@@ -663,7 +663,7 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_LDAP_USER_DN",
         "ldap-user-dn",
         "DN",
-        "cn=%s,RNACOS_LDAP_USER_BASE_DN",
+        "cn=%s and uid=%s, below RNACOS_LDAP_USER_BASE_DN",
         "DN with which users bind if there is no RNACOS_LDAP_BIND_DN; `%s` stands for the name.",
     ),
     row(

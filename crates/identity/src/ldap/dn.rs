@@ -27,6 +27,11 @@ impl Dn {
         parts.extend(self.0.iter().cloned());
         Dn(parts)
     }
+
+    /// True if this is that entry, or is anywhere below it.
+    pub(super) fn is_within(&self, base: &Dn) -> bool {
+        self.0.ends_with(&base.0)
+    }
 }
 
 /// The `dc` parts at the end of a name: the domain of an entry in Active Directory.

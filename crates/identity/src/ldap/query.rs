@@ -6,57 +6,37 @@
 //!
 //! Without an account of its own, the server makes the name of the entry, binds as the user, and reads as the user.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use ldap3::adapters::{Adapter, EntriesOnly, PagedResults};
-use ldap3::{
-    Ldap, LdapConnAsync, LdapConnSettings, LdapError, LdapResult, Scope, SearchEntry, SearchOptions,
-    dn_escape, ldap_escape, parse_filter,
-};
+use ldap3::{Scope, SearchEntry, SearchOptions, dn_escape, ldap_escape, parse_filter};
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout_at};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::dn::{Dn, domain_of};
+use super::connection::{
+    Connection, ENTRY_UUID, Entry, NO_ATTRIBUTES, NO_ENTRY, OBJECT_GUID, Outcome, refusal, said,
+};
+use super::groups::{Groups, MEMBER_OF};
 use crate::SetUpError;
-use client::http::{Tls, TlsFiles};
+use client::http::{Tls, TlsFiles, first_success};
 use domain::access::{Account, CompanyLogin, CompanyUser, LDAP};
 use engine::clock;
-use engine::error::with_causes;
 use engine::settings::{self, LdapLogin, LdapUrl};
 
 /// Maximum number of queries at the same time. Directories serve whole companies.
 const QUERIES_MAX: usize = 16;
 
-/// Time limit for a connection to one server of the directory, TLS included.
-const CONNECT_WITHIN: Duration = Duration::from_secs(2);
-
-/// Maximum number of steps from a group to the groups that it belongs to.
-const LEVELS_MAX: usize = 5;
-
-/// Maximum number of groups of a user that are looked at.
-const GROUPS_MAX: usize = 1_000;
-
-/// Number of groups that are asked for with one filter.
-const GROUPS_AT_ONCE: usize = 50;
-
-/// Entries on a page of a long answer. Active Directory gives no more than 1,000.
-const PAGE: i32 = 500;
-
-/// Rule of Active Directory that follows groups of groups.
-const IN_CHAIN: &str = "1.2.840.113556.1.4.1941";
-
-/// Attributes with the lasting id of an entry. The second one is that of Active Directory.
-const ENTRY_UUID: &str = "entryUUID";
-const OBJECT_GUID: &str = "objectGUID";
-
-const MEMBER_OF: &str = "memberOf";
-
 /// Codes of LDAP for a server that cannot answer now, or not over this connection.
 const NOT_NOW: [u32; 8] = [1, 2, 3, 8, 13, 51, 52, 80];
+
+/// Those of them that one entry can cause, for example if another service checks its password.
+const OF_ONE_ENTRY: [u32; 2] = [1, 80];
+
+/// Codes of LDAP for more entries than were asked for, and for a value that the attribute cannot have.
+const TOO_MANY: u32 = 4;
+const INVALID_VALUE: u32 = 21;
 
 /// How Active Directory says that an account is disabled or has expired, and how 389 Directory Server says the first.
 const DISABLED: [&str; 3] = ["data 533", "data 701", "Account inactivated"];
@@ -79,6 +59,8 @@ pub(super) enum NoAnswer {
     Busy,
     /// The directory does not answer, or not as it must.
     Silent(String),
+    /// It has failed at the entry of this user, and may work for others.
+    ForThisUser(String),
 }
 
 /// The directory.
@@ -86,23 +68,21 @@ pub(super) enum NoAnswer {
 pub(super) struct Directory {
     settings: settings::Ldap,
     tls: Option<Tls>,
-    /// The groups that the settings name, by their text there.
-    groups: HashMap<Box<str>, Dn>,
+    groups: Groups,
     permits: Arc<Semaphore>,
     /// The server that has answered last. It is asked first.
     first: AtomicUsize,
 }
 
-/// An open connection.
-struct Connection {
-    ldap: Ldap,
-    _driver: AbortOnDropHandle<()>,
+/// A login that the servers are asked about.
+struct Question {
+    user: String,
+    password: String,
+    /// Id of the account that had this name at an earlier login.
+    id: Option<String>,
+    /// Whether a server has come to the entry of the user. What fails afterwards may fail for this entry alone.
+    has_reached_entry: AtomicBool,
 }
-
-/// An entry of the directory.
-struct Entry(SearchEntry);
-
-type Outcome<T> = Result<T, String>;
 
 impl Directory {
     pub(super) fn new(settings: &settings::Ldap) -> Result<Directory, SetUpError> {
@@ -125,7 +105,7 @@ impl Directory {
         }
         Ok(Directory {
             tls: tls.map_err(|error| SetUpError(error.to_string()))?,
-            groups: groups(settings)?,
+            groups: Groups::new(settings)?,
             settings: settings.clone(),
             permits: Arc::new(Semaphore::new(QUERIES_MAX)),
             first: AtomicUsize::new(0),
@@ -144,87 +124,131 @@ impl Directory {
         let Ok(Ok(permit)) = permit else {
             return Err(NoAnswer::Busy);
         };
-        let (here, user, password) = (Arc::clone(self), user.to_owned(), password.to_owned());
-        let id = id.map(str::to_owned);
+        let question = Arc::new(Question {
+            user: user.to_owned(),
+            password: password.to_owned(),
+            id: id.map(str::to_owned),
+            has_reached_entry: AtomicBool::new(false),
+        });
+        let (here, asked) = (Arc::clone(self), Arc::clone(&question));
         // The LDAP library panics on some malformed answers. That must end nothing but this query.
         let query = AbortOnDropHandle::new(tokio::task::spawn(async move {
             let _permit = permit;
-            here.answer(&user, &password, id.as_deref()).await
+            here.answer(&asked, deadline).await
         }));
-        match timeout_at(deadline, query).await {
-            Ok(Ok(answer)) => answer.map_err(NoAnswer::Silent),
-            Ok(Err(_)) => Err(NoAnswer::Silent("its answer is malformed".to_owned())),
-            Err(_) => Err(NoAnswer::Silent("no answer in time".to_owned())),
-        }
+        let answer = query
+            .await
+            .unwrap_or_else(|_| Err("its answer is malformed".to_owned()));
+        answer.map_err(|why| match question.has_reached_entry.load(Ordering::Relaxed) {
+            true => NoAnswer::ForThisUser(why),
+            false => NoAnswer::Silent(why),
+        })
     }
 
-    /// Asks the servers in turn until one can be used.
-    async fn answer(&self, user: &str, password: &str, id: Option<&str>) -> Outcome<DirectoryAnswer> {
-        let (count, first) = (self.settings.urls.len(), self.first.load(Ordering::Relaxed));
-        let mut failures = Vec::new();
-        for at in (0..count).map(|step| (first + step) % count) {
-            let Some(url) = self.settings.urls.get(at) else {
-                continue;
-            };
-            match self.answer_of(url, user, password, id).await {
-                Ok(answer) => {
-                    self.first.store(at, Ordering::Relaxed);
-                    return Ok(answer);
-                }
-                Err(why) => failures.push(format!("{url}: {why}")),
+    /// Asks the servers in turn. One that has not answered within its share of the time is not given up, but the next one is
+    /// asked too.
+    async fn answer(&self, question: &Question, deadline: Instant) -> Outcome<DirectoryAnswer> {
+        let mut servers: Vec<_> = self.settings.urls.iter().enumerate().collect();
+        servers.rotate_left(self.first.load(Ordering::Relaxed));
+        let shares = u32::try_from(servers.len() + 1).unwrap_or(u32::MAX);
+        let share = deadline.saturating_duration_since(clock::now()) / shares;
+        let mut attempts = Vec::new();
+        for (at, url) in servers {
+            attempts.push(async move {
+                let answer = timeout_at(deadline, self.answer_of(url, question)).await;
+                let answer = answer.unwrap_or_else(|_| Err("no answer in time".to_owned()));
+                answer
+                    .map(|answer| (at, answer))
+                    .map_err(|why| format!("{url}: {why}"))
+            });
+        }
+        let (at, answer) = first_success(attempts, share).await.map_err(|mut failures| {
+            // The log tells of each new text, so their order must not depend on the time.
+            failures.sort_unstable();
+            failures.join("; ")
+        })?;
+        self.first.store(at, Ordering::Relaxed);
+        Ok(answer)
+    }
+
+    async fn answer_of(&self, url: &LdapUrl, question: &Question) -> Outcome<DirectoryAnswer> {
+        let mut connection = Connection::open(url, self.settings.starttls, self.tls.as_ref()).await?;
+        match &self.settings.login {
+            LdapLogin::Search { filter, .. } => self.search_and_bind(&mut connection, filter, question).await,
+            LdapLogin::Direct { dns, filter } => {
+                self.bind_directly(&mut connection, dns, filter.as_deref(), question)
+                    .await
             }
         }
-        Err(failures.join("; "))
     }
 
-    async fn answer_of(
+    async fn search_and_bind(
         &self,
-        url: &LdapUrl,
-        user: &str,
-        password: &str,
-        id: Option<&str>,
+        connection: &mut Connection,
+        filter: &str,
+        question: &Question,
     ) -> Outcome<DirectoryAnswer> {
-        let mut connection = self.connect(url).await?;
-        let found = match &self.settings.login {
-            LdapLogin::Search { filter, .. } => {
-                self.bind_own(&mut connection).await?;
-                let named = filter.replace("%s", &ldap_escape(user));
-                let found = self.find(&mut connection, &self.settings.user_base, Scope::Subtree, &named);
-                let Some(entry) = found.await? else {
-                    return self.not_found(&mut connection, filter, id).await;
-                };
-                if let Some(refusal) = bind(&mut connection, &entry.0.dn, password).await? {
-                    // The name may belong to another account by now.
-                    let is_known = entry
-                        .id_in(ENTRY_UUID)
-                        .or_else(|| entry.id_in(OBJECT_GUID))
-                        .as_deref()
-                        == id;
-                    return Ok(if is_known {
-                        refusal
-                    } else {
-                        DirectoryAnswer::Refused
-                    });
-                }
-                self.bind_own(&mut connection).await?;
-                entry
-            }
-            LdapLogin::Direct { dn, filter } => {
-                let dn = dn.replace("%s", &dn_escape(user));
-                if let Some(refusal) = bind(&mut connection, &dn, password).await? {
-                    return Ok(refusal);
-                }
-                // Only the entry that has bound counts. Below a base, another one could have the same name.
-                let filter = filter.as_deref().unwrap_or("(objectClass=*)");
-                let filter = filter.replace("%s", &ldap_escape(user));
-                match self.find(&mut connection, &dn, Scope::Base, &filter).await? {
-                    Some(entry) => entry,
-                    None => return Ok(DirectoryAnswer::Refused),
-                }
-            }
+        self.bind_own(connection).await?;
+        let (named, attributes) = (
+            filter.replace("%s", &ldap_escape(&*question.user)),
+            name_attributes(filter),
+        );
+        let found = find(
+            connection,
+            &self.settings.user_base,
+            Scope::Subtree,
+            &named,
+            &attributes,
+        );
+        let Some(entry) = found.await? else {
+            return self.not_found(connection, filter, question.id.as_deref()).await;
         };
-        let groups = self.groups_of(&mut connection, &found).await?;
-        self.login(&found, &groups)
+        question.has_reached_entry.store(true, Ordering::Relaxed);
+        if let Some(refusal) = bind(connection, &entry.0.dn, question).await? {
+            // The name may belong to another account by now.
+            let is_known = entry.id() == question.id;
+            return Ok(if is_known {
+                refusal
+            } else {
+                DirectoryAnswer::Refused
+            });
+        }
+        self.bind_own(connection).await?;
+        let groups = self.groups.of(connection, &entry).await?;
+        Ok(self.login(&entry, &attributes, &groups))
+    }
+
+    async fn bind_directly(
+        &self,
+        connection: &mut Connection,
+        patterns: &[String],
+        filter: Option<&str>,
+        question: &Question,
+    ) -> Outcome<DirectoryAnswer> {
+        let filter = filter.unwrap_or("(objectClass=*)");
+        let filter = filter.replace("%s", &ldap_escape(&*question.user));
+        let mut refused = DirectoryAnswer::Refused;
+        for pattern in patterns {
+            let (dn, attributes) = (
+                pattern.replace("%s", &dn_escape(&*question.user)),
+                name_attributes(pattern),
+            );
+            match bind(connection, &dn, question).await? {
+                Some(DirectoryAnswer::Refused) => continue,
+                Some(gone) => {
+                    refused = gone;
+                    continue;
+                }
+                None => {}
+            }
+            // Only the entry that has bound counts. Below a base, another one could have the same name.
+            if let Some(entry) = find(connection, &dn, Scope::Base, &filter, &attributes).await? {
+                let groups = self.groups.of(connection, &entry).await?;
+                return Ok(self.login(&entry, &attributes, &groups));
+            }
+            tracing::warn!("{dn} has the right password, but does not match {filter} or may not read itself");
+        }
+        Ok(refused)
     }
 
     /// The answer for a name that no entry has. Its account may only have been renamed, so it is looked up by its id.
@@ -248,33 +272,16 @@ impl Directory {
         }
         // The filter of the settings may leave out disabled accounts.
         let filter = format!("(&{by_id}{})", any_name(filter));
-        let search = connection
-            .ldap
-            .search(&self.settings.user_base, Scope::Subtree, &filter, vec!["1.1"]);
+        let search = connection.ldap.search(
+            &self.settings.user_base,
+            Scope::Subtree,
+            &filter,
+            vec![NO_ATTRIBUTES],
+        );
         let ldap3::SearchResult(entries, result) = search.await.map_err(said)?;
         Ok(match result.rc == 0 && entries.is_empty() {
             true => DirectoryAnswer::Gone,
             false => DirectoryAnswer::Refused,
-        })
-    }
-
-    async fn connect(&self, url: &LdapUrl) -> Outcome<Connection> {
-        let mut settings = LdapConnSettings::new().set_starttls(self.settings.starttls);
-        if let Some(tls) = &self.tls {
-            settings = settings.set_config(tls.config());
-        }
-        let address = url.to_string();
-        let connected = timeout(CONNECT_WITHIN, LdapConnAsync::with_settings(settings, &address)).await;
-        let connected =
-            connected.map_err(|_| format!("no connection within {} s", CONNECT_WITHIN.as_secs()))?;
-        let (connection, ldap) = connected.map_err(said)?;
-        let driver = tokio::task::spawn(async move {
-            // Its error is also that of the query under way.
-            let _ended = connection.drive().await;
-        });
-        Ok(Connection {
-            ldap,
-            _driver: AbortOnDropHandle::new(driver),
         })
     }
 
@@ -298,126 +305,23 @@ impl Directory {
         }
     }
 
-    /// The only entry that matches.
-    async fn find(
-        &self,
-        connection: &mut Connection,
-        base: &str,
-        scope: Scope,
-        filter: &str,
-    ) -> Outcome<Option<Entry>> {
-        let attributes = vec![
-            self.name_attribute(),
-            "cn",
-            "displayName",
-            ENTRY_UUID,
-            OBJECT_GUID,
-            MEMBER_OF,
-        ];
-        let ldap = &mut connection.ldap;
-        // Two are enough to know that there are several.
-        ldap.with_search_options(SearchOptions::new().sizelimit(2));
-        let found = ldap.search(base, scope, filter, attributes).await.map_err(said)?;
-        let ldap3::SearchResult(mut entries, result) = found;
-        if entries.len() > 1 {
-            tracing::warn!("several entries of the LDAP directory match {filter}: the login is refused");
-            return Ok(None);
-        }
-        match (result.rc, entries.pop()) {
-            (0, entry) => Ok(entry.map(|entry| Entry(SearchEntry::construct(entry)))),
-            // There is no such entry, or the user may not see it.
-            (32 | 34 | 50, _) => Ok(None),
-            _ => Err(refusal(&result)),
-        }
-    }
-
-    /// The attribute that names a user, from the filter or DN that contains the name.
-    fn name_attribute(&self) -> &str {
-        let pattern = match &self.settings.login {
-            LdapLogin::Search { filter, .. } => filter,
-            LdapLogin::Direct { dn, .. } => dn,
+    /// The login of an entry whose password is right. Its name is in the first of these attributes that it has.
+    fn login(&self, entry: &Entry, attributes: &[&str], groups: &HashSet<&str>) -> DirectoryAnswer {
+        let first_of = |names: &[&str]| names.iter().find_map(|name| entry.texts(name).into_iter().next());
+        let lacks = |names: &[&str]| {
+            let (dn, names) = (&entry.0.dn, names.join(" or "));
+            tracing::warn!("{dn} has no {names}, or it may not be read: the login is refused");
+            DirectoryAnswer::Refused
         };
-        let before = pattern.split("=%s").next().unwrap_or_default();
-        let name = before.rsplit(['(', ',', '+']).next().unwrap_or_default();
-        name.split(':').next().unwrap_or_default().trim()
-    }
-
-    /// The names of all groups that the entry belongs to, also through other groups.
-    async fn groups_of(&self, connection: &mut Connection, entry: &Entry) -> Outcome<HashSet<Dn>> {
-        let mut known = HashSet::new();
-        if self.groups.is_empty() {
-            return Ok(known);
-        }
-        let is_active_directory = entry.id_in(OBJECT_GUID).is_some();
-        if self.settings.group_filter.is_none() && is_active_directory {
-            let base = self
-                .settings
-                .group_base
-                .clone()
-                .or_else(|| domain_of(&entry.0.dn));
-            let filter = format!("(member:{IN_CHAIN}:={})", ldap_escape(&*entry.0.dn));
-            let found = names(connection, &base.unwrap_or_default(), &filter).await?;
-            add(&mut known, found);
-            return Ok(known);
-        }
-        let mut next = vec![entry.0.dn.clone()];
-        for level in 0..=LEVELS_MAX {
-            let found = match &self.settings.group_filter {
-                Some(filter) => self.containing(connection, filter, &next).await?,
-                None if level == 0 => entry.texts(MEMBER_OF),
-                None => parents(connection, &next).await?,
-            };
-            next = add(&mut known, found);
-            if next.is_empty() || known.len() >= GROUPS_MAX {
-                break;
-            }
-        }
-        if known.len() >= GROUPS_MAX {
-            tracing::warn!(
-                "{} belongs to {GROUPS_MAX} groups or more: the others give no roles",
-                entry.0.dn
-            );
-        }
-        Ok(known)
-    }
-
-    /// The groups of which one of these entries is a member.
-    async fn containing(
-        &self,
-        connection: &mut Connection,
-        filter: &str,
-        members: &[String],
-    ) -> Outcome<Vec<String>> {
-        let base = self.settings.group_base.as_deref().unwrap_or_default();
-        let mut groups = Vec::new();
-        for members in members.chunks(GROUPS_AT_ONCE) {
-            let each = members
-                .iter()
-                .map(|member| filter.replace("%s", &ldap_escape(&**member)));
-            let any = format!("(|{})", each.collect::<String>());
-            groups.extend(names(connection, base, &any).await?);
-        }
-        Ok(groups)
-    }
-
-    fn login(&self, entry: &Entry, groups: &HashSet<Dn>) -> Outcome<DirectoryAnswer> {
-        let dn = &entry.0.dn;
-        let Some(id) = entry.id_in(ENTRY_UUID).or_else(|| entry.id_in(OBJECT_GUID)) else {
-            return Err(format!(
-                "{dn} has neither {ENTRY_UUID} nor {OBJECT_GUID}, or they may not be read"
-            ));
+        let Some(id) = entry.id() else {
+            return lacks(&[ENTRY_UUID, OBJECT_GUID]);
         };
-        let attribute = self.name_attribute();
-        let Some(user) = entry.texts(attribute).into_iter().next() else {
-            return Err(format!("{dn} has no {attribute}, or it may not be read"));
+        let Some(user) = first_of(attributes) else {
+            return lacks(attributes);
         };
-        let shown = ["displayName", "cn"]
-            .iter()
-            .find_map(|name| entry.texts(name).into_iter().next());
-        let shown = shown.unwrap_or_else(|| user.clone());
-        let is_member = |group: &str| self.groups.get(group).is_some_and(|group| groups.contains(group));
-        let roles = self.settings.roles.of_member(is_member);
-        Ok(DirectoryAnswer::Proven(CompanyLogin {
+        let shown = first_of(&["displayName", "cn"]).unwrap_or_else(|| user.clone());
+        let roles = self.settings.roles.of_member(|group| groups.contains(group));
+        DirectoryAnswer::Proven(CompanyLogin {
             user: user.to_lowercase().into(),
             company: CompanyUser {
                 account: Account {
@@ -430,50 +334,48 @@ impl Directory {
                 login_ms: clock::wall_ms(),
                 has_left: false,
             },
-        }))
+        })
     }
 }
 
-impl Entry {
-    /// The values of an attribute that are text. Servers may write its name in other letters.
-    fn texts(&self, name: &str) -> Vec<String> {
-        let found = self
-            .0
-            .attrs
-            .iter()
-            .find(|(one, _)| one.eq_ignore_ascii_case(name));
-        found.map(|(_, values)| values.clone()).unwrap_or_default()
+/// The only entry that matches, with the attributes that may have its name.
+async fn find(
+    connection: &mut Connection,
+    base: &str,
+    scope: Scope,
+    filter: &str,
+    names: &[&str],
+) -> Outcome<Option<Entry>> {
+    let attributes = [names, &["cn", "displayName", ENTRY_UUID, OBJECT_GUID, MEMBER_OF]].concat();
+    let ldap = &mut connection.ldap;
+    // Two are enough to know that there are several.
+    ldap.with_search_options(SearchOptions::new().sizelimit(2));
+    let found = ldap.search(base, scope, filter, attributes).await.map_err(said)?;
+    let ldap3::SearchResult(mut entries, result) = found;
+    if entries.len() > 1 || result.rc == TOO_MANY {
+        tracing::warn!("several entries of the LDAP directory match {filter}: the login is refused");
+        return Ok(None);
     }
-
-    /// A lasting id. Those of Active Directory are bytes, which may be text by chance.
-    fn id_in(&self, name: &str) -> Option<String> {
-        let text = self.texts(name).into_iter().next();
-        if name == ENTRY_UUID {
-            return text.map(|text| text.to_ascii_lowercase());
-        }
-        let binary = self
-            .0
-            .bin_attrs
-            .iter()
-            .find(|(one, _)| one.eq_ignore_ascii_case(name));
-        let binary = binary.and_then(|(_, values)| values.first().cloned());
-        let bytes = binary.or_else(|| text.map(String::into_bytes))?;
-        Some(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
+    match result.rc {
+        0 => Ok(entries.pop().map(|entry| Entry(SearchEntry::construct(entry)))),
+        INVALID_VALUE => Ok(None),
+        code if !NO_ENTRY.contains(&code) => Err(refusal(&result)),
+        // Some directories answer so for an unknown name, too.
+        _ if scope == Scope::Subtree && connection.lacks(base).await? => Err(format!(
+            "RNACOS_LDAP_USER_BASE_DN is {base}, and it has no such entry, or does not show it to RNACOS_LDAP_BIND_DN ({})",
+            refusal(&result)
+        )),
+        _ => Ok(None),
     }
 }
 
-/// The groups of the settings.
-fn groups(settings: &settings::Ldap) -> Result<HashMap<Box<str>, Dn>, SetUpError> {
-    let parsed = |text: &str| Dn::parse(text).ok_or_else(|| SetUpError(format!("{text} is not a DN")));
-    let base = settings.group_base.as_deref().map(parsed).transpose()?;
-    let each = settings.roles.groups().map(|(_, group)| {
-        let dn = match &base {
-            Some(base) if !group.contains('=') => base.child(group),
-            _ => parsed(group)?,
-        };
-        Ok((group.into(), dn))
+/// The attributes that a filter or DN compares with the name, in its order.
+fn name_attributes(pattern: &str) -> Vec<&str> {
+    let names = pattern.match_indices("=%s").map(|(at, _)| {
+        let name = pattern[..at].rsplit(['(', ',', '+']).next().unwrap_or_default();
+        name.split([':', '~']).next().unwrap_or_default().trim()
     });
-    each.collect()
+    names.collect()
 }
 
 /// A filter for users that matches any name.
@@ -486,104 +388,24 @@ fn any_name(filter: &str) -> String {
 }
 
 /// Proves a password. `None` if the directory accepts it.
-async fn bind(connection: &mut Connection, dn: &str, password: &str) -> Outcome<Option<DirectoryAnswer>> {
-    let bound = connection.ldap.simple_bind(dn, password).await.map_err(said)?;
+async fn bind(
+    connection: &mut Connection,
+    dn: &str,
+    question: &Question,
+) -> Outcome<Option<DirectoryAnswer>> {
+    let bound = connection
+        .ldap
+        .simple_bind(dn, &question.password)
+        .await
+        .map_err(said)?;
+    if bound.rc == 0 || OF_ONE_ENTRY.contains(&bound.rc) {
+        question.has_reached_entry.store(true, Ordering::Relaxed);
+    }
     match bound.rc {
         0 => Ok(None),
         code if NOT_NOW.contains(&code) => Err(refusal(&bound)),
         _ if DISABLED.iter().any(|text| bound.text.contains(text)) => Ok(Some(DirectoryAnswer::Gone)),
         _ => Ok(Some(DirectoryAnswer::Refused)),
-    }
-}
-
-/// The names of all entries that match, of any number.
-async fn names(connection: &mut Connection, base: &str, filter: &str) -> Outcome<Vec<String>> {
-    // `1.1` stands for no attributes.
-    let attributes = vec!["1.1"];
-    let adapters: Vec<Box<dyn Adapter<'_, &str, Vec<&str>>>> =
-        vec![Box::new(EntriesOnly::new()), Box::new(PagedResults::new(PAGE))];
-    let ldap = &mut connection.ldap;
-    let search = ldap.streaming_search_with(adapters, base, Scope::Subtree, filter, attributes);
-    let mut found = search.await.map_err(said)?;
-    let mut names = Vec::new();
-    while let Some(entry) = found.next().await.map_err(said)? {
-        names.push(SearchEntry::construct(entry).dn);
-        if names.len() >= GROUPS_MAX {
-            return Ok(names);
-        }
-    }
-    let result = found.finish().await;
-    match result.rc {
-        0 | 32 => Ok(names),
-        // A limit of the directory. Roles of further groups are missing, so the log must say why.
-        3 | 4 | 11 => {
-            tracing::warn!(
-                "the LDAP directory gave only {} groups ({})",
-                names.len(),
-                refusal(&result)
-            );
-            Ok(names)
-        }
-        _ => Err(refusal(&result)),
-    }
-}
-
-/// The groups that these groups belong to, from their attribute.
-async fn parents(connection: &mut Connection, groups: &[String]) -> Outcome<Vec<String>> {
-    let mut parents = Vec::new();
-    for group in groups {
-        let search = connection
-            .ldap
-            .search(group, Scope::Base, "(objectClass=*)", vec![MEMBER_OF]);
-        let ldap3::SearchResult(entries, result) = search.await.map_err(said)?;
-        match result.rc {
-            0 => {}
-            // The group was deleted a moment ago, or may not be read.
-            32 | 50 => continue,
-            _ => return Err(refusal(&result)),
-        }
-        for entry in entries {
-            parents.extend(Entry(SearchEntry::construct(entry)).texts(MEMBER_OF));
-        }
-    }
-    Ok(parents)
-}
-
-/// Adds groups, and returns those that are new.
-fn add(known: &mut HashSet<Dn>, found: Vec<String>) -> Vec<String> {
-    let mut new = Vec::new();
-    for text in found {
-        if known.len() < GROUPS_MAX
-            && let Some(dn) = Dn::parse(&text)
-            && known.insert(dn)
-        {
-            new.push(text);
-        }
-    }
-    new
-}
-
-fn said(error: LdapError) -> String {
-    match error {
-        // Its text would contain the request, and thus the password.
-        LdapError::OpSend { .. } | LdapError::ResultRecv { .. } | LdapError::EndOfStream => {
-            "it has closed the connection".to_owned()
-        }
-        error => with_causes(&error),
-    }
-}
-
-/// A code and a text of the directory, in one line.
-fn refusal(result: &LdapResult) -> String {
-    let text: String = result
-        .text
-        .chars()
-        .filter(|sign| !sign.is_control())
-        .take(200)
-        .collect();
-    match text.is_empty() {
-        true => format!("LDAP code {}", result.rc),
-        false => format!("LDAP code {}: {text}", result.rc),
     }
 }
 

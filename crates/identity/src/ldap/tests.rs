@@ -4,7 +4,7 @@ use std::convert::Infallible;
 
 use super::*;
 use engine::settings::Settings;
-use support::directory::{ACCOUNT, BASE, MockDirectory, MockEntry, PASSWORD};
+use support::directory::{ACCOUNT, BASE, BROKEN, MockDirectory, MockEntry, PASSWORD};
 
 /// Logins through the directory, with further settings.
 fn logins(directory: &MockDirectory, more: &[(&str, &str)]) -> LdapLogins {
@@ -102,7 +102,7 @@ async fn groups_are_found_by_their_members_too() {
     let (_, login) = ask(&by_filter, "ann", "password of 1").await;
     assert_eq!(roles(&login.expect("a login")), ["ROLE_ADMIN"]);
 
-    // Active Directory follows groups of groups by itself.
+    // An Active Directory that does not show `memberOf`.
     directory.change(|entries| {
         entries[1].attributes.retain(|(name, _)| name != "entryUUID");
         entries[1]
@@ -186,9 +186,10 @@ async fn one_name_is_one_entry() {
 async fn a_fleet_asks_once() {
     let directory = MockDirectory::with(&[person("shop", "1", &[])]).await;
     let logins = Arc::new(logins(&directory, &[]));
+    // The first login without a role also looks for the base of the groups.
     for (password, expected, queries) in [
-        ("password of 1", Verdict::Proven("1".into()), (3, 1)),
-        ("an old one", Verdict::Refused, (5, 2)),
+        ("password of 1", Verdict::Proven("1".into()), (3, 2)),
+        ("an old one", Verdict::Refused, (5, 3)),
     ] {
         let mut fleet = tokio::task::JoinSet::new();
         for _ in 0..500 {
@@ -297,4 +298,116 @@ async fn a_wrong_account_of_the_server_is_named_without_its_password() {
         why.contains("RNACOS_LDAP_BIND_DN") && !why.contains("hunter2"),
         "{why}"
     );
+}
+
+#[tokio::test]
+async fn the_variables_of_r_nacos_find_entries_named_by_uid_or_cn() {
+    let entry = |attribute: &str, name: &str| {
+        let attributes = [("uid", name), ("cn", name), ("entryUUID", name)];
+        MockEntry::new(&format!("{attribute}={name},{BASE}"), "right", &attributes)
+    };
+    let directory = MockDirectory::with(&[entry("uid", "ann"), entry("cn", "bob")]).await;
+    let url = format!("ldap://{}", directory.address);
+    for filter in ["(uid=%s)", "(cn=%s)"] {
+        let theirs = [
+            ("RNACOS_LDAP_URL", &*url),
+            ("RNACOS_LDAP_USER_BASE_DN", BASE),
+            ("RNACOS_LDAP_USER_FILTER", filter),
+        ];
+        let settings = Settings::with(&theirs).expect("settings").access.company.ldap;
+        let logins = LdapLogins::new(&settings.expect("a directory")).expect("a usable one");
+        for user in ["ann", "bob"] {
+            assert_eq!(ask(&logins, user, "wrong").await.0, Verdict::Refused);
+            assert_eq!(ask(&logins, user, "right").await.0, Verdict::Proven(user.into()));
+        }
+    }
+}
+
+#[tokio::test]
+async fn no_entry_stops_the_logins_of_others() {
+    let [mut ann, batch, mut no_id, mut broken] =
+        ["ann", "batch", "no-id", "broken"].map(|name| person(name, name, &[]));
+    ann.attributes
+        .push(("mail".to_owned(), "ann@example.com".to_owned()));
+    no_id.attributes.retain(|(name, _)| name != "entryUUID");
+    broken.password = BROKEN.to_owned();
+    let directory = MockDirectory::with(&[ann, batch, no_id, broken]).await;
+    let logins = logins(&directory, &[("RNACOS_LDAP_USER_FILTER", "(|(mail=%s)(uid=%s))")]);
+    assert_eq!(
+        ask(&logins, "no-id", "password of no-id").await.0,
+        Verdict::Refused
+    );
+    assert_eq!(ask(&logins, "broken", "any").await.0, Verdict::Silent);
+    let asked = directory.asked();
+    assert_eq!(ask(&logins, "Broken", "any").await.0, Verdict::Silent);
+    assert_eq!((directory.asked(), logins.failure()), (asked, None));
+    for (typed, name) in [("batch", "batch"), ("ann", "ann@example.com")] {
+        let (_, login) = ask(&logins, typed, &format!("password of {typed}")).await;
+        assert_eq!(&*login.expect("a login").user, name);
+    }
+}
+
+#[tokio::test]
+async fn a_server_that_hangs_is_passed_over_and_not_asked_first_again() {
+    let people = [person("ann", "1", &[]), person("bob", "2", &[])];
+    let (hung, well) = (
+        MockDirectory::with(&people).await,
+        MockDirectory::with(&people).await,
+    );
+    hung.hang(true);
+    let urls = format!("ldap://{},ldap://{}", hung.address, well.address);
+    let logins = logins(&well, &[("RNACOS_LDAP_URL", &urls)]);
+    assert!(ask(&logins, "ann", "password of 1").await.1.is_some());
+    assert!(ask(&logins, "bob", "password of 2").await.1.is_some());
+    assert_eq!(hung.under_way_max(), 1);
+}
+
+#[tokio::test]
+async fn named_groups_count_wherever_they_are() {
+    let (ann, outside) = (
+        format!("uid=1,ou=people,{BASE}"),
+        format!("cn=it,ou=other,{BASE}"),
+    );
+    let directory = MockDirectory::with(&[
+        person("ann", "1", &["inner"]),
+        group("inner", "member", &[&ann]),
+        group("team7", "member", &[&group_name("inner")]),
+        group("team8", "member", &[]),
+        MockEntry::new(&outside, "", &[("member", &group_name("team7"))]),
+    ])
+    .await;
+    let teams: String = (0..120)
+        .map(|number| format!(";role{number}=team{number}"))
+        .collect();
+    let named = format!("it={outside};direct=inner{teams}");
+    let named = ("RNACOS_LDAP_ROLES", &*named);
+    let by_filter = logins(&directory, &[named, ("RNACOS_LDAP_GROUP_FILTER", "(member=%s)")]);
+    let (_, login) = ask(&by_filter, "ann", "password of 1").await;
+    assert_eq!(roles(&login.expect("a login")), ["direct", "it", "role7"]);
+
+    // Active Directory follows groups of groups by itself.
+    directory.change(|entries| {
+        entries[1]
+            .attributes
+            .push(("objectGUID".to_owned(), "0123456789abcdef".to_owned()))
+    });
+    let before = directory.asked().1;
+    let (_, login) = ask(&logins(&directory, &[named]), "ann", "password of 1").await;
+    assert_eq!(roles(&login.expect("a login")), ["direct", "it", "role7"]);
+    assert!(
+        directory.asked().1 - before <= 28,
+        "not one search for each group"
+    );
+}
+
+#[tokio::test]
+async fn a_base_that_does_not_exist_is_not_a_wrong_password() {
+    let directory = MockDirectory::with(&[person("ann", "1", &[])]).await;
+    let logins = logins(
+        &directory,
+        &[("RNACOS_LDAP_USER_BASE_DN", "ou=users,dc=example,dc=com")],
+    );
+    assert_eq!(ask(&logins, "ann", "password of 1").await.0, Verdict::Silent);
+    let why = logins.failure().expect("a reason");
+    assert!(why.contains("RNACOS_LDAP_USER_BASE_DN is ou=users"), "{why}");
 }

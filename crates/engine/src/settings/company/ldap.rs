@@ -58,8 +58,8 @@ pub enum LdapLogin {
     },
     /// The user binds with a DN that is made of his name.
     Direct {
-        /// The DN; the name replaces `%s`.
-        dn: String,
+        /// The DNs that are tried in turn; the name replaces `%s`.
+        dns: Vec<String>,
         /// Filter that the entry must match; the name replaces `%s`.
         filter: Option<String>,
     },
@@ -88,7 +88,10 @@ impl Ldap {
     pub(super) fn rules(&self) -> String {
         let login = match &self.login {
             LdapLogin::Search { filter, .. } => ("", Some(filter)),
-            LdapLogin::Direct { dn, filter } => (dn.as_str(), filter.as_ref()),
+            // Nodes of version 0.3 have only `cn=…` as their default, and must come to the same text.
+            LdapLogin::Direct { dns, filter } => {
+                (dns.iter().min().map_or("", String::as_str), filter.as_ref())
+            }
         };
         let groups = (&self.group_base, &self.group_filter);
         let roles: Vec<_> = self.roles.groups().collect();
@@ -237,18 +240,30 @@ fn login(sources: &mut Sources, texts: &Texts, user_base: &str) -> Option<LdapLo
             })
         }
         (None, None) => {
-            let dn = texts
-                .user_dn
-                .clone()
-                .unwrap_or_else(|| format!("cn=%s,{user_base}"));
-            let dn = parsed(sources, USER_DN, &dn, |text| {
+            let Some(dn) = &texts.user_dn else {
+                // r-nacos binds with `uid` from its version 0.7.9 on, and with `cn` before.
+                let mut dns = ["cn", "uid"]
+                    .map(|name| format!("{name}=%s,{user_base}"))
+                    .to_vec();
+                if filter
+                    .as_ref()
+                    .is_some_and(|filter| filter.to_ascii_lowercase().contains("(uid=%s)"))
+                {
+                    dns.reverse();
+                }
+                return Some(LdapLogin::Direct { dns, filter });
+            };
+            let dn = parsed(sources, USER_DN, dn, |text| {
                 let expected = "a DN with %s for the name of the user is expected";
                 let has_name = text.contains("=%s");
                 has_name
                     .then(|| text.to_owned())
                     .ok_or_else(|| expected.to_owned())
             })?;
-            Some(LdapLogin::Direct { dn, filter })
+            Some(LdapLogin::Direct {
+                dns: vec![dn],
+                filter,
+            })
         }
         (Some(_), None) => {
             let expected = format!("{BIND_DN} needs a password, here or in {BIND_PASSWORD_FILE}");

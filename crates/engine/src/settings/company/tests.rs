@@ -31,7 +31,8 @@ fn a_directory_needs_three_settings_and_has_defaults() {
     assert!(!format!("{ldap:?}").contains("hunter2"));
     let without_account = [DIRECTORY[0], DIRECTORY[3]];
     let ldap = company(&without_account).unwrap().ldap.unwrap();
-    assert!(matches!(&ldap.login, LdapLogin::Direct { dn, .. } if dn == "cn=%s,ou=people,dc=example,dc=com"));
+    let both = ["cn", "uid"].map(|name| format!("{name}=%s,ou=people,dc=example,dc=com"));
+    assert!(matches!(&ldap.login, LdapLogin::Direct { dns, .. } if *dns == both));
     let several = [("RNACOS_LDAP_URL", "ldap://a, ldap://[::1]:1389"), DIRECTORY[3]];
     let ldap = company(&several).unwrap().ldap.unwrap();
     let urls: Vec<_> = ldap.urls.iter().map(ToString::to_string).collect();
@@ -109,7 +110,9 @@ fn variables_of_r_nacos_count_as_there() {
     assert_eq!(names, ["RNACOS_LDAP_GROUP_BASE_DN"], "names alone say too little");
     let base = ("RNACOS_LDAP_GROUP_BASE_DN", "ou=groups,dc=example,dc=com");
     let ldap = company(&[&theirs[..], &[base]].concat()).unwrap().ldap.unwrap();
-    assert!(matches!(&ldap.login, LdapLogin::Direct { dn, filter: Some(_) } if dn.starts_with("cn=%s,")));
+    assert!(
+        matches!(&ldap.login, LdapLogin::Direct { dns, filter: Some(_) } if dns[0].starts_with("cn=%s,"))
+    );
     assert_eq!(
         ldap.roles.of_member(|group| group == "qa"),
         ["developer".into(), "visitor".into()]

@@ -1,0 +1,149 @@
+//! A connection to one server of the directory, and the entries that it returns.
+
+use std::net::{IpAddr, Ipv6Addr};
+use std::time::Duration;
+
+use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, LdapError, LdapResult, Scope, SearchEntry, StdStream};
+use tokio::time::timeout;
+use tokio_util::task::AbortOnDropHandle;
+
+use client::http::{Tls, open_socket};
+use engine::error::with_causes;
+use engine::settings::LdapUrl;
+
+/// Time limit for a connection to one server of the directory, TLS included.
+const CONNECT_WITHIN: Duration = Duration::from_secs(2);
+
+/// Attributes with the lasting id of an entry. The second one is that of Active Directory.
+pub(super) const ENTRY_UUID: &str = "entryUUID";
+pub(super) const OBJECT_GUID: &str = "objectGUID";
+
+/// Stands for no attributes in a search.
+pub(super) const NO_ATTRIBUTES: &str = "1.1";
+
+/// Codes of LDAP for a base of a search that is on another server, is missing, is not a DN, or may not be read.
+pub(super) const NO_ENTRY: [u32; 4] = [10, 32, 34, 50];
+
+/// The error says why the server gives no answer.
+pub(super) type Outcome<T> = Result<T, String>;
+
+/// An open connection.
+pub(super) struct Connection {
+    pub(super) ldap: Ldap,
+    _driver: AbortOnDropHandle<()>,
+}
+
+/// An entry of the directory.
+pub(super) struct Entry(pub(super) SearchEntry);
+
+impl Connection {
+    pub(super) async fn open(url: &LdapUrl, starttls: bool, tls: Option<&Tls>) -> Outcome<Connection> {
+        let host = url.host.trim_matches(['[', ']']);
+        let (mut settings, mut named) = (LdapConnSettings::new().set_starttls(starttls), url.clone());
+        match (tls, host.parse::<Ipv6Addr>()) {
+            // The library would take the brackets for a part of the server's name. It does not connect to this host.
+            (Some(tls), Ok(address)) => {
+                "0.0.0.0".clone_into(&mut named.host);
+                settings = settings.set_config(tls.config_for(IpAddr::V6(address)));
+            }
+            (Some(tls), Err(_)) => settings = settings.set_config(tls.config()),
+            (None, _) => {}
+        }
+        let connect = async {
+            let socket = open_socket(host, url.port).await;
+            let socket = socket.and_then(|socket| socket.into_std());
+            let socket = StdStream::Tcp(socket.map_err(|error| error.to_string())?);
+            let opened =
+                LdapConnAsync::with_settings(settings.set_std_stream(socket), &named.to_string()).await;
+            opened.map_err(said)
+        };
+        let connected = timeout(CONNECT_WITHIN, Box::pin(connect)).await;
+        let (connection, ldap) =
+            connected.map_err(|_| format!("no connection within {} s", CONNECT_WITHIN.as_secs()))??;
+        let driver = tokio::task::spawn(async move {
+            // Its error is also that of the query under way.
+            let _ended = connection.drive().await;
+        });
+        Ok(Connection {
+            ldap,
+            _driver: AbortOnDropHandle::new(driver),
+        })
+    }
+
+    /// True if there is an entry with this name, and it matches the filter.
+    pub(super) async fn matches(&mut self, dn: &str, filter: &str) -> Outcome<bool> {
+        let search = self.ldap.search(dn, Scope::Base, filter, vec![NO_ATTRIBUTES]);
+        let ldap3::SearchResult(entries, result) = search.await.map_err(said)?;
+        match result.rc {
+            0 => Ok(!entries.is_empty()),
+            code if NO_ENTRY.contains(&code) => Ok(false),
+            _ => Err(refusal(&result)),
+        }
+    }
+
+    /// True if the server says that there is no such entry. It may say the same of one that must not be read.
+    pub(super) async fn lacks(&mut self, dn: &str) -> Outcome<bool> {
+        let search = self
+            .ldap
+            .search(dn, Scope::Base, "(objectClass=*)", vec![NO_ATTRIBUTES]);
+        Ok(NO_ENTRY.contains(&search.await.map_err(said)?.1.rc))
+    }
+}
+
+impl Entry {
+    /// The values of an attribute that are text. Servers may write its name in other letters.
+    pub(super) fn texts(&self, name: &str) -> Vec<String> {
+        let found = self
+            .0
+            .attrs
+            .iter()
+            .find(|(one, _)| one.eq_ignore_ascii_case(name));
+        found.map(|(_, values)| values.clone()).unwrap_or_default()
+    }
+
+    /// The lasting id.
+    pub(super) fn id(&self) -> Option<String> {
+        self.id_in(ENTRY_UUID).or_else(|| self.id_in(OBJECT_GUID))
+    }
+
+    /// A lasting id. Those of Active Directory are bytes, which may be text by chance.
+    pub(super) fn id_in(&self, name: &str) -> Option<String> {
+        let text = self.texts(name).into_iter().next();
+        if name == ENTRY_UUID {
+            return text.map(|text| text.to_ascii_lowercase());
+        }
+        let binary = self
+            .0
+            .bin_attrs
+            .iter()
+            .find(|(one, _)| one.eq_ignore_ascii_case(name));
+        let binary = binary.and_then(|(_, values)| values.first().cloned());
+        let bytes = binary.or_else(|| text.map(String::into_bytes))?;
+        Some(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
+    }
+}
+
+/// An error of the library, without any password.
+pub(super) fn said(error: LdapError) -> String {
+    match error {
+        // Its text would contain the request, and thus the password.
+        LdapError::OpSend { .. } | LdapError::ResultRecv { .. } | LdapError::EndOfStream => {
+            "it has closed the connection".to_owned()
+        }
+        error => with_causes(&error),
+    }
+}
+
+/// A code and a text of the directory, in one line.
+pub(super) fn refusal(result: &LdapResult) -> String {
+    let text: String = result
+        .text
+        .chars()
+        .filter(|sign| !sign.is_control())
+        .take(200)
+        .collect();
+    match text.is_empty() {
+        true => format!("LDAP code {}", result.rc),
+        false => format!("LDAP code {}: {text}", result.rc),
+    }
+}

@@ -1,0 +1,274 @@
+//! Finds out to which of the groups that the settings name an entry belongs, also through other groups.
+//!
+//! | directory | how |
+//! |---|---|
+//! | with a group filter | searches the groups that have the entry as a member, then those that have these |
+//! | Active Directory | asks whether the entry is in the named groups. Asking for all its groups takes a large domain very long |
+//! | others | reads `memberOf` of the entry, then that of its groups |
+
+use std::collections::{HashMap, HashSet};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use ldap3::adapters::{Adapter, EntriesOnly, PagedResults};
+use ldap3::{Scope, SearchEntry, dn_escape, ldap_escape};
+
+use super::connection::{Connection, Entry, NO_ATTRIBUTES, NO_ENTRY, OBJECT_GUID, Outcome, refusal, said};
+use super::dn::{Dn, domain_of};
+use crate::SetUpError;
+use engine::settings;
+
+pub(super) const MEMBER_OF: &str = "memberOf";
+
+/// Maximum number of steps from a group to the groups that it belongs to.
+const LEVELS_MAX: usize = 5;
+
+/// Maximum number of groups of a user that are looked at.
+const GROUPS_MAX: usize = 1_000;
+
+/// Number of groups that are asked for with one filter.
+const GROUPS_AT_ONCE: usize = 50;
+
+/// Entries on a page of a long answer. Active Directory gives no more than 1,000.
+const PAGE: i32 = 500;
+
+/// Rule of Active Directory that follows groups of groups.
+const IN_CHAIN: &str = "1.2.840.113556.1.4.1941";
+
+/// The groups that the settings name.
+#[derive(Debug)]
+pub(super) struct Groups {
+    /// By their text in the settings.
+    named: HashMap<Box<str>, Group>,
+    base: Option<String>,
+    filter: Option<String>,
+    is_base_checked: AtomicBool,
+}
+
+#[derive(Debug)]
+struct Group {
+    dn: Dn,
+    /// The DN as it is sent.
+    text: String,
+    /// Whether a search below the base of groups misses it.
+    is_outside: bool,
+}
+
+impl Groups {
+    pub(super) fn new(settings: &settings::Ldap) -> Result<Groups, SetUpError> {
+        let parsed = |text: &str| Dn::parse(text).ok_or_else(|| SetUpError(format!("{text} is not a DN")));
+        let base = settings.group_base.as_deref();
+        let base = base.map(|text| parsed(text).map(|dn| (dn, text))).transpose()?;
+        let named = settings.roles.groups().map(|(_, name)| {
+            let (dn, text) = match &base {
+                Some((dn, text)) if !name.contains('=') => {
+                    (dn.child(name), format!("cn={},{text}", dn_escape(name)))
+                }
+                _ => (parsed(name)?, name.to_owned()),
+            };
+            let is_outside = base.as_ref().is_some_and(|(base, _)| !dn.is_within(base));
+            Ok((name.into(), Group { dn, text, is_outside }))
+        });
+        Ok(Groups {
+            named: named.collect::<Result<_, SetUpError>>()?,
+            base: settings.group_base.clone(),
+            filter: settings.group_filter.clone(),
+            is_base_checked: AtomicBool::new(false),
+        })
+    }
+
+    /// Those to which the entry belongs, by their text in the settings.
+    pub(super) async fn of(&self, connection: &mut Connection, entry: &Entry) -> Outcome<HashSet<&str>> {
+        if self.named.is_empty() {
+            return Ok(HashSet::new());
+        }
+        let is_active_directory = entry.id_in(OBJECT_GUID).is_some();
+        let base = self.base.as_deref().unwrap_or_default();
+        let known = match &self.filter {
+            Some(filter) => self.walk(connection, entry, Some((base, filter))).await?,
+            None if !is_active_directory => self.walk(connection, entry, None).await?,
+            None if shows_groups(entry) => self.in_chain(connection, entry).await?,
+            // The entry has no groups, or the account of this server may only read the members of groups.
+            None => {
+                let domain = domain_of(&entry.0.dn);
+                let search = (domain.as_deref().unwrap_or(base), "(member=%s)");
+                self.walk(connection, entry, Some(search)).await?
+            }
+        };
+        let found = self.named.iter().filter(|(_, group)| known.contains(&group.dn));
+        let found: HashSet<&str> = found.map(|(name, _)| &**name).collect();
+        if found.is_empty() {
+            self.check_base(connection).await?;
+        }
+        Ok(found)
+    }
+
+    /// Asks Active Directory for many groups at once, and halves each set in which the entry has one.
+    async fn in_chain(&self, connection: &mut Connection, entry: &Entry) -> Outcome<HashSet<Dn>> {
+        let mut known = HashSet::new();
+        add(&mut known, entry.texts(MEMBER_OF));
+        let open = self.named.values().filter(|group| !known.contains(&group.dn));
+        let open: Vec<&Group> = open.collect();
+        let mut sets: Vec<&[&Group]> = open.chunks(GROUPS_AT_ONCE).collect();
+        while let Some(set) = sets.pop() {
+            let each = set
+                .iter()
+                .map(|group| format!("({MEMBER_OF}:{IN_CHAIN}:={})", ldap_escape(&*group.text)));
+            let any = format!("(|{})", each.collect::<String>());
+            if !connection.matches(&entry.0.dn, &any).await? {
+                continue;
+            }
+            if let [group] = set {
+                known.insert(group.dn.clone());
+            } else {
+                let (one, other) = set.split_at(set.len() / 2);
+                sets.extend([one, other]);
+            }
+        }
+        Ok(known)
+    }
+
+    /// Goes from the entry to its groups, and from these to theirs: by a search with this base and filter, or by `memberOf`.
+    async fn walk(
+        &self,
+        connection: &mut Connection,
+        entry: &Entry,
+        search: Option<(&str, &str)>,
+    ) -> Outcome<HashSet<Dn>> {
+        let (mut known, mut next) = (HashSet::new(), vec![entry.0.dn.clone()]);
+        for level in 0..=LEVELS_MAX {
+            let found = match search {
+                Some((base, filter)) => self.containing(connection, base, filter, &next).await?,
+                None if level == 0 => entry.texts(MEMBER_OF),
+                None => parents(connection, &next).await?,
+            };
+            next = add(&mut known, found);
+            if next.is_empty() || known.len() >= GROUPS_MAX {
+                break;
+            }
+        }
+        if known.len() >= GROUPS_MAX {
+            tracing::warn!(
+                "{} belongs to {GROUPS_MAX} groups or more: the others give no roles",
+                entry.0.dn
+            );
+        }
+        Ok(known)
+    }
+
+    /// The groups of which one of these entries is a member: those below the base, and named ones elsewhere.
+    async fn containing(
+        &self,
+        connection: &mut Connection,
+        base: &str,
+        filter: &str,
+        members: &[String],
+    ) -> Outcome<Vec<String>> {
+        let mut groups = Vec::new();
+        for members in members.chunks(GROUPS_AT_ONCE) {
+            let each = members
+                .iter()
+                .map(|member| filter.replace("%s", &ldap_escape(&**member)));
+            let any = format!("(|{})", each.collect::<String>());
+            for group in self.named.values() {
+                if group.is_outside && connection.matches(&group.text, &any).await? {
+                    groups.push(group.text.clone());
+                }
+            }
+            groups.extend(names(connection, base, &any).await?);
+        }
+        Ok(groups)
+    }
+
+    /// Warns once if the base of groups does not exist. Nothing else would tell why nobody has a role.
+    async fn check_base(&self, connection: &mut Connection) -> Outcome<()> {
+        if let Some(base) = &self.base
+            && !self.is_base_checked.swap(true, Ordering::Relaxed)
+            && connection.lacks(base).await?
+        {
+            tracing::warn!(
+                "RNACOS_LDAP_GROUP_BASE_DN is {base}, and the directory has no such entry or does not show it: groups below it may give no roles"
+            );
+        }
+        Ok(())
+    }
+}
+
+/// Active Directory puts more than 1,500 values into an attribute such as `memberOf;range=0-1499`.
+fn shows_groups(entry: &Entry) -> bool {
+    let is_member_of = |name: &str| {
+        name.split(';')
+            .next()
+            .is_some_and(|name| name.eq_ignore_ascii_case(MEMBER_OF))
+    };
+    entry
+        .0
+        .attrs
+        .iter()
+        .any(|(name, values)| is_member_of(name) && !values.is_empty())
+}
+
+/// The names of all entries that match, of any number.
+async fn names(connection: &mut Connection, base: &str, filter: &str) -> Outcome<Vec<String>> {
+    let attributes = vec![NO_ATTRIBUTES];
+    let adapters: Vec<Box<dyn Adapter<'_, &str, Vec<&str>>>> =
+        vec![Box::new(EntriesOnly::new()), Box::new(PagedResults::new(PAGE))];
+    let ldap = &mut connection.ldap;
+    let search = ldap.streaming_search_with(adapters, base, Scope::Subtree, filter, attributes);
+    let mut found = search.await.map_err(said)?;
+    let mut names = Vec::new();
+    while let Some(entry) = found.next().await.map_err(said)? {
+        names.push(SearchEntry::construct(entry).dn);
+        if names.len() >= GROUPS_MAX {
+            return Ok(names);
+        }
+    }
+    let result = found.finish().await;
+    match result.rc {
+        0 | 10 | 32 | 34 => Ok(names),
+        // A limit of the directory. Roles of further groups are missing, so the log must say why.
+        3 | 4 | 11 => {
+            tracing::warn!(
+                "the LDAP directory gave only {} groups ({})",
+                names.len(),
+                refusal(&result)
+            );
+            Ok(names)
+        }
+        _ => Err(refusal(&result)),
+    }
+}
+
+/// The groups that these groups belong to, from their attribute.
+async fn parents(connection: &mut Connection, groups: &[String]) -> Outcome<Vec<String>> {
+    let mut parents = Vec::new();
+    for group in groups {
+        let search = connection
+            .ldap
+            .search(group, Scope::Base, "(objectClass=*)", vec![MEMBER_OF]);
+        let ldap3::SearchResult(entries, result) = search.await.map_err(said)?;
+        match result.rc {
+            0 => {}
+            // The group was deleted a moment ago, is on another server, or may not be read.
+            code if NO_ENTRY.contains(&code) => continue,
+            _ => return Err(refusal(&result)),
+        }
+        for entry in entries {
+            parents.extend(Entry(SearchEntry::construct(entry)).texts(MEMBER_OF));
+        }
+    }
+    Ok(parents)
+}
+
+/// Adds groups, and returns those that are new.
+fn add(known: &mut HashSet<Dn>, found: Vec<String>) -> Vec<String> {
+    let mut new = Vec::new();
+    for text in found {
+        if known.len() < GROUPS_MAX
+            && let Some(dn) = Dn::parse(&text)
+            && known.insert(dn)
+        {
+            new.push(text);
+        }
+    }
+    new
+}
