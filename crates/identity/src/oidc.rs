@@ -211,9 +211,12 @@ impl OidcLogins {
         token: &Unchecked<'_>,
         issuer: &str,
     ) -> Result<Result<Claims, token::Invalid>, OidcError> {
+        if let Err(why) = token.check_algorithm() {
+            return Ok(Err(why));
+        }
         let keys = self.noted(self.provider.keys_with(token.key_id()).await)?;
         let checked = token.check(&keys, issuer, now_s());
-        if !matches!(checked, Err(token::Invalid::Signature)) {
+        if !matches!(checked, Err(token::Invalid::Signature | token::Invalid::NoKey)) {
             return Ok(checked);
         }
         // The provider may have replaced a key and kept its id.
@@ -259,7 +262,7 @@ impl OidcLogins {
             .as_str()
             .ok_or_else(|| invalid("there is no access token"))?;
         let info = self.noted(self.provider.user_info(token).await)?;
-        let info = info.ok_or_else(|| invalid("the user info is not a JSON object"))?;
+        let info = info.ok_or_else(|| invalid("the user info was refused, or is not a JSON object"))?;
         let id = ["sub", "id"].iter().find_map(|name| match &info[*name] {
             Value::String(text) => Some(text.clone()),
             Value::Number(number) => Some(number.to_string()),

@@ -41,6 +41,8 @@ struct Shared {
     claims: Mutex<Value>,
     /// Answer of the user info.
     info: Mutex<Value>,
+    /// Answers that replace the usual ones, by path.
+    replaced: Mutex<HashMap<String, (u16, Value)>>,
     mood: Mutex<Mood>,
     /// Nonce, challenge and redirect URL by code.
     codes: Mutex<HashMap<String, [String; 3]>>,
@@ -65,6 +67,7 @@ impl MockProvider {
             key: Mutex::new(("one".to_owned(), new_key())),
             claims: Mutex::new(json!({"preferred_username": "Ann", "name": "Ann Example"})),
             info: Mutex::new(json!({"sub": "id-1"})),
+            replaced: Mutex::default(),
             mood: Mutex::default(),
             codes: Mutex::default(),
             keys_asked: AtomicUsize::default(),
@@ -102,6 +105,15 @@ impl MockProvider {
 
     pub fn tell_in_user_info(&self, info: Value) {
         *self.shared.info.lock().unwrap() = info;
+    }
+
+    /// Gives this answer at a path from now on.
+    pub fn answer_at(&self, path: &str, status: u16, body: Value) {
+        self.shared
+            .replaced
+            .lock()
+            .unwrap()
+            .insert(path.to_owned(), (status, body));
     }
 
     pub fn is_in(&self, mood: Mood) {
@@ -175,6 +187,9 @@ impl Shared {
     }
 
     fn answer(&self, path: &str, head: &str, body: &str) -> (u16, Value) {
+        if let Some(answer) = self.replaced.lock().unwrap().get(path) {
+            return answer.clone();
+        }
         match path {
             "/.well-known/openid-configuration" => {
                 let at = |path: &str| format!("{}{path}", self.issuer);

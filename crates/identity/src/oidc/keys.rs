@@ -8,8 +8,7 @@ use std::fmt;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ring::signature::{
-    ECDSA_P256_SHA256_FIXED, ED25519, RSA_PKCS1_2048_8192_SHA256, RSA_PSS_2048_8192_SHA256,
-    RsaPublicKeyComponents, UnparsedPublicKey,
+    self, EcdsaVerificationAlgorithm, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey,
 };
 use serde::Deserialize;
 
@@ -17,6 +16,40 @@ use domain::access::Jwt;
 
 /// Maximum number of keys of a provider.
 const KEYS_MAX: usize = 100;
+
+/// Length of the shortest RSA key that `ring` accepts, bytes.
+const MODULUS_BYTES_MIN: usize = 256;
+
+/// How a signature is checked, and with which kind of key.
+#[derive(Clone, Copy)]
+enum Scheme {
+    Rsa(&'static RsaParameters),
+    /// With the name of the curve.
+    Ecdsa(&'static str, &'static EcdsaVerificationAlgorithm),
+    Ed25519,
+}
+
+impl Scheme {
+    fn of(algorithm: &str) -> Option<Scheme> {
+        Some(match algorithm {
+            "RS256" => Scheme::Rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
+            "RS384" => Scheme::Rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
+            "RS512" => Scheme::Rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
+            "PS256" => Scheme::Rsa(&signature::RSA_PSS_2048_8192_SHA256),
+            "PS384" => Scheme::Rsa(&signature::RSA_PSS_2048_8192_SHA384),
+            "PS512" => Scheme::Rsa(&signature::RSA_PSS_2048_8192_SHA512),
+            "ES256" => Scheme::Ecdsa("P-256", &signature::ECDSA_P256_SHA256_FIXED),
+            "ES384" => Scheme::Ecdsa("P-384", &signature::ECDSA_P384_SHA384_FIXED),
+            "EdDSA" | "Ed25519" => Scheme::Ed25519,
+            _ => return None,
+        })
+    }
+}
+
+/// True if signatures by this algorithm can be checked.
+pub(super) fn is_supported(algorithm: &str) -> bool {
+    Scheme::of(algorithm).is_some()
+}
 
 /// The keys of a provider.
 #[derive(Debug, Default)]
@@ -28,20 +61,16 @@ struct SigningKey {
 }
 
 enum PublicKey {
-    /// The provider may have set one of the two algorithms.
+    /// The provider may have bound it to one algorithm.
     Rsa {
-        modulus: Vec<u8>,
-        exponent: Vec<u8>,
-        only: Option<RsaKind>,
+        components: RsaPublicKeyComponents<Vec<u8>>,
+        only: Option<String>,
     },
-    P256(Vec<u8>),
+    Ecdsa {
+        curve: String,
+        point: Vec<u8>,
+    },
     Ed25519(Vec<u8>),
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum RsaKind {
-    Pkcs1,
-    Pss,
 }
 
 /// A key as the provider publishes it.
@@ -91,10 +120,8 @@ impl Keys {
 
     /// True if one of the keys with the id that the token names has signed it.
     pub(super) fn have_signed(&self, token: &Jwt<'_>) -> bool {
-        self.with(token.header.kid.as_deref()).any(|key| {
-            key.public
-                .has_signed(&token.header.alg, token.signed, &token.signature)
-        })
+        self.with(token.header.kid.as_deref())
+            .any(|key| key.public.has_signed(token))
     }
 
     fn with(&self, id: Option<&str>) -> impl Iterator<Item = &SigningKey> {
@@ -111,20 +138,17 @@ impl SigningKey {
         }
         let number = |text: Option<String>| URL_SAFE_NO_PAD.decode(text?.trim_end_matches('=')).ok();
         let public = match (&*published.kty, published.crv.as_deref()) {
-            ("RSA", _) => PublicKey::Rsa {
-                modulus: without_zeros(number(published.n)?),
-                exponent: without_zeros(number(published.e)?),
-                only: match published.alg.as_deref() {
-                    None => None,
-                    Some("RS256") => Some(RsaKind::Pkcs1),
-                    Some("PS256") => Some(RsaKind::Pss),
-                    Some(_) => return None,
+            ("RSA", _) if published.alg.as_deref().is_none_or(is_supported) => PublicKey::Rsa {
+                components: RsaPublicKeyComponents {
+                    n: Some(without_zeros(number(published.n)?)).filter(|n| n.len() >= MODULUS_BYTES_MIN)?,
+                    e: without_zeros(number(published.e)?),
                 },
+                only: published.alg,
             },
-            ("EC", Some("P-256")) => {
-                let point = [&[4][..], &number(published.x)?, &number(published.y)?].concat();
-                PublicKey::P256(point)
-            }
+            ("EC", Some(curve @ ("P-256" | "P-384"))) => PublicKey::Ecdsa {
+                curve: curve.to_owned(),
+                point: [&[4][..], &number(published.x)?, &number(published.y)?].concat(),
+            },
             ("OKP", Some("Ed25519")) => PublicKey::Ed25519(number(published.x)?),
             _ => return None,
         };
@@ -136,39 +160,21 @@ impl SigningKey {
 }
 
 impl PublicKey {
-    fn has_signed(&self, algorithm: &str, text: &[u8], signature: &[u8]) -> bool {
-        let result = match (self, algorithm) {
-            (
-                PublicKey::Rsa {
-                    modulus,
-                    exponent,
-                    only,
-                },
-                "RS256" | "PS256",
-            ) => {
-                let kind = if algorithm == "RS256" {
-                    RsaKind::Pkcs1
-                } else {
-                    RsaKind::Pss
-                };
-                if only.is_some_and(|only| only != kind) {
-                    return false;
-                }
-                let parameters = match kind {
-                    RsaKind::Pkcs1 => &RSA_PKCS1_2048_8192_SHA256,
-                    RsaKind::Pss => &RSA_PSS_2048_8192_SHA256,
-                };
-                let key = RsaPublicKeyComponents {
-                    n: modulus,
-                    e: exponent,
-                };
-                key.verify(parameters, text, signature)
+    fn has_signed(&self, token: &Jwt<'_>) -> bool {
+        let (algorithm, text) = (&token.header.alg, token.signed);
+        let result = match (self, Scheme::of(algorithm)) {
+            (PublicKey::Rsa { components, only }, Some(Scheme::Rsa(parameters)))
+                if only.as_ref().is_none_or(|only| only == algorithm) =>
+            {
+                components.verify(parameters, text, &token.signature)
             }
-            (PublicKey::P256(point), "ES256") => {
-                UnparsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, point).verify(text, signature)
+            (PublicKey::Ecdsa { curve, point }, Some(Scheme::Ecdsa(wanted, parameters)))
+                if curve == wanted =>
+            {
+                UnparsedPublicKey::new(parameters, point).verify(text, &token.signature)
             }
-            (PublicKey::Ed25519(point), "EdDSA" | "Ed25519") => {
-                UnparsedPublicKey::new(&ED25519, point).verify(text, signature)
+            (PublicKey::Ed25519(point), Some(Scheme::Ed25519)) => {
+                UnparsedPublicKey::new(&signature::ED25519, point).verify(text, &token.signature)
             }
             _ => return false,
         };

@@ -27,6 +27,13 @@ const LIMITS: Limits = Limits {
     body_bytes: 1 << 20,
 };
 
+/// Errors for a wrong client id or secret: that of RFC 6749, that of Keycloak, and that of GitHub.
+const WRONG_CLIENT: [&str; 3] = [
+    "invalid_client",
+    "unauthorized_client",
+    "incorrect_client_credentials",
+];
+
 /// What a provider says of itself (OpenID Connect Discovery 1.0).
 #[derive(Clone, Debug, Default, Deserialize)]
 pub(super) struct Description {
@@ -96,7 +103,7 @@ impl Provider {
             "{}/.well-known/openid-configuration",
             issuer.trim_end_matches('/')
         );
-        let text = self.get(&url, None).await?;
+        let text = self.get(&url).await?;
         let description: Description = serde_json::from_slice(&text)
             .map_err(|error| format!("{url} is not a description of a provider: {error}"))?;
         // Another issuer could sign tokens for anybody (OpenID Connect Discovery 1.0, section 4.3).
@@ -136,7 +143,7 @@ impl Provider {
             .jwks_uri
             .as_deref()
             .ok_or("the provider names no keys")?;
-        let text = self.get(url, None).await?;
+        let text = self.get(url).await?;
         Keys::parse(&text).ok_or_else(|| format!("{url} has no keys"))
     }
 
@@ -178,18 +185,21 @@ impl Provider {
             .finish();
         let (status, text) = self.send(url, request, body.into()).await?;
         let answer: Value = serde_json::from_slice(&text).unwrap_or_default();
+        let error = answer["error"].as_str().unwrap_or("it gives no reason");
+        let why = match answer["error_description"].as_str() {
+            Some(description) => format!("{error}: {description}"),
+            None => error.to_owned(),
+        };
+        let why = plain(&why.replace(secret.expose(), "***"));
         match status {
             // GitHub refuses with 200.
             200..=299 if answer.is_object() && answer["error"].is_null() => Ok(Some(answer)),
-            _ if answer["error"] == "invalid_client" => Err(format!(
-                "{url} refuses the client id or the secret of this server"
-            )),
+            // Some providers answer 401 for a used code, too.
+            _ if WRONG_CLIENT.contains(&error) || (status == 401 && error != "invalid_grant") => Err(
+                format!("{url} refuses the client id or the secret of this server ({why})"),
+            ),
             200..=299 | 400..=499 => {
-                let why = answer["error"].as_str().unwrap_or("it gives no reason");
-                tracing::warn!(
-                    "the identity provider refuses the code of a login: {}",
-                    plain(why)
-                );
+                tracing::warn!("the identity provider refuses the code of a login: {why}");
                 Ok(None)
             }
             _ => Err(format!("{url} answers {status}")),
@@ -202,18 +212,26 @@ impl Provider {
         let Some(url) = &description.userinfo_endpoint else {
             return Ok(None);
         };
-        let text = self.get(url, Some(token)).await?;
+        let request = Request::get(target(url)?).header(AUTHORIZATION, format!("Bearer {token}"));
+        let text = match self.send(url, request, Bytes::new()).await? {
+            (200..=299, text) => text,
+            // AD FS and Entra ID refuse a token that was made for another audience. A passing failure is different: going on
+            // would take the user's roles away.
+            (status @ (400 | 401 | 403 | 404 | 405), _) => {
+                tracing::warn!(
+                    "the user info at {url} answers {status}: only the claims of the ID token count"
+                );
+                return Ok(None);
+            }
+            (status, _) => return Err(format!("{url} answers {status}")),
+        };
         // A signed answer is not JSON. Such providers put the claims into the ID token, too.
         let info: Option<Value> = serde_json::from_slice(&text).ok();
         Ok(info.filter(Value::is_object))
     }
 
-    async fn get(&self, url: &str, token: Option<&str>) -> Outcome<Bytes> {
-        let mut request = Request::get(target(url)?);
-        if let Some(token) = token {
-            request = request.header(AUTHORIZATION, format!("Bearer {token}"));
-        }
-        match self.send(url, request, Bytes::new()).await? {
+    async fn get(&self, url: &str) -> Outcome<Bytes> {
+        match self.send(url, Request::get(target(url)?), Bytes::new()).await? {
             (200..=299, text) => Ok(text),
             (status, _) => Err(format!("{url} answers {status}")),
         }

@@ -320,3 +320,53 @@ async fn plain_oauth_2_needs_a_lasting_id() {
     );
     assert_eq!(roles(&arrival), ["visitor"]);
 }
+
+#[tokio::test]
+async fn a_refused_user_info_leaves_the_id_token_and_a_failed_one_ends_the_login() {
+    let provider = MockProvider::start().await;
+    let logins = logins(&provider, &[]);
+    provider.tell(json!({"email": "ann@example.com", "groups": ["ops"]}));
+    for status in [401, 403] {
+        provider.answer_at(
+            "/userinfo",
+            status,
+            json!({"sub": "id-1", "preferred_username": "other"}),
+        );
+        let arrival = arrive(&provider, &logins, &logins).await.unwrap();
+        assert_eq!(
+            (&*arrival.login.user, roles(&arrival)),
+            ("ann@example.com", vec!["ROLE_ADMIN"])
+        );
+    }
+    for status in [429, 503] {
+        provider.answer_at("/userinfo", status, json!({}));
+        assert_eq!(arrive(&provider, &logins, &logins).await, Err(OidcError::Silent));
+    }
+}
+
+#[tokio::test]
+async fn a_wrong_secret_is_not_the_fault_of_the_person() {
+    let provider = MockProvider::start().await;
+    let logins = logins(&provider, &[]);
+    for (status, error) in [
+        (401, "unauthorized_client"),
+        (400, "invalid_client"),
+        (401, "other"),
+        (200, "incorrect_client_credentials"),
+    ] {
+        let description = format!("not {SECRET}");
+        provider.answer_at(
+            "/token",
+            status,
+            json!({"error": error, "error_description": description}),
+        );
+        assert_eq!(arrive(&provider, &logins, &logins).await, Err(OidcError::Silent));
+        let why = logins.failure.lock().unwrap().clone().unwrap();
+        assert!(
+            why.ends_with(&format!("secret of this server ({error}: not ***)")),
+            "{why}"
+        );
+    }
+    provider.answer_at("/token", 401, json!({"error": "invalid_grant"}));
+    assert_eq!(arrive(&provider, &logins, &logins).await, Err(OidcError::Refused));
+}

@@ -3,7 +3,8 @@
 use serde_json::Value;
 
 use super::flow::CLOCKS_S;
-use super::keys::Keys;
+use super::keys::{self, Keys};
+use super::provider::plain;
 use domain::access::Jwt;
 
 /// A token whose signature was not checked yet.
@@ -18,8 +19,14 @@ pub(super) struct Unchecked<'t> {
 pub(super) struct Claims(pub(super) Value);
 
 /// Reason why a token is refused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Invalid {
+    #[error("it is signed with {0}, which this server does not support: choose RS256 at the provider")]
+    Algorithm(String),
+    #[error(
+        "the provider publishes no usable key for it: RSA with 2048 bits or more, P-256, P-384 or Ed25519"
+    )]
+    NoKey,
     #[error("its signature is wrong")]
     Signature,
     #[error("it is from another provider")]
@@ -55,8 +62,19 @@ impl<'t> Unchecked<'t> {
         self.token.header.kid.as_deref()
     }
 
+    /// Checks that its algorithm is supported, which needs no keys. A provider that signs with a secret publishes none.
+    pub(super) fn check_algorithm(&self) -> Result<(), Invalid> {
+        match &self.token.header.alg {
+            algorithm if keys::is_supported(algorithm) => Ok(()),
+            algorithm => Err(Invalid::Algorithm(plain(algorithm))),
+        }
+    }
+
     /// Checks the signature, the issuer and the time.
     pub(super) fn check(&self, keys: &Keys, issuer: &str, now_s: u64) -> Result<Claims, Invalid> {
+        if !keys.has(self.key_id()) {
+            return Err(Invalid::NoKey);
+        }
         if !keys.have_signed(&self.token) {
             return Err(Invalid::Signature);
         }

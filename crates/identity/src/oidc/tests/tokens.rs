@@ -5,7 +5,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use ring::rand::SystemRandom;
 use ring::signature::{
-    ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _, RSA_PKCS1_SHA256, RSA_PSS_SHA256,
+    self, ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _, RSA_PKCS1_SHA256, RSA_PSS_SHA256,
     RsaEncoding, RsaKeyPair, RsaPublicKeyComponents,
 };
 use serde_json::{Value, json};
@@ -53,6 +53,14 @@ fn the_key_decides_how_a_token_is_signed() {
     ];
     let open = keys(&json!([rsa]));
     assert_eq!((checked(&pkcs1, &open), checked(&pss, &open)), (None, None));
+    for (algorithm, encoding) in [
+        ("RS384", &signature::RSA_PKCS1_SHA384 as &dyn RsaEncoding),
+        ("RS512", &signature::RSA_PKCS1_SHA512),
+        ("PS384", &signature::RSA_PSS_SHA384),
+        ("PS512", &signature::RSA_PSS_SHA512),
+    ] {
+        assert_eq!(checked(&signed(algorithm, encoding), &open), None, "{algorithm}");
+    }
     let mut only = rsa.clone();
     only["alg"] = "RS256".into();
     let only = keys(&json!([only]));
@@ -88,6 +96,29 @@ fn the_key_decides_how_a_token_is_signed() {
     }
     let extended = with_ecdsa(json!({"alg": "ES256", "kid": "b", "crit": ["b64"]}));
     assert!(Unchecked::parse(&extended).is_none());
+}
+
+#[test]
+fn what_cannot_be_checked_is_not_called_a_wrong_signature() {
+    let (random, kind) = (SystemRandom::new(), &signature::ECDSA_P384_SHA384_FIXED_SIGNING);
+    let document = EcdsaKeyPair::generate_pkcs8(kind, &random).unwrap();
+    let pair = EcdsaKeyPair::from_pkcs8(kind, document.as_ref(), &random).unwrap();
+    let point = pair.public_key().as_ref();
+    let [x, y] = [&point[1..49], &point[49..]].map(|number| URL_SAFE_NO_PAD.encode(number));
+    let signed = |algorithm: &str| {
+        sign(&json!({"alg": algorithm}), &claims(), |text| {
+            pair.sign(&random, text).unwrap().as_ref().to_vec()
+        })
+    };
+    let p384 = keys(&json!([{"kty": "EC", "crv": "P-384", "x": x, "y": y}]));
+    assert_eq!(checked(&signed("ES384"), &p384), None);
+    let unusable =
+        keys(&json!([{"kty": "OKP", "crv": "Ed448", "x": x}, {"kty": "RSA", "n": x, "e": "AQAB"}]));
+    assert_eq!(checked(&signed("EdDSA"), &unusable), Some(Invalid::NoKey));
+    for algorithm in ["HS256", "ES512"] {
+        let why = Unchecked::parse(&signed(algorithm)).unwrap().check_algorithm();
+        assert_eq!(why, Err(Invalid::Algorithm(algorithm.to_owned())));
+    }
 }
 
 #[tokio::test]
