@@ -101,7 +101,7 @@ impl Server {
         if !settings.network.param_check {
             domain::model::validate::allow_any_characters();
         }
-        let company = company::open(&settings.access.company).await?;
+        let company = company::open(&settings.access.company, settings.operation.proxy()).await?;
         let (ports, listener) = Ports::open(&mut settings).await?;
         let token = ClusterToken::of_node(&settings.cluster, ports.certificates.own());
         let (folder, listener) = folder::form(&settings, &token, listener, tuning.feature_level).await?;

@@ -4,14 +4,14 @@ use anyhow::Context as _;
 
 use super::blocking;
 use crate::service::access::company::CompanyLogins;
-use engine::settings::Company;
+use engine::settings::{Company, Proxy};
 
 /// Reads the files that the settings name.
 ///
 /// # Errors
 /// One of them cannot be used. The server does not start then: it would refuse everybody who logs in this way.
-pub(super) async fn open(settings: &Company) -> anyhow::Result<CompanyLogins> {
+pub(super) async fn open(settings: &Company, proxy: Option<Proxy>) -> anyhow::Result<CompanyLogins> {
     let settings = settings.clone();
-    let opened = blocking(move || CompanyLogins::new(&settings)).await?;
+    let opened = blocking(move || CompanyLogins::new(&settings, proxy)).await?;
     opened.context("logins with accounts of the company are impossible")
 }

@@ -113,7 +113,7 @@ fn operation(from: &Foundation<'_>, shared: &Shared) -> Operation {
     let settings = &from.settings.operation;
     let egress = webhooks::Egress {
         guard: Guard::new(settings.webhook_networks.clone(), vec![1..=u16::MAX]),
-        proxy: settings.http_proxy.as_ref().map(|url| url.expose().to_owned()),
+        proxy: settings.proxy(),
     };
     Operation {
         backups: Arc::new(Backups::new(shared, &from.settings.storage)),

@@ -8,6 +8,7 @@ mod access;
 mod company;
 mod env_file;
 mod nacos;
+mod proxy;
 mod quotes;
 mod reading;
 mod service_links;
@@ -29,6 +30,7 @@ pub use self::company::{
 };
 pub use self::env_file::{EnvFile, Malformed, parse as parse_env_file, unquoted};
 pub use self::nacos::nacos_markdown;
+pub use self::proxy::{DirectHosts, Proxy};
 pub use self::sources::{Mistake, Mistakes, Sources, ValueSource};
 pub use self::table::{NOT_TAKEN, NotTaken, SETTINGS, Setting, find, markdown, not_taken_markdown};
 pub use self::value::{Secret, host_port, interval};
@@ -235,12 +237,24 @@ pub struct Operation {
     pub metrics: bool,
     /// Networks that webhooks may reach although they belong to this machine or its link.
     pub webhook_networks: Vec<Subnet>,
-    /// URL of the proxy through which webhooks are sent.
+    /// URL of the proxy through which webhooks are sent and the identity provider is asked.
     pub http_proxy: Option<Secret>,
+    /// Hosts that are reached without it.
+    pub no_proxy: Option<DirectHosts>,
     /// Log filter in the syntax of `tracing`.
     pub log_filter: String,
     /// Format of log lines.
     pub log_format: LogFormat,
+}
+
+impl Operation {
+    /// The proxy for outgoing requests, if there is one.
+    pub fn proxy(&self) -> Option<Proxy> {
+        Some(Proxy {
+            url: self.http_proxy.clone()?,
+            direct: self.no_proxy.clone(),
+        })
+    }
 }
 
 impl fmt::Display for Consistency {

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `flow` | what the browser keeps while somebody is at the provider |
 //! | `provider` | requests to the provider |
+//! | `transport` | sends them, directly or through a proxy |
 //! | `published` | its description and its keys, which this node keeps for a while |
 //! | `token`, `keys` | signed tokens |
 //! | `subject` | whether an access token is that of a client or of a person |
@@ -16,6 +17,7 @@ mod provider;
 mod published;
 mod subject;
 mod token;
+mod transport;
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -30,7 +32,7 @@ use self::token::{Claims, Unchecked, claim, texts};
 use crate::SetUpError;
 use domain::access::{Account, CompanyLogin, CompanyUser};
 use engine::clock;
-use engine::settings::{self, Oidc};
+use engine::settings::{self, Oidc, Proxy};
 
 /// Maximum number of remembered tokens of programs. Beyond it all are forgotten.
 const PROGRAMS_MAX: usize = 10_000;
@@ -135,9 +137,9 @@ impl OidcLogins {
     ///
     /// # Errors
     /// A file cannot be used.
-    pub fn new(settings: &Oidc) -> Result<OidcLogins, SetUpError> {
+    pub fn new(settings: &Oidc, proxy: Option<Proxy>) -> Result<OidcLogins, SetUpError> {
         Ok(OidcLogins {
-            provider: Provider::new(settings).map_err(SetUpError)?,
+            provider: Provider::new(settings, proxy).map_err(SetUpError)?,
             settings: settings.clone(),
             programs: Mutex::default(),
             failure: Mutex::default(),

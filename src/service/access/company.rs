@@ -60,10 +60,17 @@ impl CompanyLogins {
     ///
     /// # Errors
     /// A file or a filter cannot be used.
-    pub fn new(settings: &settings::Company) -> std::result::Result<CompanyLogins, SetUpError> {
+    pub fn new(
+        settings: &settings::Company,
+        proxy: Option<settings::Proxy>,
+    ) -> std::result::Result<CompanyLogins, SetUpError> {
         Ok(CompanyLogins {
             ldap: settings.ldap.as_ref().map(LdapLogins::new).transpose()?,
-            oidc: settings.oidc.as_ref().map(OidcLogins::new).transpose()?,
+            oidc: settings
+                .oidc
+                .as_ref()
+                .map(|oidc| OidcLogins::new(oidc, proxy))
+                .transpose()?,
             strangers: Mutex::default(),
         })
     }

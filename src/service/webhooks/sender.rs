@@ -15,6 +15,7 @@ use super::sentences::Language;
 use client::http::{AddressRule, HttpClient, HttpError, Limits, Route, Url};
 use engine::clock;
 use engine::probe::Guard;
+use engine::settings::Proxy;
 
 /// Time limit for a request with its answer.
 const WITHIN: Duration = Duration::from_secs(20);
@@ -47,8 +48,8 @@ pub struct ReceiverAnswer {
 pub struct Egress {
     /// Addresses that receivers may have.
     pub guard: Guard,
-    /// URL of a proxy.
-    pub proxy: Option<String>,
+    /// The proxy, if there is one.
+    pub proxy: Option<Proxy>,
 }
 
 /// Sends the messages of one hook. Its connection stays open for the next message.
@@ -146,8 +147,12 @@ fn client(url: &str, egress: &Egress) -> Result<HttpClient, HttpError> {
     let mut url = Url::parse(url)?;
     // Each request names its whole path.
     url.prefix.clear();
+    let proxy = egress
+        .proxy
+        .as_ref()
+        .and_then(|proxy| proxy.url_for(&url.host, url.port));
     HttpClient::new(Route {
-        proxy: egress.proxy.as_deref().map(Url::parse).transpose()?,
+        proxy: proxy.map(Url::parse).transpose()?,
         rule: AddressRule::new(move |address, port| guard.allows(address, port)),
         limits: Limits {
             connect: WITHIN,
@@ -193,6 +198,24 @@ mod tests {
             assert!(!allows(refused), "{refused}");
         }
         assert!(allows("10.0.0.1"));
+    }
+
+    #[test]
+    fn listed_receivers_are_reached_without_the_proxy() {
+        let settings = [
+            ("RNACOS_HTTP_PROXY", "http://proxy:3128"),
+            ("RNACOS_NO_PROXY", "corp.example"),
+        ];
+        let egress = Egress {
+            guard: Guard::default(),
+            proxy: engine::settings::Settings::with(&settings)
+                .expect("settings")
+                .operation
+                .proxy(),
+        };
+        let has_proxy = |url| client(url, &egress).expect("a client").route().proxy.is_some();
+        assert!(has_proxy("http://chat.example/hook"));
+        assert!(!has_proxy("http://build.corp.example/hook"));
     }
 
     #[test]

@@ -299,6 +299,7 @@ fn operation(sources: &mut Sources) -> Operation {
             .take_optional("RNACOS_WEBHOOK_NETWORKS", value::networks)
             .unwrap_or_default(),
         http_proxy: sources.take_secret("RNACOS_HTTP_PROXY", value::proxy),
+        no_proxy: sources.take_optional("RNACOS_NO_PROXY", super::proxy::direct_hosts),
         log_filter: sources.take("RUST_LOG", value::text, || "info".to_owned()),
         log_format: sources.take("RNACOS_LOG_FORMAT", format, LogFormat::default),
     }

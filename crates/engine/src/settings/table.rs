@@ -1005,9 +1005,18 @@ pub const SETTINGS: &[Setting] = &[
             "http-proxy",
             "URL",
             "none",
-            "Proxy through which webhooks are sent, such as `http://proxy:3128`. It resolves names itself, so the server checks only addresses that are written in the URL of a webhook.",
+            "Proxy for webhooks and for the identity provider, such as `http://proxy:3128`. It resolves names itself, so the server checks only addresses that are written in the URL of a webhook.",
         )
     },
+    row(
+        OPERATION,
+        "0.4.0",
+        "RNACOS_NO_PROXY",
+        "no-proxy",
+        "LIST",
+        "none",
+        "Hosts that are reached without RNACOS_HTTP_PROXY, such as `example.com,10.0.0.0/8`. A name includes the names below it. A network counts only for addresses that are written in a URL.",
+    ),
     row(
         OPERATION,
         "0.1",

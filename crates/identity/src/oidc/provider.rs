@@ -1,31 +1,20 @@
 //! Requests to an identity provider: its description, its keys, tokens, and what it knows of a user.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
-use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, USER_AGENT};
-use http::{HeaderValue, Request, Uri};
+use http::header::{AUTHORIZATION, CONTENT_TYPE};
+use http::{Request, Uri};
 use serde::Deserialize;
 use serde_json::Value;
-use tokio::time::timeout;
 
 use super::keys::Keys;
 use super::published::Published;
-use client::http::{HttpClient, Limits, Route, Tls, TlsFiles, Url};
-use engine::settings::{self, Oidc, StoredSecret};
-
-/// Time limit for a request and its whole answer.
-const WITHIN: Duration = Duration::from_secs(5);
-
-/// Bounds for the parts of a request.
-const LIMITS: Limits = Limits {
-    connect: Duration::from_secs(3),
-    answer: WITHIN,
-    body_bytes: 1 << 20,
-};
+use super::transport::Transport;
+use client::http::{Tls, TlsFiles};
+use engine::settings::{self, Oidc, Proxy, StoredSecret};
 
 /// Errors for a wrong client id or secret: that of RFC 6749, that of Keycloak, and that of GitHub.
 const WRONG_CLIENT: [&str; 3] = [
@@ -52,7 +41,7 @@ pub(super) struct Provider {
     settings: settings::Provider,
     client_id: String,
     client_secret: StoredSecret,
-    tls: Option<Tls>,
+    transport: Transport,
     description: Published<Description>,
     keys: Published<Keys>,
 }
@@ -61,7 +50,7 @@ pub(super) struct Provider {
 pub(super) type Outcome<T> = Result<T, String>;
 
 impl Provider {
-    pub(super) fn new(settings: &Oidc) -> Outcome<Provider> {
+    pub(super) fn new(settings: &Oidc, proxy: Option<Proxy>) -> Outcome<Provider> {
         settings.client_secret.read().map_err(|error| error.to_string())?;
         let uses_tls = match &settings.provider {
             settings::Provider::Issuer(issuer) => issuer.starts_with("https"),
@@ -74,7 +63,7 @@ impl Provider {
             settings: settings.provider.clone(),
             client_id: settings.client_id.clone(),
             client_secret: settings.client_secret.clone(),
-            tls: tls.map_err(|error| error.to_string())?,
+            transport: Transport::new(tls.map_err(|error| error.to_string())?, proxy),
             description: Published::default(),
             keys: Published::default(),
         })
@@ -183,7 +172,7 @@ impl Provider {
         let body = form_urlencoded::Serializer::new(String::new())
             .extend_pairs(form)
             .finish();
-        let (status, text) = self.send(url, request, body.into()).await?;
+        let (status, text) = self.transport.send(url, request, body.into()).await?;
         let answer: Value = serde_json::from_slice(&text).unwrap_or_default();
         let error = answer["error"].as_str().unwrap_or("it gives no reason");
         let why = match answer["error_description"].as_str() {
@@ -213,7 +202,7 @@ impl Provider {
             return Ok(None);
         };
         let request = Request::get(target(url)?).header(AUTHORIZATION, format!("Bearer {token}"));
-        let text = match self.send(url, request, Bytes::new()).await? {
+        let text = match self.transport.send(url, request, Bytes::new()).await? {
             (200..=299, text) => text,
             // AD FS and Entra ID refuse a token that was made for another audience. A passing failure is different: going on
             // would take the user's roles away.
@@ -231,29 +220,13 @@ impl Provider {
     }
 
     async fn get(&self, url: &str) -> Outcome<Bytes> {
-        match self.send(url, Request::get(target(url)?), Bytes::new()).await? {
+        match self
+            .transport
+            .send(url, Request::get(target(url)?), Bytes::new())
+            .await?
+        {
             (200..=299, text) => Ok(text),
             (status, _) => Err(format!("{url} answers {status}")),
-        }
-    }
-
-    async fn send(&self, url: &str, request: http::request::Builder, body: Bytes) -> Outcome<(u16, Bytes)> {
-        let request = request
-            .header(HOST, host(url)?)
-            .header(ACCEPT, "application/json")
-            .header(USER_AGENT, HeaderValue::from_static("rnacos"))
-            .body(body);
-        let request = request.map_err(|error| format!("{url}: {error}"))?;
-        let route = Route {
-            tls: self.tls.clone(),
-            limits: LIMITS,
-            ..Route::to(server(url)?)
-        };
-        let mut client = HttpClient::new(route).map_err(|error| error.to_string())?;
-        match timeout(WITHIN, client.ask(request)).await {
-            Ok(Ok(answer)) => Ok((answer.status().as_u16(), answer.into_body())),
-            Ok(Err(error)) => Err(format!("{url}: {error}")),
-            Err(_) => Err(format!("{url}: no answer within {} s", WITHIN.as_secs())),
         }
     }
 }
@@ -295,23 +268,6 @@ impl Description {
     }
 }
 
-/// The server of an address, without the path.
-fn server(url: &str) -> Outcome<Url> {
-    let server = Url::parse(url).map_err(|_| format!("{} is not a URL", plain(url)))?;
-    Ok(Url {
-        prefix: String::new(),
-        ..server
-    })
-}
-
-/// Host and port exactly as the address has them. Some providers make their issuer of the header `Host`, and accounts belong
-/// to the issuer as it is written in the settings, with or without a default port.
-fn host(url: &str) -> Outcome<String> {
-    let uri: Uri = url.parse().map_err(|_| format!("{} is not a URL", plain(url)))?;
-    let authority = uri.authority().map_or("", |authority| authority.as_str());
-    Ok(authority.rsplit('@').next().unwrap_or_default().to_owned())
-}
-
 /// The path of an address, with the query.
 fn target(url: &str) -> Outcome<String> {
     let uri: Uri = url.parse().map_err(|_| format!("{} is not a URL", plain(url)))?;
@@ -323,17 +279,4 @@ fn target(url: &str) -> Outcome<String> {
 /// A text of somebody else for the log: one line of limited length.
 pub(super) fn plain(text: &str) -> String {
     text.chars().filter(|sign| !sign.is_control()).take(200).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn a_provider_is_called_as_its_address_is_written() {
-        for host in ["a.test", "a.test:443", "[::1]:8443"] {
-            assert_eq!(
-                super::host(&format!("https://{host}/realms/a@b")).as_deref(),
-                Ok(host)
-            );
-        }
-    }
 }

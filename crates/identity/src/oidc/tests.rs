@@ -30,7 +30,11 @@ fn logins(provider: &MockProvider, more: &[(&str, &str)]) -> OidcLogins {
 
 fn made(settings: &[(&str, &str)]) -> OidcLogins {
     let settings = Settings::with(settings).expect("settings");
-    OidcLogins::new(&settings.access.company.oidc.expect("a provider")).expect("a usable one")
+    OidcLogins::new(
+        &settings.access.company.oidc.expect("a provider"),
+        settings.operation.proxy(),
+    )
+    .expect("a usable one")
 }
 
 /// Parameters with which the browser comes back.
@@ -267,7 +271,7 @@ async fn whoever_claims_to_be_another_provider_is_not_asked() {
         provider: settings::Provider::Issuer(issuer),
         ..logins.settings.clone()
     };
-    let logins = OidcLogins::new(&settings).unwrap();
+    let logins = OidcLogins::new(&settings, None).unwrap();
     assert_eq!(logins.begin(&KEY, "/").await, Err(OidcError::Silent));
     let why = logins.failure.lock().unwrap().clone().unwrap();
     assert!(why.ends_with("set exactly this text"), "{why}");
@@ -282,7 +286,7 @@ async fn errors_show_no_secret() {
         ..logins.settings.clone()
     };
     assert!(!format!("{logins:?} {wrong:?}").contains(SECRET) && !format!("{wrong:?}").contains("hunter2"));
-    let logins = OidcLogins::new(&wrong).unwrap();
+    let logins = OidcLogins::new(&wrong, None).unwrap();
     assert_eq!(arrive(&provider, &logins, &logins).await, Err(OidcError::Silent));
     let why = logins.failure.lock().unwrap().clone().unwrap();
     assert!(
@@ -369,4 +373,28 @@ async fn a_wrong_secret_is_not_the_fault_of_the_person() {
     }
     provider.answer_at("/token", 401, json!({"error": "invalid_grant"}));
     assert_eq!(arrive(&provider, &logins, &logins).await, Err(OidcError::Refused));
+}
+
+#[tokio::test]
+async fn the_provider_is_asked_through_the_proxy_unless_that_fails_or_the_list_names_it() {
+    let provider = MockProvider::start().await;
+    // A second provider stands for the proxy, which gets whole URLs as paths.
+    let proxy = MockProvider::start().await;
+    let path = format!("{}/.well-known/openid-configuration", provider.issuer());
+    let [page, token] = ["seen-by-proxy", "token"].map(|path| format!("{}/{path}", provider.issuer()));
+    let description =
+        json!({"issuer": provider.issuer(), "authorization_endpoint": page, "token_endpoint": token});
+    let is_proxied = async |list: Option<&str>| {
+        let mut settings = vec![("RNACOS_HTTP_PROXY", proxy.issuer())];
+        settings.extend(list.map(|list| ("RNACOS_NO_PROXY", list)));
+        let departure = logins(&provider, &settings).begin(&KEY, "/").await;
+        departure.map(|departure| departure.url.starts_with(&page))
+    };
+    proxy.answer_at(&path, 200, description);
+    assert_eq!(is_proxied(None).await, Ok(true));
+    assert_eq!(is_proxied(Some("other.example")).await, Ok(true));
+    assert_eq!(is_proxied(Some("127.0.0.0/8")).await, Ok(false));
+    proxy.answer_at(&path, 502, json!({}));
+    assert_eq!(is_proxied(None).await, Ok(false));
+    assert_eq!(is_proxied(Some("other.example")).await, Err(OidcError::Silent));
 }

@@ -1,0 +1,106 @@
+//! The proxy for outgoing requests, and the hosts that are reached without it.
+
+use std::net::IpAddr;
+
+use super::{Secret, value};
+use domain::model::Subnet;
+
+/// The proxy for requests to identity providers and receivers of webhooks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Proxy {
+    /// Its URL, which may contain a password.
+    pub url: Secret,
+    /// Hosts that are reached without it; `None` if the setting is not there.
+    pub direct: Option<DirectHosts>,
+}
+
+/// A list in the form of the environment variable `NO_PROXY`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DirectHosts(Vec<(Hosts, Option<u16>)>);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Hosts {
+    All,
+    /// This name, in lower case, and all names below it.
+    Domain(String),
+    Network(Subnet),
+}
+
+impl Proxy {
+    /// The URL of the proxy, unless this server is reached without it. No name is resolved for that.
+    pub fn url_for(&self, host: &str, port: u16) -> Option<&str> {
+        let host = host.trim_end_matches('.').to_ascii_lowercase();
+        let address = host.parse::<IpAddr>().ok().map(|address| address.to_canonical());
+        let mut entries = self.direct.iter().flat_map(|direct| &direct.0);
+        let is_direct = entries.any(|(hosts, only_port)| {
+            let has_host = match (hosts, address) {
+                (Hosts::All, _) => true,
+                (Hosts::Network(network), Some(address)) => network.contains(address),
+                (Hosts::Domain(domain), None) => host
+                    .strip_suffix(domain)
+                    .is_some_and(|rest| rest.is_empty() || rest.ends_with('.')),
+                _ => false,
+            };
+            has_host && only_port.is_none_or(|only| only == port)
+        });
+        (!is_direct).then(|| self.url.expose())
+    }
+}
+
+/// Names, addresses and networks, separated by commas or spaces.
+pub(super) fn direct_hosts(text: &str) -> value::Parsed<DirectHosts> {
+    let entries = text.split([',', ' ']).filter(|text| !text.is_empty());
+    let entries = entries.map(entry).collect::<Option<_>>();
+    let expected = "a comma list of names, addresses and networks such as example.com,10.0.0.0/8 is expected";
+    entries.map(DirectHosts).ok_or_else(|| expected.to_owned())
+}
+
+fn entry(text: &str) -> Option<(Hosts, Option<u16>)> {
+    let (host, port) = match text.rsplit_once(':') {
+        Some((host, port)) if !host.contains(':') || host.ends_with(']') => (host, Some(port.parse().ok()?)),
+        _ => (text, None),
+    };
+    if host == "*" {
+        return Some((Hosts::All, port));
+    }
+    if let Ok(network) = host.trim_matches(['[', ']']).parse() {
+        return Some((Hosts::Network(network), port));
+    }
+    let domain = host.strip_prefix("*.").unwrap_or(host).trim_matches('.');
+    let is_name = |sign: char| sign.is_ascii_alphanumeric() || matches!(sign, '.' | '-' | '_');
+    (!domain.is_empty() && domain.chars().all(is_name))
+        .then(|| (Hosts::Domain(domain.to_ascii_lowercase()), port))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn listed_hosts_are_reached_directly() {
+        let list = "Corp.test, .a.test,*.b.test,c.test:8443,10.0.0.0/8,fd00::/8,[::1]:80";
+        let proxy = Proxy {
+            url: Secret::new("http://proxy:3128".to_owned()),
+            direct: Some(direct_hosts(list).unwrap()),
+        };
+        for direct in [
+            "corp.test",
+            "Login.CORP.test.",
+            "a.test",
+            "x.b.test",
+            "10.1.2.3",
+            "::ffff:10.0.0.1",
+            "FD00:0::7",
+            "::1",
+        ] {
+            assert_eq!(proxy.url_for(direct, 80), None, "{direct}");
+        }
+        for other in ["notcorp.test", "corp.test.example", "c.test", "11.0.0.1", "::2"] {
+            assert_eq!(proxy.url_for(other, 80), Some("http://proxy:3128"), "{other}");
+        }
+        assert_eq!(proxy.url_for("c.test", 8443), None);
+        for wrong in ["http://a.test", "10.*", "10.0.0.0/33", "a;b", "."] {
+            assert!(direct_hosts(wrong).is_err(), "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! Sends requests to an identity provider, directly or through the proxy.
+//!
+//! A proxy that was set for webhooks may not reach a provider within the company. So unless the settings list the hosts that
+//! are reached directly, both ways are tried: first the proxy, and later the way that has worked last.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::header::{ACCEPT, HOST, USER_AGENT};
+use http::{Request, Uri};
+use tokio::time::timeout;
+
+use super::provider::{Outcome, plain};
+use client::http::{HttpClient, Limits, Route, Tls, Url};
+use engine::settings::Proxy;
+
+/// Time limit for a request and its whole answer.
+const WITHIN: Duration = Duration::from_secs(5);
+
+/// Bounds for the parts of a request.
+const LIMITS: Limits = Limits {
+    connect: Duration::from_secs(3),
+    answer: WITHIN,
+    body_bytes: 1 << 20,
+};
+
+/// The ways to the provider.
+#[derive(Debug)]
+pub(super) struct Transport {
+    tls: Option<Tls>,
+    proxy: Option<Proxy>,
+    /// Whether the provider has last answered directly, and not through the proxy.
+    prefers_direct: AtomicBool,
+}
+
+impl Transport {
+    pub(super) fn new(tls: Option<Tls>, proxy: Option<Proxy>) -> Transport {
+        Transport {
+            tls,
+            proxy,
+            prefers_direct: AtomicBool::new(false),
+        }
+    }
+
+    /// Returns the status and the body of the answer.
+    pub(super) async fn send(
+        &self,
+        url: &str,
+        request: http::request::Builder,
+        body: Bytes,
+    ) -> Outcome<(u16, Bytes)> {
+        let request = request
+            .header(HOST, host(url)?)
+            .header(ACCEPT, "application/json")
+            .header(USER_AGENT, "rnacos")
+            .body(body);
+        let request = request.map_err(|error| format!("{url}: {error}"))?;
+        let (mut failures, mut doubtful) = (Vec::new(), None);
+        for route in self.routes(url)? {
+            let (is_direct, is_tls) = (route.proxy.is_none(), route.url.is_tls);
+            match ask(route, request.clone()).await {
+                // Without a tunnel, these may be answers of the proxy itself.
+                Ok(answer @ (403 | 407 | 500.., _)) if !is_direct && !is_tls => doubtful = Some(answer),
+                Ok(answer) => {
+                    self.note_way(is_direct);
+                    return Ok(answer);
+                }
+                Err(why) => failures.push(why),
+            }
+        }
+        doubtful.ok_or_else(|| format!("{url}: {}", failures.join("; ")))
+    }
+
+    /// The ways to an address, in the order in which they are tried.
+    fn routes(&self, url: &str) -> Outcome<Vec<Route>> {
+        let direct = Route {
+            tls: self.tls.clone(),
+            limits: LIMITS,
+            ..Route::to(server(url)?)
+        };
+        let proxy = self.proxy.as_ref();
+        let Some(proxy) = proxy.and_then(|proxy| proxy.url_for(&direct.url.host, direct.url.port)) else {
+            return Ok(vec![direct]);
+        };
+        let proxied = Route {
+            proxy: Some(Url::parse(proxy).map_err(|error| format!("RNACOS_HTTP_PROXY: {error}"))?),
+            ..direct.clone()
+        };
+        Ok(
+            match (self.tries_both(), self.prefers_direct.load(Ordering::Relaxed)) {
+                (false, _) => vec![proxied],
+                (true, false) => vec![proxied, direct],
+                (true, true) => vec![direct, proxied],
+            },
+        )
+    }
+
+    fn tries_both(&self) -> bool {
+        self.proxy.as_ref().is_some_and(|proxy| proxy.direct.is_none())
+    }
+
+    fn note_way(&self, is_direct: bool) {
+        let was_direct = self.prefers_direct.swap(is_direct, Ordering::Relaxed);
+        if self.tries_both() && is_direct && !was_direct {
+            tracing::warn!(
+                "the identity provider answers directly, but not through RNACOS_HTTP_PROXY: name its host in RNACOS_NO_PROXY"
+            );
+        }
+    }
+}
+
+async fn ask(route: Route, request: Request<Bytes>) -> Outcome<(u16, Bytes)> {
+    let mut client = HttpClient::new(route).map_err(|error| error.to_string())?;
+    let answer = timeout(WITHIN, client.ask(request)).await;
+    let answer = answer.map_err(|_| format!("no answer within {} s", WITHIN.as_secs()))?;
+    let answer = answer.map_err(|error| error.to_string())?;
+    Ok((answer.status().as_u16(), answer.into_body()))
+}
+
+/// The server of an address, without the path.
+fn server(url: &str) -> Outcome<Url> {
+    let server = Url::parse(url).map_err(|_| format!("{} is not a URL", plain(url)))?;
+    Ok(Url {
+        prefix: String::new(),
+        ..server
+    })
+}
+
+/// Host and port exactly as the address has them. Some providers make their issuer of the header `Host`, and accounts belong
+/// to the issuer as it is written in the settings, with or without a default port.
+fn host(url: &str) -> Outcome<String> {
+    let uri: Uri = url.parse().map_err(|_| format!("{} is not a URL", plain(url)))?;
+    let authority = uri.authority().map_or("", |authority| authority.as_str());
+    Ok(authority.rsplit('@').next().unwrap_or_default().to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_provider_is_called_as_its_address_is_written() {
+        for host in ["a.test", "a.test:443", "[::1]:8443"] {
+            assert_eq!(
+                super::host(&format!("https://{host}/realms/a@b")).as_deref(),
+                Ok(host)
+            );
+        }
+    }
+}
