@@ -20,6 +20,7 @@ mod format;
 mod hook;
 mod message;
 mod monitor;
+mod pace;
 mod sender;
 mod sentences;
 mod troubles;
@@ -39,6 +40,7 @@ use self::hook::Progress;
 pub use self::hook::{Hook, HookChange};
 pub use self::monitor::Monitor;
 pub(super) use self::monitor::troubles_here;
+use self::pace::Pace;
 pub use self::sender::Egress;
 use self::sender::{ReceiverAnswer, Sender};
 pub use self::sentences::Language;
@@ -68,6 +70,7 @@ pub struct Webhooks {
     node: Arc<ThisNode>,
     others: OtherNodes,
     egress: Egress,
+    pace: Pace,
     pub(super) attempts: Attempts,
     /// What is wrong at present; `None` before the leader has looked.
     findings: ArcSwapOption<Findings>,
@@ -132,6 +135,7 @@ impl Webhooks {
             node: Arc::clone(&shared.node),
             others: shared.others.clone(),
             egress,
+            pace: Pace::default(),
             attempts: Attempts::default(),
             findings: ArcSwapOption::empty(),
         }
@@ -330,6 +334,7 @@ impl Webhooks {
     pub async fn test(&self, number: u32) -> Result<ReceiverAnswer> {
         let hook = self.known(number)?;
         let message = message::test(&self.node, clock::wall_ms());
+        self.pace.count(&hook, clock::now());
         Ok(Sender::new(&hook, &self.egress).send(&message).await)
     }
 

@@ -18,6 +18,10 @@ enum Mood {
     Talks,
     /// Accepts only messages with at most this many changes, as a proxy that limits the size of requests.
     Small(usize),
+    /// Asks for a pause of 7 s.
+    Busy,
+    /// Wants no more messages.
+    Gone,
 }
 
 /// A received message.
@@ -80,6 +84,8 @@ impl Receiver {
                     Mood::Small(most) if count > most => ("413 Content Too Large", 2),
                     Mood::Accepts | Mood::Small(_) => ("200 OK", 2),
                     Mood::Refuses => ("500 Internal Server Error", 2),
+                    Mood::Busy => ("429 Too Many Requests\r\nretry-after: 7", 2),
+                    Mood::Gone => ("410 Gone", 2),
                     Mood::Talks => ("200 OK", 10 << 20),
                 };
                 let head =
@@ -379,5 +385,33 @@ async fn numbers_do_not_repeat_after_a_restore() {
         .await;
     let after = number_of_a_change(&door, "after").await;
     assert!(after > before && after < 1 << 53, "{after}");
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_receiver_gets_its_login_and_can_ask_for_a_pause_or_an_end() {
+    let (door, receiver) = (Door::open(&SETTINGS).await, Receiver::open().await);
+    *receiver.mood.lock().expect("the mood") = Mood::Busy;
+    // The form escapes the `%` of `%23` once more.
+    let url = receiver.url.replace("://", "://ci:hidden%2523@");
+    add(&door, &url, "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%7D").await;
+    publish(&door, "a", "1").await;
+    let first = receiver.message(|_| true).await;
+    // "ci:hidden#"
+    assert_eq!(first.header("authorization"), "Basic Y2k6aGlkZGVuIw==");
+    *receiver.mood.lock().expect("the mood") = Mood::Gone;
+    let second = receiver.message(|one| one.mood == Mood::Gone).await;
+    let sent_ms = |one: &Received| one.body["sentMs"].as_i64().expect("a time");
+    assert!(sent_ms(&second) - sent_ms(&first) >= 7_000);
+    assert_eq!(second.header("webhook-id"), first.header("webhook-id"));
+    let listed = until("the server gives up", async || {
+        let listed = door.get("/nacos/v3/console/rnacos/webhooks").await.body;
+        listed.contains("\"isStopped\":true").then_some(listed)
+    })
+    .await;
+    assert!(
+        listed.contains("410 Gone") && !listed.contains("hidden"),
+        "{listed}"
+    );
     door.close().await;
 }

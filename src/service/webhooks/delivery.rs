@@ -3,7 +3,6 @@
 //! Each hook has a task on every node, and that of the leader works. A node that is cut off may believe for some seconds that
 //! it leads; a change may then be sent twice, which receivers must expect anyway.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +13,7 @@ use super::attempts::Attempt;
 use super::filter::Filter;
 use super::hook::{Hook, Progress};
 use super::message::{self, CHANGES_MAX};
-use super::sender::Sender;
+use super::sender::{ReceiverAnswer, Sender};
 use super::troubles::{Findings, Troubles};
 use crate::service::caller::Caller;
 use crate::service::documents;
@@ -42,8 +41,10 @@ const GIVE_UP_AFTER_MS: i64 = 86_400_000;
 const STORE_EVERY: Duration = Duration::from_secs(10);
 /// Interval in which the position is written although nothing was sent.
 const STORE_IDLE_EVERY: Duration = Duration::from_mins(10);
-/// Time in which the number of messages is limited.
-const RATE_WITHIN: Duration = Duration::from_mins(1);
+/// Longest pause that a receiver can ask for. The shortest is the first of [`AGAIN_AFTER`].
+const ASKED_PAUSE_MAX: Duration = Duration::from_hours(1);
+/// Status by which a receiver asks for no more messages.
+const GONE: u16 = 410;
 /// Status for a message that is larger than the receiver allows.
 const TOO_LARGE: u16 = 413;
 /// Number of rows that are read at a time.
@@ -112,8 +113,8 @@ struct Delivery {
     attempts: usize,
     /// No attempt is made before.
     due: Instant,
-    /// Times of the messages within [`RATE_WITHIN`].
-    sent: VecDeque<Instant>,
+    /// Time of the last attempt.
+    sent_at: Option<Instant>,
 }
 
 /// What waits for the next message.
@@ -165,7 +166,7 @@ impl Delivery {
             changes_max: CHANGES_MAX,
             attempts: 0,
             due: now,
-            sent: VecDeque::new(),
+            sent_at: None,
         }
     }
 
@@ -183,10 +184,10 @@ impl Delivery {
         let has_troubles = !self.gathered.troubles.waiting.is_empty();
         if self.gathered.changes.is_empty() && self.progress.missed == 0 && !has_troubles {
             self.progress.next = self.read;
-        } else if (is_quiet || is_late || has_troubles) && self.may_send(now) {
+        } else if (is_quiet || is_late || has_troubles) && webhooks.pace.admit(&self.hook, now) {
             self.send(webhooks).await;
-            if self.keep_troubles() {
-                // At once, so that a new leader seldom repeats one.
+            if self.keep_troubles() || self.progress.is_stopped {
+                // At once, so that a new leader seldom repeats a message.
                 return self.store_now(webhooks).await;
             }
         }
@@ -247,13 +248,6 @@ impl Delivery {
         Ok(self.gathered.changes.len() == before)
     }
 
-    fn may_send(&mut self, now: Instant) -> bool {
-        while self.sent.front().is_some_and(|sent| *sent + RATE_WITHIN <= now) {
-            self.sent.pop_front();
-        }
-        self.sent.len() < self.hook.form.per_minute()
-    }
-
     async fn send(&mut self, webhooks: &Webhooks) {
         let now_ms = clock::wall_ms();
         let count = self.gathered.changes.len().min(self.changes_max);
@@ -267,8 +261,7 @@ impl Delivery {
             now_ms,
         );
         let answered = self.sender.send(&message).await;
-        let now = clock::now();
-        self.sent.push_back(now);
+        self.sent_at = Some(clock::now());
         let attempt = Attempt {
             at_ms: now_ms,
             took_ms: clock::wall_ms() - now_ms,
@@ -299,11 +292,23 @@ impl Delivery {
             self.changes_max = count.max(notices) / 2;
             return;
         }
-        let pause = AGAIN_AFTER.get(self.attempts).or(AGAIN_AFTER.last());
-        self.due = now + pause.copied().unwrap_or_default();
-        self.attempts += 1;
+        self.note_failure(webhooks, answered, now_ms);
+    }
+
+    /// Decides when the message is sent again, if at all.
+    fn note_failure(&mut self, webhooks: &Webhooks, answered: ReceiverAnswer, now_ms: i64) {
+        let now = clock::now();
+        if let Some(asked) = answered.retry_after {
+            let pause = asked.clamp(AGAIN_AFTER[0], ASKED_PAUSE_MAX);
+            webhooks.pace.pause(&self.hook, now, pause);
+            self.due = now + pause;
+        } else {
+            let pause = AGAIN_AFTER.get(self.attempts).or(AGAIN_AFTER.last());
+            self.due = now + pause.copied().unwrap_or_default();
+            self.attempts += 1;
+        }
         let since_ms = *self.progress.failing_since_ms.get_or_insert(now_ms);
-        self.progress.is_stopped = now_ms - since_ms >= GIVE_UP_AFTER_MS;
+        self.progress.is_stopped = answered.status == Some(GONE) || now_ms - since_ms >= GIVE_UP_AFTER_MS;
         let (webhook, host) = (self.number, self.hook.host());
         tracing::warn!(
             webhook,
@@ -324,7 +329,7 @@ impl Delivery {
             next: self.stored.next,
             ..self.progress.clone()
         } == self.stored;
-        let has_sent = self.sent.back().is_some_and(|sent| *sent >= self.stored_at);
+        let has_sent = self.sent_at.is_some_and(|sent| sent >= self.stored_at);
         if is_idle && !has_sent && now < self.stored_at + STORE_IDLE_EVERY {
             return Ok(());
         }

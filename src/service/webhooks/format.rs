@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use sha2::Sha256;
 
-use super::message::Message;
+use super::message::{Message, TEXT_BYTES_MAX};
 use super::sentences::Language;
 use engine::error::{Error, Result};
 
@@ -69,7 +69,7 @@ impl Format {
         let body = match self {
             Format::Plain => json!(message),
             Format::Slack => json!({"text": plain_for_slack(&text)}),
-            Format::WeCom => json!({"msgtype": "text", "text": {"content": text}}),
+            Format::WeCom => json!({"msgtype": "text", "text": {"content": without_mentions(&text)}}),
             Format::DingTalk => {
                 if !secret.is_empty() {
                     let signature = hmac(secret.as_bytes(), format!("{now_ms}\n{secret}").as_bytes());
@@ -82,7 +82,7 @@ impl Format {
                 json!({"msgtype": "text", "text": {"content": text}})
             }
             Format::Feishu => {
-                let text = text.replace("<at", "< at");
+                let text = without_mentions(&text);
                 let mut body = json!({"msg_type": "text", "content": {"text": text}});
                 if !secret.is_empty() {
                     // The text to sign is the key here, and nothing is signed.
@@ -118,11 +118,21 @@ impl Format {
     }
 }
 
-/// The text without markup. Otherwise `<!channel>` in the reason of a change would call everybody; Feishu does so for `<at …>`.
+/// The text without markup. Otherwise `<!channel>` in the reason of a change would call everybody.
 fn plain_for_slack(text: &str) -> String {
     text.replace('&', "&amp;")
         .replace('<', "&lt;")
         .replace('>', "&gt;")
+}
+
+/// The text without what calls people: `<@ID>` in WeCom, and `<at …>` in Feishu.
+fn without_mentions(text: &str) -> String {
+    let starts = ["@", "at", "At", "aT", "AT"];
+    let mut text = starts.iter().fold(text.to_owned(), |text, start| {
+        text.replace(&format!("<{start}"), &format!("< {start}"))
+    });
+    text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
+    text
 }
 
 /// The key in a secret of the plain format.
@@ -177,5 +187,10 @@ mod tests {
     #[test]
     fn nobody_is_called_by_the_reason_of_a_change() {
         assert_eq!(plain_for_slack("a & <!channel>"), "a &amp; &lt;!channel&gt;");
+        assert_eq!(
+            without_mentions("<@boss> <at id=all> <AT> a<b"),
+            "< @boss> < at id=all> < AT> a<b"
+        );
+        assert_eq!(without_mentions(&"<@".repeat(1_000)).len(), TEXT_BYTES_MAX);
     }
 }

@@ -98,6 +98,12 @@ impl Hook {
 
     /// Refuses an address to which no message would be sent.
     pub(super) fn check_address(&self, guard: &Guard) -> Result<()> {
+        if client::http::Url::parse(&self.url).is_err() {
+            return Err(Error::Invalid(
+                "the address of a webhook is not a URL: check its port, and write / in a password as %2F"
+                    .to_owned(),
+            ));
+        }
         match self.address() {
             Some((address, port)) if !guard.allows(address, port) => Err(Error::Invalid(format!(
                 "{address} must not be contacted: it is this machine, a link-local address or a metadata service; \
@@ -219,7 +225,12 @@ mod tests {
             hook.check_address(guard).is_err()
         };
         let guard = Guard::default();
-        for refused in ["http://127.0.0.1/x", "https://127.0.0.1:8443", "http://[::1]:80/"] {
+        for refused in [
+            "http://127.0.0.1/x",
+            "https://127.0.0.1:8443",
+            "http://[::1]:80/",
+            "http://me:a/b@chat.example/x",
+        ] {
             assert!(is_refused(refused, &guard), "{refused}");
         }
         // Names can change until a message is sent.

@@ -1,6 +1,7 @@
 //! What a message says.
 
 use serde::Serialize;
+use sha2::{Digest as _, Sha256};
 
 use super::sentences::Language;
 use super::troubles::TroubleNotice;
@@ -15,7 +16,7 @@ pub(super) const CHANGES_MAX: usize = 10_000;
 /// Number of changes, and of troubles, in the text for people.
 const LINES_MAX: usize = 10;
 /// Maximum length of that text in bytes. WeCom accepts 2,048.
-const TEXT_BYTES_MAX: usize = 2_000;
+pub(super) const TEXT_BYTES_MAX: usize = 2_000;
 
 /// A message in the plain format. Other formats contain only its text.
 #[derive(Clone, Debug, Serialize)]
@@ -39,7 +40,7 @@ pub(super) struct Message {
 }
 
 /// A change, without any content.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct ReportedChange {
     /// Number in the audit log, plus the offset of a restored cluster. A receiver that gets a change twice recognizes it by this number.
@@ -171,11 +172,69 @@ impl Message {
         text
     }
 
-    /// What tells the message from others of the same hook: the number of its last change, or else its time.
-    pub(super) fn mark(&self) -> String {
-        match self.changes.last() {
-            Some(change) => change.number.to_string(),
-            None => format!("t{}", self.sent_ms),
+    /// What tells the message from others of the same hook. Receivers drop a message whose id they know, so it is the same
+    /// for the same content, and only then. Troubles and tests have no numbers: `round` tells them from equal earlier ones.
+    pub(super) fn mark(&self, round: u64) -> String {
+        let numbers: Vec<u64> = self.changes.iter().map(|change| change.number).collect();
+        let round = (numbers.is_empty() || !self.troubles.is_empty()).then_some(round);
+        let content = serde_json::json!([numbers, self.troubles, self.missed, round]);
+        let hash = Sha256::digest(content.to_string());
+        let hash: String = hash[..8].iter().map(|byte| format!("{byte:02x}")).collect();
+        match numbers.last() {
+            Some(last) => format!("{hash}-{last}"),
+            None => hash,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::filter::Kind;
+    use super::super::troubles::Trouble;
+    use super::*;
+
+    fn message(numbers: &[u64], nodes: &[&str], sent_ms: i64) -> Message {
+        let change = |&number| ReportedChange {
+            number,
+            ..ReportedChange::default()
+        };
+        let notice = |node: &&str| TroubleNotice {
+            trouble: Trouble {
+                kind: Kind::Node,
+                target: (*node).to_owned(),
+                reason: String::new(),
+            },
+            is_over: false,
+        };
+        Message {
+            r#type: "changes",
+            cluster_id: String::new(),
+            cluster: String::new(),
+            sent_ms,
+            missed: 0,
+            changes: numbers.iter().map(change).collect(),
+            troubles: nodes.iter().map(notice).collect(),
+        }
+    }
+
+    #[test]
+    fn a_message_keeps_its_id_until_its_content_changes() {
+        let contents: [(&[u64], &[&str]); 5] = [
+            (&[2], &[]),
+            (&[1, 2], &[]),
+            (&[2], &["a"]),
+            (&[], &["a"]),
+            (&[], &["a", "b"]),
+        ];
+        let marks =
+            |sent_ms, round| contents.map(|(numbers, nodes)| message(numbers, nodes, sent_ms).mark(round));
+        assert_eq!(marks(1, 7), marks(2, 7));
+        assert_eq!(
+            std::collections::BTreeSet::from(marks(1, 7)).len(),
+            contents.len()
+        );
+        // Another leader repeats changes under their id. A node that is lost again is news.
+        assert_eq!(marks(1, 7)[..2], marks(1, 8)[..2]);
+        assert_ne!(marks(1, 7)[3], marks(1, 8)[3]);
     }
 }

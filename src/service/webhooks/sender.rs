@@ -1,11 +1,11 @@
 //! Sends a message to a receiver.
 
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use http::header::{CONTENT_TYPE, USER_AGENT};
-use http::{Request, Uri};
+use http::header::{AUTHORIZATION, CONTENT_TYPE, RETRY_AFTER, USER_AGENT};
+use http::{HeaderMap, Request, Uri};
 use serde::Serialize;
 
 use super::format::{Format, Payload, SECRET_PREFIX, hmac, key};
@@ -41,6 +41,9 @@ pub struct ReceiverAnswer {
     pub answer: String,
     /// Why the message counts as not accepted. Names the host of the receiver, never its whole address.
     pub error: String,
+    /// How long it asks to wait before the next attempt.
+    #[serde(skip)]
+    pub retry_after: Option<Duration>,
 }
 
 /// How this server reaches receivers.
@@ -61,6 +64,8 @@ pub(super) struct Sender {
     target: String,
     /// Beginning of the ids of messages.
     id: String,
+    /// Random; changes with each message that is accepted. See [`Message::mark`].
+    round: u64,
     client: Result<HttpClient, String>,
 }
 
@@ -74,6 +79,7 @@ impl Sender {
             secret: hook.secret.clone(),
             target: target.to_owned(),
             id: hook.id.clone(),
+            round: rand::random(),
             client: client(&hook.url, egress).map_err(|error| without_path(&error)),
         }
     }
@@ -100,17 +106,20 @@ impl Sender {
             .header(CONTENT_TYPE, "application/json")
             .header(USER_AGENT, "rnacos");
         if self.form == Format::Plain {
-            let id = format!("{}-{}", self.id, message.mark());
+            let id = format!("{}-{}", self.id, message.mark(self.round));
             let seconds = now_ms.div_euclid(1_000);
             request = request
                 .header("webhook-signature", signature(&self.secret, &id, seconds, &body))
                 .header("webhook-id", id)
                 .header("webhook-timestamp", seconds);
         }
+        let client = self.client.as_mut().map_err(|error| error.clone())?;
+        if let Some(login) = &client.route().url.login {
+            request = request.header(AUTHORIZATION, login.basic());
+        }
         let request = request
             .body(body)
             .map_err(|_| "the address is not a URL".to_owned())?;
-        let client = self.client.as_mut().map_err(|error| error.clone())?;
         let (head, body) = client
             .stream(request)
             .await
@@ -127,13 +136,30 @@ impl Sender {
             status if !status.is_success() => Err(format!("it answered {status}")),
             _ => self.form.accepts(&body),
         };
+        if accepted.is_ok() {
+            self.round = rand::random();
+        }
         Ok(ReceiverAnswer {
+            retry_after: retry_after(&head.headers, clock::wall_ms()),
             is_accepted: accepted.is_ok(),
             status: Some(head.status.as_u16()),
             answer: String::from_utf8_lossy(&body).chars().take(SHOWN_MAX).collect(),
             error: accepted.err().unwrap_or_default(),
         })
     }
+}
+
+/// The header `Retry-After`, which has seconds or a date (RFC 9110, section 10.2.3).
+fn retry_after(headers: &HeaderMap, now_ms: i64) -> Option<Duration> {
+    let text = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
+    if let Ok(seconds) = text.parse() {
+        return Duration::try_from_secs_f64(seconds).ok();
+    }
+    let then = httpdate::parse_http_date(text)
+        .ok()?
+        .duration_since(UNIX_EPOCH)
+        .ok()?;
+    Some(then.saturating_sub(Duration::from_millis(now_ms.try_into().ok()?)))
 }
 
 /// The signature of a message, as Standard Webhooks say.
@@ -216,6 +242,24 @@ mod tests {
         let has_proxy = |url| client(url, &egress).expect("a client").route().proxy.is_some();
         assert!(has_proxy("http://chat.example/hook"));
         assert!(!has_proxy("http://build.corp.example/hook"));
+    }
+
+    #[test]
+    fn a_pause_is_given_in_seconds_or_as_a_date() {
+        for (text, seconds) in [
+            ("45", Some(45)),
+            ("Thu, 01 Jan 1970 00:02:00 GMT", Some(60)),
+            ("Thu, 01 Jan 1970 00:00:01 GMT", Some(0)),
+            ("-1", None),
+            ("soon", None),
+        ] {
+            let headers = HeaderMap::from_iter([(RETRY_AFTER, http::HeaderValue::from_static(text))]);
+            assert_eq!(
+                retry_after(&headers, 60_000),
+                seconds.map(Duration::from_secs),
+                "{text}"
+            );
+        }
     }
 
     #[test]

@@ -71,6 +71,7 @@ export const server: Record<string, string> = {
   'others keep changing this at the same time: try again': '其他人正在同时修改：请重试',
   'there are {} quotas already: set one back to the default values': '已有 {1} 个配额：请将其中一个恢复为默认值',
   "language '{}' is neither en nor zh": '语言 {1} 既不是 en 也不是 zh',
+  'the address of a webhook is not a URL: check its port, and write / in a password as %2F': 'Webhook 的地址不是有效的 URL：请检查端口，并把密码中的 / 写成 %2F',
   'the address of a webhook begins with http:// or https://': 'Webhook 的地址须以 http:// 或 https:// 开头',
   '{} must not be contacted: it is this machine, a link-local address or a metadata service; RNACOS_WEBHOOK_NETWORKS allows further networks':
     '不能连接 {1}：它是本机、链路本地地址或元数据服务；可用 RNACOS_WEBHOOK_NETWORKS 允许其他网络',
