@@ -11,6 +11,14 @@ test('texts are checked by the rules of their type', () => {
   expect(mistake('properties', 'anything goes')).toBeNull();
 });
 
+test('JSON may have comments, and formatting does not drop them', () => {
+  const text = '// a "b\n{"url": "http://c/*\\"", /* d */ "e": 1}';
+  expect(mistake('json', text)).toBeNull();
+  expect(formatted('json', text)).toBeNull();
+  expect(formatted('json', '["//"]')).toBe('[\n  "//"\n]\n');
+  for (const wrong of ['[1] /*/', '[1/**/2]', '[1,]']) expect(mistake('json', wrong)).not.toBeNull();
+});
+
 test('a key that stands twice in a map is a mistake', () => {
   expect(mistake('yaml', 'a:\n  b: 1\n  c: {d: 1}\n  b: 2\n')).toEqual({ message: 'Map keys must be unique: b', line: 4 });
   expect(mistake('yaml', 'a: 1\nlist:\n  - b: 1\n  - b: 2\n    b: 3\n')?.line).toBe(5);

@@ -10,7 +10,7 @@ const lineAt = (text: string, offset: number): number => text.slice(0, offset).s
 export function mistake(type: string, text: string): Mistake | null {
   if (text.trim() === '') return null;
   try {
-    if (type === 'json') JSON.parse(text);
+    if (type === 'json') JSON.parse(withoutComments(text));
     if (type === 'toml') parseToml(text);
     if (type === 'yaml') return ofYaml(text);
     return null;
@@ -21,6 +21,12 @@ export function mistake(type: string, text: string): Mistake | null {
     return { message: message.split('\n\n')[0]!, line: line ? Number(line) : at ? lineAt(text, Number(at)) : null };
   }
 }
+
+/** JSON with spaces in place of its comments, which the server and Spring accept. All else keeps its position. */
+const withoutComments = (text: string): string =>
+  text.replace(/"[^"\\]*(?:\\[^][^"\\]*)*"?|\/\/[^\n\r]*|\/\*[^]*?(?:\*\/|$)/g, found =>
+    found.startsWith('//') || /^\/\*[^]*\*\/$/.test(found) ? found.replace(/[^\n]/g, ' ') : found,
+  );
 
 function ofYaml(text: string): Mistake | null {
   const documents = parse(text);
@@ -59,6 +65,8 @@ function repeatedKey(document: Document): { key: string; offset: number } | null
 /** The text, formatted; `null`: it has a syntax error, or its type is left as it is. */
 export function formatted(type: string, text: string): string | null {
   if (mistake(type, text) !== null) return null;
+  // Formatting would drop the comments.
+  if (type === 'json' && withoutComments(text) !== text) return null;
   if (type === 'json') return `${JSON.stringify(JSON.parse(text), null, 2)}\n`;
   if (type !== 'yaml') return null;
   // Long lines stay whole, so that a search for an address finds it.

@@ -160,8 +160,10 @@ public final class Compare {
   private static Parser parser(int format) throws Exception {
     switch (FORMATS[format]) {
       case "json":
+        // With comments, as NacosJsonPropertySourceLoader of Spring Cloud Alibaba. It needs a value, too.
         ObjectMapper json = new ObjectMapper().enable(DeserializationFeature.FAIL_ON_TRAILING_TOKENS);
-        return json::readTree;
+        json.enable(com.fasterxml.jackson.core.JsonParser.Feature.ALLOW_COMMENTS);
+        return text -> json.readValue(text, com.fasterxml.jackson.databind.JsonNode.class);
       case "toml":
         TomlMapper toml = new TomlMapper();
         return toml::readTree;

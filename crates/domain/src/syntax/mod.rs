@@ -23,7 +23,7 @@ use crate::model::ConfigType;
 /// A format with rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
-    /// JSON. A name may occur twice in an object, and the last one counts.
+    /// JSON with comments, as Spring Cloud Alibaba reads it. A name may occur twice in an object, and the last one counts.
     Json,
     /// YAML 1.1, with any number of documents. A key must occur once in a mapping.
     Yaml,
@@ -159,7 +159,7 @@ impl Fault {
 
 fn check_json(text: &str) -> Result<(), Fault> {
     // Skips values without recursion, so that depth costs no stack.
-    let Err(error) = serde_json::from_str::<IgnoredAny>(text) else {
+    let Err(error) = serde_json::from_slice::<IgnoredAny>(&without_comments(text)) else {
         return Ok(());
     };
     let whole = error.to_string();
@@ -168,6 +168,35 @@ fn check_json(text: &str) -> Result<(), Fault> {
     let line_begin: usize = lines_before.map(str::len).sum();
     let byte = line_begin + error.column().saturating_sub(1);
     Err(Fault::at(text, byte, why))
+}
+
+/// JSON with spaces in place of `// …` and `/* … */`. All else keeps its line and byte. A comment without an end stays.
+fn without_comments(text: &str) -> Vec<u8> {
+    let mut bytes = text.as_bytes().to_vec();
+    let (mut at, mut is_quoted) = (0, false);
+    while let Some(&byte) = bytes.get(at) {
+        match byte {
+            b'"' => is_quoted = !is_quoted,
+            b'\\' if is_quoted => at += 1,
+            b'/' if !is_quoted => {
+                let rest = &text[at..];
+                let length = match rest.strip_prefix("/*") {
+                    Some(inner) => inner.find("*/").map(|length| length + "/**/".len()),
+                    None => rest
+                        .starts_with("//")
+                        .then(|| rest.find(['\n', '\r']).unwrap_or(rest.len())),
+                };
+                let Some(length) = length else { break };
+                for byte in bytes[at..at + length].iter_mut().filter(|byte| **byte != b'\n') {
+                    *byte = b' ';
+                }
+                at += length - 1;
+            }
+            _ => {}
+        }
+        at += 1;
+    }
+    bytes
 }
 
 #[cfg(test)]

@@ -22,6 +22,16 @@ fn an_error_has_its_line_and_column() {
             5,
             "a second `:` is not allowed here",
         ),
+        (Format::Json, "/* é\n é */ {\"a\" 1}", 2, 12, "expected `:`"),
+        (Format::Json, "[1] /*/", 1, 5, "trailing characters"),
+        (Format::Json, "[1/**/2]", 1, 7, "expected `,` or `]`"),
+        (
+            Format::Yaml,
+            "a:\n  b: 1\n  \tc: 2\n",
+            3,
+            3,
+            "a tab is not allowed here",
+        ),
         (Format::Yaml, "a:\n\tb: 1\n", 2, 1, "a tab is not allowed here"),
         (
             Format::Yaml,
@@ -60,6 +70,18 @@ fn an_error_has_its_line_and_column() {
 fn what_applications_read_is_accepted() {
     for (format, text) in [
         (Format::Json, "{\"a\": 1, \"a\": 2, \"b\": 1e999}"),
+        (
+            Format::Json,
+            "// \"\r{\"a\": /* é */ \"\\\"/*\", \"b\": \"http://c\\\\\"} // d",
+        ),
+        (
+            Format::Yaml,
+            "a:\t5\nb: \"c\"\t# d\ne: [1,\t2,\n\t3]\nf:\t\n  g: h\n   \ti\n",
+        ),
+        (
+            Format::Yaml,
+            "%YAML\t1.1\n---\t\na: !!str\tb\nc: &d\t|\t# e\n  f\ng: \"\\/\\\t\"\n",
+        ),
         (Format::Yaml, "a: 1\n---\na: 2\n...\n"),
         (Format::Yaml, "a: [1,\n2\n]\n"),
         (Format::Yaml, "1: a\n\"1\": b\nyes: c\n'yes': d\n"),

@@ -1,4 +1,4 @@
-//! YAML, as SnakeYAML 2 reads it, which Spring uses.
+//! YAML, as SnakeYAML 2 reads it, which Spring uses. Tabs between tokens are allowed too, as in libyaml and Go's yaml.v3.
 //!
 //! Parsers that follow YAML 1.2 refuse some texts that applications have read for years, such as a `]` at the beginning of a
 //! line, and read others that break applications. So this one has the grammar of YAML 1.1 in the form that PyYAML has given

@@ -129,12 +129,12 @@ const fn is_end_of_line(found: char) -> bool {
     found == END || is_break(found)
 }
 
-const fn is_space(found: char) -> bool {
-    found == ' ' || is_end_of_line(found)
+const fn is_white(found: char) -> bool {
+    matches!(found, ' ' | '\t')
 }
 
 const fn is_blank(found: char) -> bool {
-    found == '\t' || is_space(found)
+    is_white(found) || is_end_of_line(found)
 }
 
 const fn is_word(found: char) -> bool {
@@ -275,9 +275,9 @@ impl<'a> Scanner<'a> {
     /// Skips blanks, comments and ends of lines.
     fn skip_to_token(&mut self) {
         loop {
-            while self.char(0) == ' ' {
-                self.forward(1);
-            }
+            // A tab may separate tokens, but not indent a block.
+            let allows_tab = self.flow_level > 0 || !self.allows_key;
+            self.skip_while(|found| found == ' ' || (found == '\t' && allows_tab));
             if self.char(0) == '#' {
                 self.skip_line();
             }
@@ -466,10 +466,10 @@ impl<'a> Scanner<'a> {
         let place = self.place;
         self.forward(1);
         let name = self.skip_while(is_word);
-        if name.begin == name.end || !is_space(self.char(0)) {
+        if name.begin == name.end || !is_blank(self.char(0)) {
             return Err(self.fault("the name of a directive is expected"));
         }
-        self.skip_while(|found| found == ' ');
+        self.skip_while(is_white);
         let token = match self.text(name) {
             ['Y', 'A', 'M', 'L'] => self.version()?,
             ['T', 'A', 'G'] => self.tag_handle_directive()?,
@@ -488,7 +488,7 @@ impl<'a> Scanner<'a> {
         self.forward(1);
         let minor = self.skip_while(char::is_numeric);
         let is_number = |span: Span| (1..=3).contains(&(span.end - span.begin));
-        if dot != '.' || !is_number(major) || !is_number(minor) || !is_space(self.char(0)) {
+        if dot != '.' || !is_number(major) || !is_number(minor) || !is_blank(self.char(0)) {
             return Err(self.fault("a version such as 1.1 is expected"));
         }
         let digits = self.text(major).iter();
@@ -498,12 +498,12 @@ impl<'a> Scanner<'a> {
 
     fn tag_handle_directive(&mut self) -> Result<Token> {
         let handle = self.tag_handle()?;
-        if self.char(0) != ' ' {
+        if !is_white(self.char(0)) {
             return Err(self.fault("a space is expected after the handle"));
         }
-        self.skip_while(|found| found == ' ');
+        self.skip_while(is_white);
         self.uri()?;
-        if !is_space(self.char(0)) {
+        if !is_blank(self.char(0)) {
             return Err(self.fault("the directive must end here"));
         }
         Ok(Token::TagHandle(handle))
@@ -511,7 +511,7 @@ impl<'a> Scanner<'a> {
 
     /// Blanks and a comment may follow on the line, nothing else.
     fn rest_of_line(&mut self) -> Result<()> {
-        self.skip_while(|found| found == ' ');
+        self.skip_while(is_white);
         if self.char(0) == '#' {
             self.skip_line();
         }
@@ -562,7 +562,7 @@ impl<'a> Scanner<'a> {
             self.forward(1);
         } else {
             let rest = self.chars.get(self.at + 1..).unwrap_or_default();
-            let rest = rest.iter().take_while(|found| !is_space(**found));
+            let rest = rest.iter().take_while(|found| !is_blank(**found));
             if rest.into_iter().any(|found| *found == '!') {
                 handle = self.tag_handle()?;
             } else {
@@ -570,7 +570,7 @@ impl<'a> Scanner<'a> {
             }
             self.uri()?;
         }
-        if !is_space(self.char(0)) {
+        if !is_blank(self.char(0)) {
             return Err(self.fault("a space is expected after the tag"));
         }
         self.tokens.push_back((Token::Tag(handle), place));
@@ -582,7 +582,7 @@ impl<'a> Scanner<'a> {
         let begin = self.at;
         let is_begun = self.char(0) == '!';
         self.forward(1);
-        if self.char(0) != ' ' {
+        if !is_white(self.char(0)) {
             self.skip_while(is_word);
             if self.char(0) != '!' {
                 return Err(self.fault("a `!` is expected"));
@@ -650,7 +650,7 @@ impl<'a> Scanner<'a> {
             }
             self.forward(1);
         }
-        if !is_space(self.char(0)) {
+        if !is_blank(self.char(0)) {
             return Err(self.fault("the text begins on the next line"));
         }
         Ok(given)
@@ -717,8 +717,8 @@ impl<'a> Scanner<'a> {
     fn escape(&mut self) -> Result<()> {
         self.forward(1);
         let digits = match self.char(0) {
-            '0' | 'a' | 'b' | 't' | 'n' | 'v' | 'f' | 'r' | 'e' | ' ' | '"' | '\\' | 'N' | '_' | 'L'
-            | 'P' => 0,
+            '0' | 'a' | 'b' | 't' | 'n' | 'v' | 'f' | 'r' | 'e' | ' ' | '\t' | '/' | '"' | '\\' | 'N'
+            | '_' | 'L' | 'P' => 0,
             'x' => 2,
             'u' => 4,
             'U' => 8,
@@ -789,7 +789,7 @@ impl<'a> Scanner<'a> {
 
     /// Skips the blanks within a plain text. False if it cannot go on behind them.
     fn plain_blanks(&mut self) -> bool {
-        let blanks = self.skip_while(|found| matches!(found, ' ' | '\t'));
+        let blanks = self.skip_while(is_white);
         if !self.line_break() {
             return blanks.begin != blanks.end;
         }
@@ -802,6 +802,9 @@ impl<'a> Scanner<'a> {
                 return false;
             }
             self.skip_while(|found| found == ' ');
+            if self.column() > self.indent {
+                self.skip_while(is_white);
+            }
             if !self.line_break() {
                 return true;
             }
