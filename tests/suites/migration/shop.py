@@ -57,7 +57,7 @@ class Shop:
     def __init__(self, nacos: Registry, console: str, here: Cluster, folder: Path, stack: ExitStack) -> None:
         self.nacos, self.console, self.here = nacos, console, here
         self.folder, self.stack = folder, stack
-        self.timeline = Timeline()
+        self.timeline = Timeline(polled={CONFIG} if nacos.major == 1 else set())
         self.journal = stack.enter_context((folder / "actions.log").open("w", buffering=1))
         self.teams: list[Team] = []
         for framework in applications.frameworks(nacos.major):
@@ -120,6 +120,12 @@ class Shop:
     def move(self, name: str, side: str) -> None:
         """Restarts a provider with the address of that side. As usual, it serves on for a while after it has left."""
         old = NACOS if side == RNACOS else RNACOS
+        if self.nacos.major == 1:
+            # Nacos 1 forgets edits when an application restarts, so nobody can expect a move to keep them.
+            self.edit(name, old, enabled=True)
+            self.hold()
+            self.edit(name, old, weight=1.0)
+            self.hold()
 
         def leave(team: Team) -> None:
             provider = team.providers[name]

@@ -14,6 +14,7 @@ from applications import Call
 from findings import Findings
 
 LIMIT_SECONDS = 3.0
+POLLED_LIMIT_SECONDS = 15.0
 NACOS, RNACOS = "Nacos", "rnacos"
 
 
@@ -44,6 +45,8 @@ class Span:
 
 @dataclass
 class Timeline:
+    # Subjects whose changes at Nacos the follower finds only in complete lists.
+    polled: set[str]
     # By subject.
     changes: dict[str, list[Change]] = field(default_factory=lambda: defaultdict(list))
     # By side and subject.
@@ -76,7 +79,8 @@ class Timeline:
                     continue
                 delay = max(0, arrival.answered - change.done)
                 if not self.is_restart(change.done, arrival.answered):
-                    findings.expect(delay <= LIMIT_SECONDS, f"{what} is right only after {delay:.1f} s")
+                    limit = POLLED_LIMIT_SECONDS if subject in self.polled and change.side == NACOS else LIMIT_SECONDS
+                    findings.expect(delay <= limit, f"{what} is right only after {delay:.1f} s")
                     if change.side not in ("", side):
                         delays[f"changes of {subject} from {change.side} to {side}"].append(delay)
                 later = [sample for sample in seen if sample.asked > arrival.asked]
@@ -110,7 +114,7 @@ class Timeline:
                 latest = max(latest, late)
                 what = f"{clock(span.began)} {span.what}: {consumer} still calls {port} after {late:.1f} s"
                 findings.expect(late <= LIMIT_SECONDS, what)
-        pause = max((later.began - call.began for call, later in zip(calls, calls[1:])), default=0)
+        pause = max((later.began - call.began for call, later in zip(calls[1:], calls[2:])), default=0)
         providers = len({call.result for call in calls if call.result.isdigit()})
         findings.expect(providers > 1, f"{consumer} has reached {providers} providers")
         findings.figure(

@@ -161,6 +161,8 @@ def go_back(shop: Shop, findings: Findings) -> None:
 
 def consume(shop: Shop, side: str) -> None:
     shop.each(lambda team: team.hosts[side].tell("consume", "consumer", shop.servers(side)))
+    # The first call of Spring starts its load balancer, which takes long.
+    wait(f"the first calls at {side}", lambda: all(team.hosts[side].calls for team in shop.teams), within=180)
 
 
 def differences(shop: Shop, side: str) -> list[str]:
