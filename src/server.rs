@@ -4,6 +4,7 @@
 mod access;
 mod aside;
 mod backups;
+mod capacity;
 mod certificates;
 mod company;
 mod discovery;
@@ -110,7 +111,7 @@ impl Server {
 
         let (clients, node, network) = (Shutdown::new(), Shutdown::new(), Shutdown::new());
         let connections = PeerConnections::new(&settings, token, &opened, &tuning, &network)?;
-        let observers = Observers::open(identity.id, &settings, &reader).await?;
+        let observers = Observers::open(identity.id, &settings, &reader, &ports.capacity).await?;
         let door = connections.connect(&observers.discovery);
 
         let core = core_parts(opened, state, &connections, &observers, &tuning, &node);

@@ -350,6 +350,8 @@ export interface Member {
   load: number;
   uptimeS: number;
   notices: string[];
+  /** How much of each limit the node uses. Empty if it does not answer, or has an older version. */
+  shares: { of: string; used: number; max: number }[];
 }
 
 export interface AuditRow {

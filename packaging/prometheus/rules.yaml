@@ -238,13 +238,22 @@ groups:
           summary: "a node cannot keep up with the load"
           description: "check CPU, disk and network"
           runbook: docs/operations.md#alarms
+      - alert: RnacosCapacityLow
+        expr: "rnacos_capacity_used{of!=\"answers\"} > 0.8"
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "the node is near a limit, at which it refuses clients or runs out of memory"
+          description: "Capacity"
+          runbook: docs/operations.md#alarms
       - alert: RnacosClientsRefused
         expr: "increase(rnacos_config_listeners_refused_total[5m]) + increase(rnacos_naming_subscriptions_refused_total[5m]) > 0"
         labels:
           severity: warning
         annotations:
           summary: "too many listeners or subscriptions"
-          description: "add nodes, or spread the clients"
+          description: "add memory or nodes, or spread the clients"
           runbook: docs/operations.md#alarms
       - alert: RnacosConnectionsRefused
         expr: "increase(rnacos_http_connections_refused_total[5m]) + ignoring (reason) increase(rnacos_grpc_connections_refused_total{reason=\"too_many\"}[5m]) > 0"

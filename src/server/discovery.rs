@@ -13,6 +13,7 @@ use crate::service::naming::lost::LostServices;
 use domain::model::ServiceKey;
 use domain::naming::Filter;
 use domain::state::{Event, Reader};
+use engine::capacity::Capacity;
 use engine::consensus::Handle;
 use engine::discovery::{Discovery, DiscoveryParts, Form, OnEvents};
 use engine::error::Error;
@@ -24,6 +25,7 @@ pub(super) async fn open(
     folder: PathBuf,
     state: Arc<Reader>,
     on_events: OnEvents,
+    capacity: Arc<Capacity>,
 ) -> anyhow::Result<Arc<Discovery>> {
     let rows = move || {
         let mut rows = Vec::new();
@@ -37,6 +39,7 @@ pub(super) async fn open(
         folder,
         on_events,
         rows: Box::new(rows),
+        capacity,
     };
     Ok(blocking(move || Discovery::open(parts)).await??)
 }

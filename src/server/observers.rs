@@ -16,6 +16,7 @@ use crate::service::naming::switches::Board;
 use crate::service::proposals::Schedules;
 use crate::service::webhooks::Wakeups;
 use domain::state::{Event, Reader};
+use engine::capacity::Capacity;
 use engine::consensus::Handle;
 use engine::discovery::Discovery;
 use engine::push::{ConfigPush, NamingPush, UdpPush};
@@ -50,6 +51,9 @@ pub(super) struct Observers {
     pub(super) checks: Checks,
     /// Clients that listen to configs.
     pub(super) config_push: Arc<ConfigPush>,
+    /// Must know the memory of the configs in `reader`.
+    capacity: Arc<Capacity>,
+    reader: Arc<Reader>,
 }
 
 impl Observers {
@@ -58,8 +62,13 @@ impl Observers {
         node: NodeId,
         settings: &Settings,
         reader: &Arc<Reader>,
+        capacity: &Arc<Capacity>,
     ) -> anyhow::Result<Observers> {
-        let (naming_push, udp_push) = (NamingPush::new(), Arc::new(UdpPush::default()));
+        capacity.set_stored_bytes(reader.config_bytes());
+        let (naming_push, udp_push) = (
+            NamingPush::new(Arc::clone(capacity)),
+            Arc::new(UdpPush::default()),
+        );
         let lost = Arc::new(LostServices::default());
         let followed = Arc::new(Changes::default());
         let on_events = discovery::notify(
@@ -68,8 +77,8 @@ impl Observers {
             Arc::clone(&lost),
             Arc::clone(&followed),
         );
-        let discovery =
-            discovery::open(node, settings.storage.dir.clone(), Arc::clone(reader), on_events).await?;
+        let (folder, state) = (settings.storage.dir.clone(), Arc::clone(reader));
+        let discovery = discovery::open(node, folder, state, on_events, Arc::clone(capacity)).await?;
         let (state, switched) = (Arc::clone(reader), Arc::clone(&discovery));
         let board = blocking(move || Board::open(state, switched)).await??;
         let state = Arc::clone(reader);
@@ -92,7 +101,9 @@ impl Observers {
             mcp_servers: Arc::new(mcp_servers),
             resources: Arc::new(resources),
             checks,
-            config_push: ConfigPush::new(),
+            config_push: ConfigPush::new(Arc::clone(capacity)),
+            capacity: Arc::clone(capacity),
+            reader: Arc::clone(reader),
         })
     }
 
@@ -100,6 +111,7 @@ impl Observers {
     pub(super) fn on_change(&self) -> Box<dyn FnMut(Vec<Event>) + Send> {
         let parts = self.clone();
         Box::new(move |events| {
+            parts.capacity.set_stored_bytes(parts.reader.config_bytes());
             discovery::on_change(&parts.discovery, &events);
             parts.checks.on_change(&events);
             parts.board.on_change(&events);

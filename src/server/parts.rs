@@ -9,13 +9,14 @@ use tokio::sync::watch;
 use super::observers::Observers;
 use super::peer_connections::PeerConnections;
 use super::ports::Ports;
-use super::{Tuning, access, backups, free_room, local_commands, repair};
+use super::{Tuning, access, backups, capacity, free_room, local_commands, repair};
 use crate::service::access::Access;
 use crate::service::access::company::CompanyLogins;
 use crate::service::ai::{self, AiRegistry};
 use crate::service::backup::Backups;
 use crate::service::clients::Clients;
 use crate::service::cluster::Cluster;
+use crate::service::cluster::capacity::Gauges;
 use crate::service::cluster::expiry::Notices;
 use crate::service::config::Configs;
 use crate::service::follow::{self, Follow, FollowerParts};
@@ -86,7 +87,7 @@ pub(super) fn services(from: &Foundation<'_>, company: CompanyLogins) -> Arc<Ser
         cluster: Arc::new(Cluster::new(
             &shared,
             Arc::clone(&clients),
-            notices(from, &access),
+            notices(from, &shared, &access),
         )),
         locks: Locks::new(&shared, Arc::clone(&observers.locks)),
         migration: Migration {
@@ -163,13 +164,18 @@ fn shared(from: &Foundation<'_>) -> Shared {
     }
 }
 
-fn notices(from: &Foundation<'_>, access: &Arc<Access>) -> Notices {
+fn notices(from: &Foundation<'_>, shared: &Shared, access: &Arc<Access>) -> Notices {
     Notices::new(
         Arc::clone(access),
         from.connections.transport.clone(),
         from.connections.credentials.token.clone(),
         from.ports.certificates.all(),
         from.settings.carried.clone(),
+        Gauges {
+            capacity: Arc::clone(&from.ports.capacity),
+            discovery: Arc::clone(&from.observers.discovery),
+            grpc: Arc::clone(&shared.metrics.grpc),
+        },
     )
 }
 
@@ -223,6 +229,7 @@ pub(super) async fn start(
 ) -> anyhow::Result<watch::Receiver<bool>> {
     let udp = UdpSocket::bind((from.ports.http_address.ip(), 0)).await?;
     let (settings, stopping) = (from.settings, from.stopping);
+    capacity::log(&from.ports.capacity);
     let cluster = Arc::clone(&services.cluster);
     stopping.spawn_while_running(async move { cluster.notices.log().await });
     let clients = Arc::clone(&services.clients);

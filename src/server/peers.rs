@@ -214,6 +214,9 @@ impl Peers {
             .concat(),
             left_behind: self.left_behind.get().cloned(),
             notices: sentences(&notices),
+            shares: services
+                .as_ref()
+                .map_or_else(Vec::new, |services| services.cluster.notices.gauges.shares()),
             divergences: services.map_or_else(Vec::new, |services| services.cluster.divergences()),
         }))
     }

@@ -11,6 +11,7 @@ use tokio::sync::Semaphore;
 use super::certificates::Certificates;
 use crate::http::Port;
 use crate::service::Services;
+use engine::capacity::Capacity;
 use engine::listener::{Limits, Listener};
 use engine::open_files::OpenFiles;
 use engine::settings::{Network, Settings};
@@ -25,6 +26,8 @@ pub(super) struct Ports {
     pub(super) http_address: SocketAddr,
     pub(super) grpc_address: SocketAddr,
     pub(super) certificates: Certificates,
+    /// The limits that follow from the memory and the open files.
+    pub(super) capacity: Arc<Capacity>,
     files: Arc<OpenFiles>,
 }
 
@@ -37,13 +40,19 @@ impl Ports {
         let console = bind_console(&settings.network).await?;
         let certificates = Certificates::load(settings).await?;
         let files = OpenFiles::of_process();
+        let capacity = Arc::new(Capacity::new(
+            settings.operation.memory_bytes,
+            settings.network.grpc_connections_max,
+            files.protocol_max(),
+        ));
         let limits = Limits {
             connections_max: settings.network.grpc_connections_max.min(Semaphore::MAX_PERMITS),
             ..Limits::default()
         };
         let listener = Listener::bind(settings.network.grpc_address(), limits)?
             .with_tls(certificates.grpc.clone())
-            .sharing(Arc::clone(&files));
+            .sharing(Arc::clone(&files))
+            .within(Arc::clone(&capacity));
         let grpc_address = listener.local_address();
         if let Some(host) = settings.cluster.node_address.strip_suffix(":0") {
             settings.cluster.node_address = format!("{host}:{}", grpc_address.port());
@@ -54,6 +63,7 @@ impl Ports {
             http_address,
             grpc_address,
             certificates,
+            capacity,
             files,
         };
         Ok((ports, listener))

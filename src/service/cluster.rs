@@ -1,6 +1,7 @@
 //! Members of the cluster, their health and their load, as this node sees them.
 
 pub(super) mod agreement;
+pub mod capacity;
 pub mod expiry;
 pub mod health;
 pub mod members;

@@ -117,11 +117,15 @@ fn a_first_start_warns_of_nothing_and_refused_connections_are_told() {
         ("RNACOS_PARAM_CHECK", "false"),
         ("RNACOS_LOG_FORMAT", "TEXT"),
     ]);
+    // These depend on the machine of the test.
+    let is_of_machine = |line: &&str| line.contains("limit of open files") || line.contains("MiB of memory");
+    let mut lines = node.seen.lines().filter(|line| !is_of_machine(line));
     assert!(
-        !node.seen.contains("WARN") && !node.seen.contains("ERROR"),
+        !lines.any(|line| line.contains("WARN") || line.contains("ERROR")),
         "{}",
         node.seen
     );
+    assert!(node.seen.contains("capacity memory_mib="), "{}", node.seen);
 
     // Names that Nacos accepts if its checks are switched off: `订单 a` in the group `组`.
     let name = "serviceName=%E8%AE%A2%E5%8D%95%20a&groupName=%E7%BB%84";

@@ -27,6 +27,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
+            "capacity",
             "proposal",
             "kinds",
             "ai",
@@ -55,6 +56,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "server",
         &[
+            "capacity",
             "backup",
             "lock",
             "access",
@@ -131,6 +133,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "service",
         &[
+            "capacity",
             "kinds",
             "ai",
             "proposal",
@@ -165,12 +168,22 @@ const ARROWS: &[(&str, &[&str])] = &[
     ),
     (
         "listener",
-        &["cluster", "clock", "metrics", "open_files", "shutdown", "tls"],
+        &[
+            "capacity",
+            "cluster",
+            "clock",
+            "metrics",
+            "open_files",
+            "shutdown",
+            "tls",
+        ],
     ),
     ("probe", &["naming", "model", "clock"]),
     (
         "push",
-        &["state", "config", "naming", "model", "clock", "metrics", "seeded"],
+        &[
+            "capacity", "state", "config", "naming", "model", "clock", "metrics", "seeded",
+        ],
     ),
     ("consensus", &["state", "model", "clock", "shutdown", "seeded"]),
     (
@@ -202,7 +215,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "syntax",
         ],
     ),
-    ("cluster", &["tls", "clock", "shutdown", "settings"]),
+    ("cluster", &["capacity", "tls", "clock", "shutdown", "settings"]),
     ("syntax", &["config", "model"]),
     ("ai", &["model"]),
     ("proposal", &["ai", "config", "access", "syntax", "model"]),
@@ -213,15 +226,18 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("naming", &["model", "seeded"]),
     (
         "discovery",
-        &["distro", "naming", "model", "cluster", "clock", "error", "seeded"],
+        &[
+            "capacity", "distro", "naming", "model", "cluster", "clock", "error", "seeded",
+        ],
     ),
     ("distro", &["naming", "model"]),
     ("model", &[]),
     ("api_code", &["error"]),
     ("error", &["access", "consensus"]),
-    ("settings", &["access", "model", "tls"]),
+    ("settings", &["capacity", "access", "model", "tls"]),
     ("access", &["model"]),
     ("lock", &[]),
+    ("capacity", &[]),
     ("clock", &[]),
     ("metrics", &[]),
     ("open_files", &[]),

@@ -10,6 +10,7 @@ mod ai_releases;
 mod approvals;
 mod at_provider;
 mod bad_input;
+mod capacity;
 mod company;
 mod conformance;
 mod copies;

@@ -87,6 +87,7 @@ export function Cluster() {
           </div>
         )}
       </Loaded>
+      <Capacity members={all} />
       <Trends />
       <div className="section">
         <h2>{t('Add a node')}</h2>
@@ -122,6 +123,54 @@ export function Cluster() {
           <Consequences removed={removed} all={all} />
         </FormDialog>
       )}
+    </>
+  );
+}
+
+/** From this part of a limit on, the nodes warn. */
+const LOW_FROM = 0.8;
+
+/** How much of each limit the nodes use. */
+function Capacity({ members }: { members: Member[] }) {
+  const { t } = useTranslation();
+  // Behind a proxy, a node of an older version may answer, which has no such field.
+  const reporting = members.filter(one => one.shares?.length > 0);
+  if (reporting.length === 0) return null;
+  const limits: [of: string, name: string][] = [
+    ['memory', t('Memory')],
+    ['connections', t('Connections')],
+    ['registry', t('Instances')],
+    ['listeners', t('Listeners and subscriptions')],
+    ['answers', t('Cached lists')],
+  ];
+  const cell = (one: Member, of: string) => {
+    const share = one.shares.find(share => share.of === of);
+    const used = share ? Math.min(1, share.used / Math.max(1, share.max)) : 0;
+    const amount = of === 'connections' ? short : bytes;
+    return (
+      <td key={of} className={used > LOW_FROM && of !== 'answers' ? 'n warn' : 'n'}>
+        {share ? t('{{percent}} % of {{max}}', { percent: Math.round(used * 100), max: amount(share.max) }) : '–'}
+      </td>
+    );
+  };
+  return (
+    <>
+      <div className="section">
+        <h2>{t('Capacity in use')}</h2>
+      </div>
+      <div className="scroll" role="region" aria-label={t('Capacity in use')} tabIndex={0}>
+        <table>
+          <Columns names={[t('Node'), ...limits.map(([, name]): [string, string] => [name, 'n'])]} />
+          <tbody>
+            {reporting.map(one => (
+              <tr key={one.id}>
+                <th scope="row">{one.id}</th>
+                {limits.map(([of]) => cell(one, of))}
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
     </>
   );
 }

@@ -3,6 +3,7 @@
 //! and which of them may use which others.
 
 pub mod backup;
+pub mod capacity;
 pub mod clock;
 pub mod cluster;
 pub mod consensus;

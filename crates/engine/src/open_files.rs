@@ -60,6 +60,12 @@ impl OpenFiles {
             .map_or(usize::MAX, |limit| limit - RESERVED.min(limit / 2))
     }
 
+    /// Maximum number of connections of one protocol, while the other has few.
+    pub fn protocol_max(&self) -> usize {
+        let all = self.connections_max();
+        all - (all / OWN_PART).min(OWN_MAX)
+    }
+
     /// Counts a new connection until the result is dropped. `None` if it must be refused.
     pub fn take(self: &Arc<Self>, protocol: Protocol) -> Option<OpenFile> {
         let all = self.connections_max();
@@ -128,6 +134,7 @@ mod tests {
                 let files = OpenFiles::new(Some(limit));
                 let greedy_ones = take_all(&files, greedy);
                 assert_eq!(greedy_ones.len(), all - own, "with a limit of {limit}");
+                assert_eq!(files.protocol_max(), all - own);
                 let mut others = take_all(&files, other);
                 assert_eq!(others.len(), own, "with a limit of {limit}");
                 others.pop();

@@ -84,7 +84,7 @@ pub struct Network {
     pub workers: usize,
     /// Maximum number of HTTP connections.
     pub connections_max: usize,
-    /// Maximum number of gRPC connections of clients.
+    /// Maximum number of gRPC connections of clients. The default falls while configs take memory.
     pub grpc_connections_max: usize,
     /// Proxies and NAT gateways whose headers with the client's address are trusted.
     pub trusted_proxies: Vec<Subnet>,
@@ -233,6 +233,8 @@ pub struct Operation {
     pub write_timeout: Duration,
     /// Time limit for stopping the server.
     pub shutdown_timeout: Duration,
+    /// Memory that the node may use, in bytes; 0 if it is not known.
+    pub memory_bytes: usize,
     /// Whether `/metrics` is available.
     pub metrics: bool,
     /// Networks that webhooks may reach although they belong to this machine or its link.

@@ -524,6 +524,19 @@ pub struct Status {
     /// Sentences about what an operator must do by a date. Nothing fails yet.
     #[prost(string, repeated, tag = "21")]
     pub notices: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// How much of each limit the node uses. Versions before 0.4 send none.
+    #[prost(message, repeated, tag = "22")]
+    pub shares: ::prost::alloc::vec::Vec<Share>,
+}
+/// The use of one limit.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Share {
+    #[prost(string, tag = "1")]
+    pub of: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "2")]
+    pub used: u64,
+    #[prost(uint64, tag = "3")]
+    pub max: u64,
 }
 /// A committed entry of the node that its leader does not have.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -1,13 +1,16 @@
 //! What an operator must do by a date, before clients notice: certificates and API tokens that end, renewed certificates
-//! that cannot be used, connections in clear text, cluster tokens that are being replaced, settings of Nacos.
+//! that cannot be used, connections in clear text, cluster tokens that are being replaced, settings of Nacos, limits
+//! that are near.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::capacity::Gauges;
 use crate::service::access::Access;
 use crate::service::access::api_tokens::ListedApiToken;
 use domain::model::date_time;
+use engine::capacity::Share;
 use engine::clock::{self, Validity};
 use engine::cluster::{ClusterToken, Transport};
 use engine::metrics::{Page, names};
@@ -53,6 +56,8 @@ pub struct Notices {
     tls: Vec<Arc<Tls>>,
     /// What the settings have from Nacos or an earlier version, in sentences.
     carried: Vec<String>,
+    /// The use of each limit.
+    pub gauges: Gauges,
 }
 
 impl Notices {
@@ -63,6 +68,7 @@ impl Notices {
         token: ClusterToken,
         tls: Vec<Arc<Tls>>,
         carried: Vec<String>,
+        gauges: Gauges,
     ) -> Notices {
         Notices {
             access,
@@ -70,6 +76,7 @@ impl Notices {
             token,
             tls,
             carried,
+            gauges,
         }
     }
 
@@ -79,8 +86,14 @@ impl Notices {
         let mut notices = self.of_certificates(now_ms);
         notices.extend(self.of_api_tokens(now_ms));
         notices.extend(self.of_peers());
-        notices.extend(self.carried.iter().map(|sentence| Notice {
-            sentence: sentence.clone(),
+        let shares = self.gauges.shares();
+        let sentences = self
+            .carried
+            .iter()
+            .cloned()
+            .chain(shares.iter().filter_map(Share::notice));
+        notices.extend(sentences.map(|sentence| Notice {
+            sentence,
             is_problem: false,
             is_of_node: true,
         }));
@@ -192,8 +205,9 @@ impl Notices {
         notices
     }
 
-    /// Metrics of what ends by a date.
+    /// Metrics of the limits, and of what ends by a date.
     pub(in crate::service) fn render(&self, page: &mut Page) {
+        self.gauges.render(page);
         let in_use: Vec<(InUse, String)> = self
             .tls
             .iter()

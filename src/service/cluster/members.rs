@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Cluster;
 use crate::service::questions::{Question, call_member};
+use engine::capacity::{Share, lost_node_notice};
 use engine::clock;
 use engine::cluster::{Call, CallReply};
 use engine::error::{Error, Result};
@@ -62,6 +63,8 @@ pub struct MemberState {
     pub notices: Vec<String>,
     /// State of its data folder. Versions before 0.4 do not report it.
     pub folder: Option<FolderState>,
+    /// How much of each limit it uses. Versions before 0.4 do not report it.
+    pub shares: Vec<Share>,
 }
 
 /// The role that a member reports.
@@ -124,6 +127,12 @@ impl Cluster {
                 ..state.unwrap_or_default()
             });
         }
+        let shares: Vec<_> = members
+            .iter()
+            .map(|member| (member.id, &*member.shares))
+            .collect();
+        let notice = lost_node_notice(&shares);
+        members[0].notices.extend(notice);
         members.sort_by_key(|member| member.id);
         members
     }
@@ -160,6 +169,7 @@ impl Cluster {
             uptime_s: self.node.started.elapsed().as_secs(),
             notices: self.notices.all().iter().map(|notice| notice.of(id.0)).collect(),
             folder: Some(self.folder_here()),
+            shares: self.notices.gauges.shares(),
         }
     }
 

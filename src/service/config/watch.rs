@@ -26,7 +26,6 @@
 //!    every change in its namespace (`silent`).
 
 use std::collections::HashMap;
-use std::collections::hash_map::Entry;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -123,12 +122,15 @@ struct Inner {
     /// Notifications and answers must wait for a ReadIndex that began after this moment. `None` while there are no
     /// watches.
     asked: Option<Moment>,
+    /// The spelling of the last config that the client has named.
+    spelling: Arc<Spelling>,
 }
 
 #[derive(Debug)]
 struct WatchedConfig {
     key: ConfigKey,
-    spelling: Spelling,
+    /// Shared with other configs of the client, which mostly has one namespace.
+    spelling: Arc<Spelling>,
     /// True if the client was notified since its last listen request. Its present version is unknown then.
     was_notified: bool,
     /// True if the client was notified and has neither listened to the config again nor read it since.
@@ -216,6 +218,7 @@ impl ConfigWatch {
                 watched: Vec::new(),
                 withheld: HashMap::new(),
                 asked: silence.is_some().then_some(came),
+                spelling: Arc::new(Spelling::Absent),
             }),
             listens: watch::Sender::default(),
             looks_away: who.looks_away(),
@@ -343,14 +346,16 @@ impl Inner {
     ) -> std::result::Result<(), TooManyWatches> {
         self.withheld.remove(&entry.key);
         let is_full = self.len() >= WATCHED_MAX;
-        let is_news = match self.by_key.entry(entry.key.clone()) {
-            Entry::Occupied(found) => {
-                let slot = *found.get();
+        if *self.spelling != entry.spelling {
+            self.spelling = Arc::new(entry.spelling.clone());
+        }
+        let is_news = match self.by_key.get(&entry.key).copied() {
+            Some(slot) => {
                 let said_before = self.watch.seen(slot);
                 self.watch.set_seen(slot, entry.seen);
                 self.watch.watcher().set_received(slot, None);
                 if let Some(Some(watched)) = self.watched.get_mut(slot.0) {
-                    watched.spelling = entry.spelling.clone();
+                    watched.spelling = Arc::clone(&self.spelling);
                     watched.was_notified = false;
                     watched.owes_look = false;
                     // All watches of a config share its name in memory.
@@ -358,17 +363,21 @@ impl Inner {
                 }
                 said_before != Some(entry.seen) && !self.is_seen(truth, entry)
             }
-            Entry::Vacant(_) if is_full => return Err(TooManyWatches),
-            Entry::Vacant(place) => {
+            None if is_full => return Err(TooManyWatches),
+            None => {
                 let slot = self.watch.add(&mut entry.key, entry.seen)?;
-                place.insert(slot);
+                self.by_key.insert(entry.key.clone(), slot);
+                if self.watched.capacity() <= slot.0 {
+                    // Doubling would leave up to half of the memory unused.
+                    self.watched.reserve_exact(slot.0 / 4 + 4);
+                }
                 if self.watched.len() <= slot.0 {
                     self.watched.resize_with(slot.0 + 1, || None);
                 }
                 if let Some(watched) = self.watched.get_mut(slot.0) {
                     *watched = Some(WatchedConfig {
                         key: entry.key.clone(),
-                        spelling: entry.spelling.clone(),
+                        spelling: Arc::clone(&self.spelling),
                         was_notified: false,
                         owes_look: false,
                     });

@@ -17,6 +17,7 @@ use super::wrong_kind;
 use crate::service::bugs;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{Filter, Instance, Stamp};
+use engine::capacity::OWN_RECORDS_MIN;
 use engine::clock;
 use engine::discovery::{Discovery, Form, Readiness};
 use engine::error::{Error, Result};
@@ -47,6 +48,8 @@ pub struct NamingClient {
     id: Arc<str>,
     discovery: Arc<Discovery>,
     stopping: Shutdown,
+    /// When the client was registered.
+    opened: Instant,
     watch: NamingWatch,
     subscriptions: Mutex<HashMap<ServiceKey, Subscription>>,
     /// Subscriptions for which the client has no permission. Never locked together with `subscriptions`.
@@ -56,11 +59,12 @@ pub struct NamingClient {
 #[derive(Debug)]
 struct Subscription {
     slot: Slot,
-    filter: Filter,
+    /// Shared with other subscriptions of the client that have the same.
+    filter: Arc<Filter>,
     /// The state that the client knows, from an answer or from an acknowledged push.
     known: Stamp,
-    /// Nothing is pushed before this time.
-    held_until: Instant,
+    /// Nothing is pushed before this time, in µs since [`NamingClient::opened`]. An `Instant` has twice the size.
+    held_until_us: u64,
 }
 
 impl Subscribers {
@@ -95,6 +99,7 @@ impl NamingClient {
             id: Arc::clone(&who.id),
             discovery: Arc::clone(discovery),
             stopping: stopping.clone(),
+            opened: clock::now(),
             watch: push.open(who),
             subscriptions: Mutex::default(),
             withheld: Mutex::default(),
@@ -114,7 +119,7 @@ impl NamingClient {
         }
         self.discovery.update(|registry, now_ms| {
             registry.restores(now_ms, &self.id);
-            let room = Discovery::OWN_RECORDS_MAX.saturating_sub(registry.own_records());
+            let room = registry.room(OWN_RECORDS_MIN);
             let room = room.min(KEPT_MAX.saturating_sub(registry.kept(&self.id)));
             // Repeated registrations need no additional space.
             let is_new =
@@ -164,7 +169,7 @@ impl NamingClient {
             if !looks_away {
                 subscription.known = state;
             }
-            subscription.held_until = now + AFTER_ANSWER;
+            subscription.held_until_us = self.after_answer_us();
         }
         if looks_away {
             self.watcher().marks.mark(WatcherTask::Service(service), now);
@@ -203,31 +208,41 @@ impl NamingClient {
         let full = || Error::Overloaded(TooManySubscriptions.to_string());
         let mut subscriptions = self.subscriptions();
         let is_full = subscriptions.len() >= SUBSCRIBED_MAX;
-        let clusters = (!filter.clusters.is_empty()).then(|| Arc::from(&*filter.clusters));
+        // Most clients ask for the same clusters in all subscriptions.
+        let filter = match subscriptions.values().next() {
+            Some(other) if *other.filter == *filter => Arc::clone(&other.filter),
+            _ => Arc::new(filter.clone()),
+        };
         match subscriptions.entry(service.clone()) {
             Entry::Occupied(mut found) => {
                 let subscription = found.get_mut();
-                if subscription.filter != *filter {
-                    subscription.filter = filter.clone();
-                    self.watch.set_clusters(subscription.slot, clusters);
+                if subscription.filter != filter {
+                    self.watch.set_filter(subscription.slot, Arc::clone(&filter));
+                    subscription.filter = filter;
                 }
-                subscription.held_until = clock::now() + AFTER_ANSWER;
+                subscription.held_until_us = self.after_answer_us();
                 Ok(found.key().clone())
             }
             Entry::Vacant(_) if is_full => Err(full()),
             Entry::Vacant(_) => {
-                let (slot, name) = self.watch.add(service, clusters).map_err(|_| full())?;
+                let (slot, name) = self.watch.add(service, Arc::clone(&filter)).map_err(|_| full())?;
                 let subscription = Subscription {
                     slot,
-                    filter: filter.clone(),
+                    filter,
                     known: Stamp::default(),
-                    held_until: clock::now() + AFTER_ANSWER,
+                    held_until_us: self.after_answer_us(),
                 };
                 // All subscribers of a service share its name in memory.
                 subscriptions.insert(name.clone(), subscription);
                 Ok(name)
             }
         }
+    }
+
+    /// The value of [`Subscription::held_until_us`] for an answer that is sent now.
+    fn after_answer_us(&self) -> u64 {
+        // Cannot overflow before 500,000 years.
+        (clock::now() + AFTER_ANSWER - self.opened).as_micros() as u64
     }
 
     /// Ends a subscription.
@@ -239,7 +254,7 @@ impl NamingClient {
     fn take_subscription(&self, service: &ServiceKey) -> Option<Filter> {
         let subscription = self.subscriptions().remove(service)?;
         self.watch.remove(&[subscription.slot]);
-        Some(subscription.filter)
+        Some(Arc::unwrap_or_clone(subscription.filter))
     }
 
     /// Services that the connection subscribes to.
@@ -304,7 +319,8 @@ impl NamingClient {
 
     /// The earliest time at which a change of the service may be pushed; `None` without a subscription.
     pub(in crate::service) fn earliest_push(&self, service: &ServiceKey) -> Option<Instant> {
-        Some(self.subscriptions().get(service)?.held_until)
+        let held_until_us = self.subscriptions().get(service)?.held_until_us;
+        Some(self.opened + Duration::from_micros(held_until_us))
     }
 
     /// The list of a service to push now, with the state that it shows. `None` if the client knows that state already
@@ -313,7 +329,7 @@ impl NamingClient {
         let (filter, known) = {
             let subscriptions = self.subscriptions();
             let subscription = subscriptions.get(service)?;
-            (subscription.filter.clone(), subscription.known)
+            (Arc::clone(&subscription.filter), subscription.known)
         };
         self.discovery.news(service, &filter, Form::Grpc, known)
     }

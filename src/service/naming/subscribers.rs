@@ -165,12 +165,12 @@ impl Subscribers {
             id: format!("{}#true", target.address),
         });
         let over_grpc = self.naming_push.subscribers_of(service);
-        let over_grpc = over_grpc.into_iter().map(|(watcher, clusters)| Subscriber {
+        let over_grpc = over_grpc.into_iter().map(|(watcher, filter)| Subscriber {
             ip: watcher.who.ip.to_string(),
             port: watcher.who.port,
             agent: watcher.who.agent.to_string(),
             app: watcher.who.app.to_string(),
-            clusters: clusters.map(|names| names.to_string()).unwrap_or_default(),
+            clusters: filter.clusters.to_string(),
             id: watcher.who.id.to_string(),
         });
         let mut all: Vec<_> = over_udp.chain(over_grpc).collect();

@@ -30,13 +30,13 @@ const HTTP: &str = "\
 | subscribers of a service in a list | {src/service/naming/subscribers ANSWER_BYTES_MAX} for each node, about 30,000 | 400 |
 | instances found by a part of an address | {src/service/naming/find INSTANCES_MAX} | 400 |
 | configs of a long poll | {src/service/config/listen LISTENED_MAX} | 400 |
-| memory for listeners | {crates/engine/src/push/config COST_BYTES_MAX}, about 450,000 pairs of client and config; for one client 1/{crates/engine/src/push/listeners SHARE_OF_ROOM} of the free part | 503 after 1 to 3 s |
+| memory for listeners | [a share of the memory](operations.md#capacity), at least {crates/engine/src/capacity WATCH_BYTES_MIN}; for one client 1/{crates/engine/src/push/listeners SHARE_OF_ROOM} of the free part | 503 after 1 to 3 s |
 ";
 
 const GRPC: &str = "\
 | What | Limit | Beyond it |
 |---|---|---|
-| connections | `RNACOS_GRPC_CONNECTIONS_MAX`, and {crates/engine/src/listener/mod peer_reserve} of other nodes | closed |
+| connections | [a share of the memory](operations.md#capacity) or `RNACOS_GRPC_CONNECTIONS_MAX`, and {crates/engine/src/listener/mod peer_reserve} of other nodes | closed |
 | concurrent requests of a connection | {crates/engine/src/listener/mod streams_max} | stream refused |
 | concurrent requests of all connections | {src/grpc/conversation REQUESTS_MAX} | error 503, nothing was done |
 | request or answer | {proto/src/grpc MESSAGE_BYTES_MAX}, uncompressed | gRPC status 8 |
@@ -84,10 +84,10 @@ const INTERNAL: &str = "\
 | configs watched by one connection | {src/service/config/watch WATCHED_MAX}, and its memory ([api.md](api.md#limits-of-the-http-port)) | refused (503) |
 | unacknowledged config notifications | {crates/engine/src/push/outbox OUTSTANDING_MAX} a connection | the rest waits for an acknowledgement or its timeout ({src/grpc/handlers/config/listen ACK_WITHIN}) |
 | watched patterns | {src/service/fuzzy PATTERNS_MAX} a connection, {crates/engine/src/push/patterns PATTERNS_MAX} different ones a node; {crates/engine/src/push/patterns MATCHES_MAX} matches each | error 50310; further matches left out, 50311 |
-| memory for service subscriptions | {crates/engine/src/push/naming COST_BYTES_MAX} a node, about 700,000; a client gets 1/{crates/engine/src/push/listeners SHARE_OF_ROOM} of what is left | refused (503) |
+| memory for service subscriptions | [a share of the memory](operations.md#capacity), at least {crates/engine/src/capacity WATCH_BYTES_MIN}; a client gets 1/{crates/engine/src/push/listeners SHARE_OF_ROOM} of what is left | refused (503) |
 | subscriptions; instances of one connection | {src/service/naming/client SUBSCRIBED_MAX}; {src/service/naming/client KEPT_MAX} | refused (503), nothing changed |
 | instances of one batch | {src/service/naming/client BATCH_MAX} | refused (400), nothing changed |
-| records that a node writes | {crates/engine/src/discovery/node OWN_RECORDS_MAX} | refused (503), nothing changed |
+| records of all nodes | [a share of the memory](operations.md#capacity); a node always writes {crates/engine/src/capacity OWN_RECORDS_MIN} of its own | new instances are refused (503), nothing changed |
 | forwarded requests without an answer | {crates/engine/src/discovery/network WAITING_MAX} a node, {crates/engine/src/discovery/network FORWARD_WITHIN} each | handled on this node |
 | unacknowledged service lists | {src/service/naming/watch UNACKNOWLEDGED_BYTES_MAX} a client, or one list | the rest waits and is sent in its newest state |
 | UDP subscriptions | {crates/engine/src/push/udp SUBSCRIBERS_MAX} a node, {crates/engine/src/push/udp PER_ADDRESS_MAX} an address; one datagram in {crates/engine/src/push/udp REST}, with {crates/engine/src/push/udp TRIES} tries | not notified; the client polls |

@@ -177,6 +177,16 @@ tests:
           - {value: 1, labels: '{alertname="RnacosQueuesLong", instance="ill", peer="2"}'}
           - {value: 1, labels: '{alertname="RnacosQueuesLong", instance="ill too"}'}
 
+  - name: CapacityLow
+    interval: 1m
+    input_series:
+      - {series: 'rnacos_capacity_used{of="connections", instance="ill"}', values: 0.81x6}
+      - {series: 'rnacos_capacity_used{of="connections", instance="well"}', values: 0.8x6}
+      - {series: 'rnacos_capacity_used{of="answers", instance="well"}', values: 1x6}
+    promql_expr_test:
+      - {eval_time: 4m, expr: *firing}
+      - {eval_time: 5m, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosCapacityLow", instance="ill", of="connections"}'}]}
+
   - name: ClientsRefused
     interval: 1m
     input_series:

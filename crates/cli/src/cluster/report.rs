@@ -15,6 +15,7 @@ use super::advice;
 use super::ask::{Operator, PAUSE, exactly, leader_of};
 use super::obstacle::Obstacle;
 use crate::output::table_of;
+use engine::capacity::{Share, lost_node_notice};
 use engine::clock;
 use engine::cluster::{Divergence, StatusReport};
 
@@ -38,7 +39,8 @@ pub struct View {
     pub members: Vec<MemberView>,
     /// Problems, and what to do about them. Empty if there are none.
     pub attention: Vec<String>,
-    /// Notices about certificates and tokens that expire soon. They do not change the exit code, because nothing fails yet.
+    /// Notices, such as about limits that are near and certificates that expire soon. They do not change the exit code,
+    /// because nothing fails yet.
     pub notices: Vec<String>,
 }
 
@@ -81,6 +83,8 @@ pub struct MemberView {
     pub feature_level: Option<u32>,
     /// Short description of its state.
     pub state: String,
+    /// How much of each limit it uses; empty if it does not report that.
+    pub shares: Vec<Share>,
 }
 
 /// Asks one member, then the leader it reports, then all members.
@@ -252,6 +256,15 @@ pub(super) fn view(first: &StatusReport, base: &StatusReport, reports: &Reports)
         }
     }
     let notices: BTreeSet<&String> = heard().flat_map(|report| &report.notices).collect();
+    let shares: Vec<_> = members
+        .iter()
+        .map(|member| (member.id, &*member.shares))
+        .collect();
+    let notices = notices
+        .into_iter()
+        .cloned()
+        .chain(lost_node_notice(&shares))
+        .collect();
     View {
         cluster: base
             .identity
@@ -263,7 +276,7 @@ pub(super) fn view(first: &StatusReport, base: &StatusReport, reports: &Reports)
         changing: status.configuration.is_joint(),
         members,
         attention,
-        notices: notices.into_iter().cloned().collect(),
+        notices,
     }
 }
 
@@ -330,6 +343,7 @@ fn member_view(
         in_snapshot,
         feature_level: heard.map(|report| report.identity.feature_level),
         state: state(report, seen, in_snapshot, differs),
+        shares: heard.map(|report| report.shares.clone()).unwrap_or_default(),
     }
 }
 
@@ -415,6 +429,10 @@ impl fmt::Display for View {
         )?;
         let rows: Vec<_> = self.members.iter().map(MemberView::row).collect();
         f.write_str(&table_of(HEAD, &rows, |row| row.each_ref().map(String::as_str)))?;
+        let uses: Vec<String> = self.members.iter().filter_map(MemberView::uses).collect();
+        if !uses.is_empty() {
+            writeln!(f, "\n{}", uses.join("\n"))?;
+        }
         if !(self.attention.is_empty() && self.notices.is_empty()) {
             writeln!(f)?;
         }
@@ -441,6 +459,13 @@ const HEAD: [&str; 10] = [
 ];
 
 impl MemberView {
+    /// A line with the use of each limit. It does not begin with the id, so that scripts do not take it for a member.
+    fn uses(&self) -> Option<String> {
+        let percent = |share: &Share| format!("{} {:.0} %", share.of, share.part() * 100.0);
+        let shares: Vec<String> = self.shares.iter().map(percent).collect();
+        (!shares.is_empty()).then(|| format!("node {} uses: {}", self.id, shares.join(", ")))
+    }
+
     fn row(&self) -> [String; HEAD.len()] {
         let number = |number: Option<u64>| number.map_or_else(|| "-".to_owned(), |number| number.to_string());
         [

@@ -267,6 +267,23 @@ fn what_is_to_be_done_by_a_date_is_shown_and_no_problem_yet() {
     assert_eq!(json["notices"][1], "the API token ci ends");
 }
 
+#[test]
+fn the_use_of_each_limit_is_shown_and_whether_a_node_may_fail() {
+    use engine::capacity::Share;
+    let (mut leader, mut follower) = (report(1, RoleKind::Leader), report(2, RoleKind::Follower));
+    leader.shares = vec![
+        Share::new(Share::MEMORY, 1, 4),
+        Share::new(Share::CONNECTIONS, 70, 100),
+    ];
+    follower.shares = vec![Share::new(Share::CONNECTIONS, 40, 100)];
+    let shown = view(&leader, &leader, &heard([leader.clone(), follower]));
+    assert!(shown.is_well());
+    let text = shown.to_string();
+    let expected = "\n\nnode 1 uses: memory 25 %, connections 70 %\nnode 2 uses: connections 40 %\n\n\
+                    - if node 1 fails, the others lack the capacity for its connections: ";
+    assert!(text.contains(expected), "{text}");
+}
+
 fn obstacle(kind: ObstacleKind, sentence: &str) -> Obstacle {
     let sentence = sentence.to_owned();
     Obstacle { kind, sentence }
@@ -357,6 +374,7 @@ fn report(id: u64, role: RoleKind) -> StatusReport {
         failure: None,
         warnings: Vec::new(),
         notices: Vec::new(),
+        shares: Vec::new(),
         left_behind: None,
         divergences: Vec::new(),
     }

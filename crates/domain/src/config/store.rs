@@ -23,6 +23,9 @@ const SHARDS: usize = 64;
 /// searched.
 const GROUPS_TRIED_MAX: usize = 1_024;
 
+/// Memory of a config or variant without its content, with its share of the tables' indexes (docs/benchmarks.md).
+const CONFIG_BYTES: usize = 700;
+
 /// All applied configs and variants.
 ///
 /// Reads are frequent (each client request for a config ends here) and wait at most for one insertion into a small map.
@@ -38,6 +41,8 @@ pub struct Store {
     grays: RwLock<HashMap<ConfigKey, GrayVersions>>,
     /// Number of keys in `grays`. While it is 0, which is usual, reads skip the lookup there.
     grays_len: AtomicUsize,
+    /// See [`Store::bytes`].
+    bytes: AtomicUsize,
 }
 
 /// Allows a set of entries to be searched by name. A map from names to entries would store each name twice, which
@@ -82,6 +87,7 @@ impl Default for Store {
             index: RwLock::default(),
             grays: RwLock::default(),
             grays_len: AtomicUsize::new(0),
+            bytes: AtomicUsize::new(0),
         }
     }
 }
@@ -134,6 +140,11 @@ impl Store {
     /// Number of configs.
     pub fn len(&self) -> usize {
         read(&self.index).values().map(Index::len).sum()
+    }
+
+    /// Approximate memory of all configs and variants.
+    pub fn bytes(&self) -> usize {
+        self.bytes.load(Ordering::Relaxed)
     }
 
     /// True when there is no config.
@@ -321,6 +332,8 @@ impl Store {
     /// Makes a new formal version, or its removal, visible to readers. Only called by the single writer.
     pub(crate) fn publish(&self, key: &ConfigKey, entry: Option<Arc<Entry>>) {
         let new = entry.as_ref().map(|entry| entry.id);
+        let bytes_of = |entry: &Entry| CONFIG_BYTES + entry.content.len();
+        let added = entry.as_deref().map_or(0, bytes_of);
         let old = match entry {
             Some(entry) => {
                 assert!(entry.key == *key, "{} under the name of {key}", entry.key);
@@ -328,6 +341,7 @@ impl Store {
             }
             None => write(self.shard(key)).take(key),
         };
+        self.count_bytes(added, old.as_ref().map_or(0, |found| bytes_of(&found.0)));
         // Dropped after the lock is released, so that readers need not wait for it.
         let old = old.map(|found| found.0.id);
         if old == new {
@@ -350,12 +364,22 @@ impl Store {
     /// Makes the variants of a config visible to readers. Only called by the single writer.
     pub(crate) fn publish_grays(&self, key: &ConfigKey, versions: GrayVersions) {
         let mut grays = write(&self.grays);
+        let bytes_of = |versions: &GrayVersions| -> usize {
+            let all = versions.as_slice().iter();
+            all.map(|gray| CONFIG_BYTES + gray.content.len()).sum()
+        };
+        self.count_bytes(bytes_of(&versions), grays.get(key).map_or(0, bytes_of));
         if versions.is_empty() {
             grays.remove(key);
         } else {
             grays.insert(key.clone(), versions);
         }
         self.grays_len.store(grays.len(), Ordering::Release);
+    }
+
+    fn count_bytes(&self, added: usize, removed: usize) {
+        self.bytes.fetch_add(added, Ordering::Relaxed);
+        self.bytes.fetch_sub(removed, Ordering::Relaxed);
     }
 
     fn shard(&self, key: &ConfigKey) -> &RwLock<HashSet<ByKey, SecretHash>> {
@@ -402,6 +426,21 @@ mod tests {
 
     fn page(number: usize, size: usize) -> PageRequest {
         PageRequest::new(number, size).expect("a page")
+    }
+
+    #[test]
+    fn the_memory_of_configs_is_counted() {
+        let store = Store::default();
+        let (long, short) = (entry("dev", "a", "a long text", 1), entry("dev", "a", "short", 1));
+        let key = long.key.clone();
+        for (entry, bytes) in [
+            (Some(long), CONFIG_BYTES + 11),
+            (Some(short), CONFIG_BYTES + 5),
+            (None, 0),
+        ] {
+            store.publish(&key, entry);
+            assert_eq!(store.bytes(), bytes);
+        }
     }
 
     #[test]

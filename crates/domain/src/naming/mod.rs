@@ -24,6 +24,7 @@ mod expiry;
 mod followed;
 mod health;
 mod instance;
+mod memory;
 mod overlay;
 mod own;
 mod places;

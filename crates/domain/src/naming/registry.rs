@@ -142,6 +142,8 @@ pub struct Registry {
     pub(super) renewed_ms: u64,
     /// Clients of lost nodes that are reconnecting.
     pub(super) returning: Returning,
+    /// See [`Registry::set_bytes_max`].
+    pub(super) bytes_max: usize,
 }
 
 /// What a client registers.
@@ -188,6 +190,7 @@ impl Registry {
             tombstones: 0,
             renewed_ms: 0,
             returning: Returning::default(),
+            bytes_max: 0,
         }
     }
 

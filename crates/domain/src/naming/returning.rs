@@ -49,7 +49,8 @@ const SWEEP_MS: u64 = 1_000;
 const SCAN_COUNT: usize = 20_000;
 /// Maximum number of records that are taken over or dropped in one call. Each takes about 3 µs.
 const DROP_COUNT: usize = 1_000;
-/// A node with this many records of its own takes over no others: its own clients need the space.
+/// While its memory for the registry is used up, a node with this many records of its own takes over no others: its own
+/// clients need the space.
 const OWN_MAX: usize = 500_000;
 /// Time after which a node that was considered lost and has returned has sent its records again, ms.
 const BACK_MS: u64 = 10_000;
@@ -163,7 +164,7 @@ impl Registry {
         if let Some(scan) = self.returning.scans.get_mut(&lost) {
             scan.bucket = bucket;
         }
-        let room = OWN_MAX.saturating_sub(self.own.len());
+        let room = self.room(OWN_MAX);
         for (service, endpoint, record) in found.into_iter().take(room) {
             if let Owner::Connection(id) = &record.owner {
                 let until_ms = now_ms + KEPT_MS;

@@ -204,6 +204,11 @@ impl Reader {
         self.view.load().store.len()
     }
 
+    /// Approximate memory of all configs and variants, bytes.
+    pub fn config_bytes(&self) -> usize {
+        self.view.load().store.bytes()
+    }
+
     /// Number of configs with variants.
     pub fn gray_count(&self) -> usize {
         self.view.load().store.gray_count()

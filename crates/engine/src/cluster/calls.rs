@@ -15,6 +15,7 @@ use super::wire::{
     entry_id_from_proto, entry_id_to_proto, member_from_proto, member_to_proto, refusal_from_proto,
     refusal_to_proto, space_from_number, space_to_number,
 };
+use crate::capacity::Share;
 use proto::cluster as pb;
 
 /// A call. It may be sent to any node; a node that cannot carry it out answers with the leader's address.
@@ -96,6 +97,8 @@ pub struct StatusReport {
     pub warnings: Vec<String>,
     /// What an operator must do by a date, as sentences. Nothing fails yet.
     pub notices: Vec<String>,
+    /// How much of each limit it uses. Versions before 0.4 report none.
+    pub shares: Vec<Share>,
     /// Set when another node reported that it was recovered as a new cluster, while this node still belongs to the
     /// previous cluster. Contains the report as a sentence.
     pub left_behind: Option<String>,
@@ -294,6 +297,7 @@ fn role_from_number(number: u32) -> Option<RoleKind> {
 }
 
 fn status_to_proto(report: &StatusReport) -> pb::Status {
+    let shares = report.shares.iter().cloned();
     let status = &report.status;
     pb::Status {
         identity: Some(report.identity.to_proto()),
@@ -319,6 +323,9 @@ fn status_to_proto(report: &StatusReport) -> pb::Status {
         }),
         warnings: report.warnings.clone(),
         notices: report.notices.clone(),
+        shares: shares
+            .map(|Share { of, used, max }| pb::Share { of, used, max })
+            .collect(),
         left_behind: report.left_behind.clone().unwrap_or_default(),
         divergences: report.divergences.iter().map(Divergence::to_proto).collect(),
     }
@@ -352,6 +359,7 @@ fn status_from_proto(status: pb::Status) -> Result<StatusReport, CallDecodeError
             .map(peer_from_proto)
             .collect::<Result<_, _>>()?,
     };
+    let shares = status.shares.into_iter();
     Ok(StatusReport {
         identity,
         status: core,
@@ -359,6 +367,9 @@ fn status_from_proto(status: pb::Status) -> Result<StatusReport, CallDecodeError
         failure: (!status.failure.is_empty()).then_some(status.failure),
         warnings: status.warnings,
         notices: status.notices,
+        shares: shares
+            .map(|pb::Share { of, used, max }| Share { of, used, max })
+            .collect(),
         left_behind: (!status.left_behind.is_empty()).then_some(status.left_behind),
         divergences,
     })

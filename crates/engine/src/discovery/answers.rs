@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use proto::nacos::naming as wire;
 
+use crate::capacity::Capacity;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{
     BEAT_INTERVAL_MS, Filter, InstanceView, Metadata, Registry, Stamp, View, Whole, preserved,
@@ -14,9 +15,6 @@ use domain::naming::{
 
 /// Time for which clients may cache an answer, ms: `cacheMillis`.
 pub const CACHE_MS: u64 = 10_000;
-/// Maximum size of all stored answers and the data that they are rendered from, in bytes. When it is exceeded, all are
-/// dropped; the next reader of each renders it again.
-const BYTES_MAX: usize = 128 << 20;
 /// An answer that nobody has asked for during this number of sweeps is dropped.
 const IDLE_SWEEPS: u8 = 3;
 /// Maximum number of answers stored for a service. Clients can choose any filter, so there may be many.
@@ -44,7 +42,10 @@ pub enum Form {
 #[derive(Debug, Default)]
 pub(super) struct Answers {
     by_service: HashMap<ServiceKey, OfService>,
+    /// Size of all stored answers and the data that they are rendered from.
     bytes: usize,
+    /// Limits `bytes`. Beyond it the oldest answers are dropped; the next reader of each renders it again.
+    capacity: Arc<Capacity>,
     /// Number of answers given so far. It serves as a clock for the age of stored answers.
     given: u64,
 }
@@ -137,6 +138,15 @@ impl OfService {
         whole + self.ready.iter().map(|ready| ready.bytes.len()).sum::<usize>()
     }
 
+    /// Value of [`Answers::given`] at the last reader.
+    fn given(&self) -> u64 {
+        self.ready
+            .iter()
+            .map(|ready| ready.given)
+            .max()
+            .unwrap_or_default()
+    }
+
     fn ready(&mut self, filter: &Filter, form: Form) -> Option<&mut Ready> {
         let mut all = self.ready.iter_mut();
         all.find(|ready| ready.form == form && ready.filter == *filter)
@@ -162,6 +172,13 @@ impl OfService {
 }
 
 impl Answers {
+    pub(super) fn new(capacity: Arc<Capacity>) -> Answers {
+        Answers {
+            capacity,
+            ..Answers::default()
+        }
+    }
+
     /// The answer to a query, or the job to render it.
     pub(super) fn find(
         &mut self,
@@ -252,9 +269,10 @@ impl Answers {
 
     /// Changes what is stored for a service. Anything that shows an earlier state is dropped first.
     fn change(&mut self, service: &ServiceKey, content: Stamp, change: impl FnOnce(&mut OfService)) {
-        if self.bytes > BYTES_MAX {
-            self.by_service.clear();
-            self.bytes = 0;
+        let bytes_max = self.capacity.answer_bytes_max();
+        if self.bytes > bytes_max {
+            // This visits all services, so it makes room for many answers.
+            self.drop_oldest(bytes_max / 4 * 3);
         }
         let shown = self.by_service.entry(service.clone());
         let shown = shown.or_insert_with(|| OfService::showing(content));
@@ -264,6 +282,22 @@ impl Answers {
         }
         change(shown);
         self.bytes += shown.bytes();
+    }
+
+    /// Drops the answers of the services that were read longest ago, until at most `bytes_max` are left.
+    fn drop_oldest(&mut self, bytes_max: usize) {
+        let all = self.by_service.values();
+        let mut ages: Vec<(u64, usize)> = all.map(|shown| (shown.given(), shown.bytes())).collect();
+        ages.sort_unstable();
+        let (mut left, mut kept_from) = (self.bytes, 0);
+        for (given, bytes) in ages {
+            if left <= bytes_max {
+                break;
+            }
+            (left, kept_from) = (left - bytes, given + 1);
+        }
+        self.by_service.retain(|_, shown| shown.given() >= kept_from);
+        self.bytes = self.by_service.values().map(OfService::bytes).sum();
     }
 
     /// Drops answers that nobody has asked for recently. Clients that poll do so every ten seconds; answers that were
@@ -499,6 +533,27 @@ mod tests {
             assert!(is_ready(&mut answers, &registry, ""));
         }
         assert!(answers.by_service[&service()].ready.len() <= PER_SERVICE_MAX);
+    }
+
+    #[test]
+    fn the_answers_that_were_read_longest_ago_are_dropped_first() {
+        let (mut answers, mut registry) = (Answers::default(), registry(0));
+        let services = ["a", "b", "c", "d"].map(|name| ServiceKey::new(&NamespaceId::default(), "g", name));
+        let place = Endpoint::new("10.0.0.1", 1, "");
+        for service in &services {
+            let done = registry.register(0, &Owner::Beats, service, &place, Instance::default(), true);
+            assert_eq!(done, Ok(()));
+        }
+        for service in services.iter().chain(&services[..1]) {
+            if let AnswerLookup::Job(job) = answers.find(&registry, 0, service, &of(""), Form::Http) {
+                let bytes = job.make();
+                answers.put_back(&registry, *job, &bytes);
+            }
+        }
+        let half = answers.bytes() / 2;
+        answers.drop_oldest(half);
+        let kept = services.map(|service| answers.by_service.contains_key(&service));
+        assert_eq!((kept, answers.bytes()), ([true, false, false, true], half));
     }
 
     #[test]

@@ -17,6 +17,7 @@ use super::last_known::{Keeper, LastKnown, newest_record};
 use super::network::{FORWARD_WITHIN, Forwards};
 use super::reserve::{Left, Reserve, RestartInfo};
 use super::rows::{Fed, Reads};
+use crate::capacity::{Capacity, OWN_RECORDS_MIN};
 use crate::clock;
 use crate::cluster::{Link, LinkKind, Links};
 use crate::error::{Error, Result};
@@ -63,6 +64,8 @@ pub struct DiscoveryParts {
     pub on_events: OnEvents,
     /// Reads the replicated state.
     pub rows: Rows,
+    /// Limits the memory of instances and rendered answers.
+    pub capacity: Arc<Capacity>,
 }
 
 /// Whether readers may be answered.
@@ -93,6 +96,7 @@ pub struct Discovery {
     hang_up: OnceLock<HangUp>,
     reserve: Mutex<Reserve>,
     keeper: Mutex<Keeper>,
+    capacity: Arc<Capacity>,
     node: u64,
     /// When timers were last run, monotonic ms.
     ticked_ms: AtomicU64,
@@ -197,6 +201,10 @@ pub struct Figures {
     pub own_records: usize,
     /// Number of copies of other nodes' records.
     pub copies: usize,
+    /// Memory of all instances, in bytes.
+    pub registry_bytes: usize,
+    /// Memory that is left for new instances, in bytes.
+    pub room_bytes: usize,
     /// Size of rendered answers, in bytes.
     pub answer_bytes: usize,
     /// Number of forwarded operations that wait for an answer.
@@ -238,6 +246,7 @@ impl Discovery {
             records: StampClock::new(records_floor.max(newest_record(&last_known)), BEGINNING_MS),
         };
         let mut registry = Registry::new(me, clocks);
+        registry.set_bytes_max(parts.capacity.registry_bytes_max());
         registry.feed_all(BEGINNING_MS, (parts.rows)()?);
         if held || !last_known.is_empty() {
             distro.await_clients(BEGINNING_MS + REDO_MS);
@@ -248,7 +257,7 @@ impl Discovery {
                 distro,
                 links: BTreeMap::new(),
                 members,
-                answers: Answers::default(),
+                answers: Answers::new(Arc::clone(&parts.capacity)),
                 fed: Fed::Yes,
                 swept_ms: BEGINNING_MS,
                 last_known,
@@ -263,6 +272,7 @@ impl Discovery {
             hang_up: OnceLock::new(),
             reserve: Mutex::new(reserve),
             keeper: Mutex::new(keeper),
+            capacity: parts.capacity,
             node: me.node,
             ticked_ms: AtomicU64::new(BEGINNING_MS),
             hub: OnceLock::new(),
@@ -288,9 +298,6 @@ impl Discovery {
     pub(super) fn node(&self) -> u64 {
         self.node
     }
-
-    /// Maximum number of records that this node writes. They take about 1 GiB of memory on each node of the cluster.
-    pub const OWN_RECORDS_MAX: usize = 1_000_000;
 
     /// Monotonic time of the registry, ms.
     pub fn now_ms(&self) -> u64 {
@@ -499,6 +506,8 @@ impl Discovery {
             services: registry.service_count(),
             own_records: registry.own_records(),
             copies: registry.origins().map(|(_, _, records)| records).sum(),
+            registry_bytes: registry.bytes(),
+            room_bytes: registry.room_bytes(OWN_RECORDS_MIN),
             answer_bytes: shared.answers.bytes(),
             forwarded: self.forwards.under_way(),
             distro: shared.distro.sizes(registry),
@@ -561,6 +570,7 @@ impl Discovery {
         let begun_anew = late_ms > millis(FORWARD_WITHIN) && self.woke_late(&mut shared, now_ms, late_ms);
         self.ticked_ms.store(now_ms, Ordering::Release);
         let this = &mut *shared;
+        this.registry.set_bytes_max(self.capacity.registry_bytes_max());
         if !self.expires.load(Ordering::Acquire) || seeded::has(Bug::DeadStay) {
             // Instances stay, while tombstones and what is kept for returning clients end as always.
             this.registry.renew_deadlines(now_ms);
@@ -630,7 +640,7 @@ impl Discovery {
         shared.fed = Fed::No;
         shared.distro = Distro::new(me, shared.members.iter().copied(), now_ms);
         shared.links.clear();
-        shared.answers = Answers::default();
+        shared.answers = Answers::new(Arc::clone(&self.capacity));
         shared.last_known = LastKnown::new();
         shared.taken_back = false;
         shared.distro.await_clients(now_ms + REDO_MS);
@@ -740,7 +750,7 @@ fn execute(
         endpoint,
         what,
     } = operation;
-    let full = registry.own_records() >= Discovery::OWN_RECORDS_MAX;
+    let full = registry.room(OWN_RECORDS_MIN) == 0;
     let goes = matches!(
         what,
         OperationKind::Deregister | OperationKind::DeregisterAnywhere

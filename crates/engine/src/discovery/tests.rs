@@ -37,6 +37,7 @@ fn open(folder: &std::path::Path) -> Arc<Discovery> {
 
 fn open_with(folder: &std::path::Path, rows: Rows) -> Arc<Discovery> {
     let parts = DiscoveryParts {
+        capacity: Arc::default(),
         node: 1,
         folder: folder.to_owned(),
         on_events: Box::new(|_| {}),
@@ -216,6 +217,7 @@ fn events_are_told_as_they_happen() {
     let told = Arc::new(std::sync::Mutex::new(Vec::new()));
     let notes = Arc::clone(&told);
     let node = Discovery::open(DiscoveryParts {
+        capacity: Arc::default(),
         node: 1,
         folder: folder.path().to_owned(),
         on_events: Box::new(move |events| notes.lock().unwrap().extend(events)),

@@ -5,7 +5,7 @@
 //!
 //! | limit | default | at the limit |
 //! |---|---|---|
-//! | connections | 16,384, or fewer if the limit of open files is low ([`crate::open_files`]) | closed at once, except for the reserve |
+//! | connections | as [`crate::capacity`] allows, or fewer if the limit of open files is low ([`crate::open_files`]) | closed at once, except for the reserve |
 //! | reserve for peers | 64 further connections | closed after 5 s unless a peer has authenticated; clients are refused |
 //! | preface of HTTP/2 | 5 s | closed |
 //! | first request | 30 s | closed |
@@ -47,6 +47,7 @@ use tracing::{debug, warn};
 use self::connection_task::{ConnectionTask, Http};
 pub use self::line::{Line, WireKind};
 use self::line::{Order, Wire};
+use crate::capacity::Capacity;
 use crate::clock;
 use crate::cluster::{BoxFuture, Door, Exchange, Failures};
 use crate::metrics::{Grpc, process};
@@ -168,6 +169,7 @@ pub struct ListenerSettings {
     limits: Limits,
     tls: Option<Arc<Tls>>,
     files: Arc<OpenFiles>,
+    capacity: Option<Arc<Capacity>>,
 }
 
 /// An open port. [`Listener::serve`] begins to answer requests.
@@ -177,6 +179,7 @@ pub struct Listener {
     limits: Limits,
     tls: Option<Arc<Tls>>,
     files: Arc<OpenFiles>,
+    capacity: Option<Arc<Capacity>>,
 }
 
 impl Listener {
@@ -205,6 +208,7 @@ impl Listener {
             limits,
             tls: None,
             files: OpenFiles::new(None),
+            capacity: None,
         })
     }
 
@@ -212,6 +216,13 @@ impl Listener {
     #[must_use]
     pub fn sharing(mut self, files: Arc<OpenFiles>) -> Listener {
         self.files = files;
+        self
+    }
+
+    /// Accepts fewer connections than [`Limits::connections_max`] while the memory allows no more.
+    #[must_use]
+    pub fn within(mut self, capacity: Arc<Capacity>) -> Listener {
+        self.capacity = Some(capacity);
         self
     }
 
@@ -225,8 +236,10 @@ impl Listener {
             limits,
             tls,
             files,
+            capacity,
         } = settings;
-        Ok(Listener::bind(address, limits)?.with_tls(tls).sharing(files))
+        let listener = Listener::bind(address, limits)?.with_tls(tls).sharing(files);
+        Ok(Listener { capacity, ..listener })
     }
 
     /// The settings for [`Listener::reopen`].
@@ -236,6 +249,7 @@ impl Listener {
             limits: self.limits,
             tls: self.tls.clone(),
             files: Arc::clone(&self.files),
+            capacity: self.capacity.clone(),
         }
     }
 
@@ -269,9 +283,10 @@ impl Listener {
             limits,
             tls,
             files,
+            capacity,
         } = self;
         let mut server = Server::new(door, other, limits, local, metrics, clients, network);
-        (server.tls, server.files) = (tls, files);
+        (server.tls, server.files, server.capacity) = (tls, files, capacity);
         let server = Arc::new(server);
         drop(network.spawn(server.clone().accept(tcp)));
         drop(network.spawn(server.forward_stop_signals()));
@@ -294,6 +309,8 @@ pub struct Server {
     slots: Arc<Semaphore>,
     reserve: Arc<Semaphore>,
     files: Arc<OpenFiles>,
+    /// May allow fewer connections than there are slots.
+    capacity: Option<Arc<Capacity>>,
     /// All open connections by id. Their number is limited by the slots and the reserve.
     lines: Mutex<HashMap<u64, Arc<Line>>>,
     metrics: Arc<Grpc>,
@@ -334,6 +351,7 @@ impl Server {
             slots: Arc::new(Semaphore::new(limits.connections_max)),
             reserve: Arc::new(Semaphore::new(limits.peer_reserve)),
             files: OpenFiles::new(None),
+            capacity: None,
             lines: Mutex::default(),
             metrics,
             clients: clients.clone(),
@@ -413,10 +431,23 @@ impl Server {
         }));
     }
 
+    /// Number of connections outside the reserve.
+    fn usual_count(&self) -> usize {
+        self.limits.connections_max - self.slots.available_permits()
+    }
+
+    fn is_full(&self) -> bool {
+        let allowed = self
+            .capacity
+            .as_deref()
+            .map_or(usize::MAX, Capacity::connections_max);
+        self.usual_count() >= allowed.min(self.limits.connections_max)
+    }
+
     /// Permission for one more connection: a usual one, otherwise one of the reserve.
     fn slot(&self) -> Option<Slot> {
-        let usual = self.slots.clone().try_acquire_owned().ok();
-        if let Some(permit) = usual
+        if !self.is_full()
+            && let Ok(permit) = self.slots.clone().try_acquire_owned()
             && let Some(file) = self.files.take(Protocol::Grpc)
         {
             return Some(Slot {
@@ -462,10 +493,10 @@ impl Server {
     /// Counts and logs a connection beyond the limit.
     fn turn_away(&self, remote: SocketAddr) {
         self.metrics.turned_away.fetch_add(1, Ordering::Relaxed);
-        let reason = if self.slots.available_permits() == 0 {
+        let reason = if self.is_full() {
             format!(
-                "{} connections are open, which is the maximum (RNACOS_GRPC_CONNECTIONS_MAX)",
-                self.limits.connections_max
+                "{} connections are open, which is the maximum (RNACOS_MEMORY, RNACOS_GRPC_CONNECTIONS_MAX)",
+                self.usual_count()
             )
         } else {
             self.files.refusal()

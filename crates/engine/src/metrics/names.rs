@@ -50,6 +50,7 @@ macro_rules! families {
 families! {
     BUILD = Gauge "rnacos_build_info" "Always 1. The label has the version.";
     UPTIME = Gauge "rnacos_uptime_seconds" "Time since the server started.";
+    CAPACITY_USED = Gauge "rnacos_capacity_used" "Part of a limit that is in use, from 0 to 1. The label `of` is `memory`, `connections`, `registry`, `listeners` (with subscriptions) or `answers`.";
     HTTP_REQUESTS = Counter "rnacos_http_requests_total" "Answered HTTP requests, by route and status class.";
     HTTP_DURATION = Histogram "rnacos_http_request_duration_seconds" "Time from the parsed request head to the complete answer, by route.";
     HTTP_IN_FLIGHT = Gauge "rnacos_http_requests_in_flight" "HTTP requests being served.";

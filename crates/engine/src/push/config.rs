@@ -12,16 +12,12 @@ use super::fuzzy::FuzzyPush;
 use super::listeners::Listeners;
 use super::newcomers::{Newcomer, Recent};
 use super::watch::Watch;
+use crate::capacity::Capacity;
 use crate::clock;
 use crate::metrics::Push;
 use domain::config::{ClientLabels, GrayRule, HeldVersion, Versions};
 use domain::model::{ConfigKey, NamespaceId};
 use domain::state::Event;
-
-/// Maximum memory of all watches together, in bytes ([`Listeners::cost_of`]). It is enough for about 450,000 watches
-/// with names of ordinary length. One client may use a quarter of what is left ([`Listeners::has_room`]). Beyond that a
-/// listener is refused.
-pub(super) const COST_BYTES_MAX: usize = 256 << 20;
 
 /// Maximum number of watches added, removed or copied under one lock, which takes about 50 µs. The applier needs the
 /// same lock.
@@ -93,9 +89,11 @@ impl DueChange {
 }
 
 impl ConfigPush {
-    /// Starts without watches.
-    pub fn new() -> Arc<ConfigPush> {
-        Arc::new(ConfigPush::default())
+    /// Starts without watches. Listeners that exceed the capacity are refused ([`Listeners::has_room`]).
+    pub fn new(capacity: Arc<Capacity>) -> Arc<ConfigPush> {
+        let push = ConfigPush::default();
+        push.lock().listeners = Listeners::new(capacity);
+        Arc::new(push)
     }
 
     /// Records changes. Called on the applier's thread, in log order, after readers can see the changes. Takes a short
@@ -385,6 +383,7 @@ mod tests {
     use super::super::listeners::Slot;
     use super::super::marks::Which;
     use super::*;
+    use crate::capacity::{WATCH_BYTES_MIN, connections_for};
     use domain::model::{Md5, NamespaceId};
 
     fn key(name: &str) -> ConfigKey {
@@ -413,7 +412,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_change_wakes_its_watchers_and_nobody_else() {
-        let push = ConfigPush::new();
+        let push = ConfigPush::new(Arc::default());
         let (a, b) = (watch(&push, "1", &["x", "y"]), watch(&push, "2", &["y", "z"]));
         push.on_change(vec![changed("x"), changed("none"), changed("x")]);
         assert_eq!(push.lock().due.len(), 1, "what nobody watches is not kept");
@@ -434,7 +433,7 @@ mod tests {
 
     #[test]
     fn a_dropped_watch_is_forgotten_whole() {
-        let push = ConfigPush::new();
+        let push = ConfigPush::new(Arc::default());
         let names: Vec<String> = (0..3 * LOCKED_STEP + 1).map(|n| n.to_string()).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let many = watch(&push, "1", &names);
@@ -449,8 +448,9 @@ mod tests {
 
     #[test]
     fn beyond_the_bound_listeners_are_refused_and_leave_nothing() {
-        let push = ConfigPush::new();
-        let mut long = vec![key(&"d".repeat(1 << 20)); 128];
+        let push = ConfigPush::new(Arc::default());
+        let name = |number| key(&format!("{}{number}", "d".repeat(1 << 20)));
+        let mut long: Vec<_> = (0..128).map(name).collect();
         let long = long.iter_mut().map(|key| (key, HeldVersion::Nothing));
         let held = push.watch("1", None, long).expect("there is room");
         let before = push.load();
@@ -463,17 +463,24 @@ mod tests {
         drop(watch(&push, "2", &["a", "b"]));
     }
 
+    #[test]
+    fn a_node_with_more_memory_takes_more_listeners() {
+        let taken_with = |memory_bytes| {
+            let capacity = Capacity::new(memory_bytes, connections_for(memory_bytes), usize::MAX);
+            let mut watch = ConfigPush::new(Arc::new(capacity)).open("", "1", None, None);
+            let mut long = key(&"d".repeat(1 << 20));
+            std::iter::from_fn(|| watch.add(&mut long, HeldVersion::Nothing).ok()).count()
+        };
+        assert_eq!((taken_with(1 << 30), taken_with(4 << 30)), (32, 96));
+    }
+
     /// A few connections that listen to as much as possible must not use up the memory for all others.
     #[test]
     fn a_few_that_want_everything_leave_room_for_others() {
-        let push = ConfigPush::new();
+        let push = ConfigPush::new(Arc::default());
         let add = |watch: &mut Watch, number: usize| {
-            watch
-                .add(
-                    &mut key(&format!("{}{number}", "d".repeat(64 << 10))),
-                    HeldVersion::Nothing,
-                )
-                .is_ok()
+            let name = format!("{}{number}-{:p}", "d".repeat(64 << 10), *watch.watcher());
+            watch.add(&mut key(&name), HeldVersion::Nothing).is_ok()
         };
         let mut greedy: Vec<_> = (0..6).map(|_| push.open("", "1", None, None)).collect();
         let taken: Vec<usize> = greedy
@@ -481,9 +488,12 @@ mod tests {
             .map(|watch| (0..).take_while(|number| add(watch, *number)).count())
             .collect();
         // The first gets a fifth of the total, the second a fifth of the rest, and so on.
-        assert!(taken[0] * 5 * (128 << 10) >= COST_BYTES_MAX * 9 / 10, "{taken:?}");
         assert!(
-            push.lock().listeners.cost_bytes() < COST_BYTES_MAX * 3 / 4,
+            taken[0] * 5 * (128 << 10) >= WATCH_BYTES_MIN * 9 / 10,
+            "{taken:?}"
+        );
+        assert!(
+            push.lock().listeners.cost_bytes() < WATCH_BYTES_MIN * 3 / 4,
             "{taken:?}"
         );
         let mut other = push.open("", "2", None, None);
@@ -496,7 +506,7 @@ mod tests {
 
     #[test]
     fn who_listens_to_what() {
-        let push = ConfigPush::new();
+        let push = ConfigPush::new(Arc::default());
         let md5 = Md5::of(b"1");
         let mut keys = [key("a"), key("b")];
         let seen = [HeldVersion::Md5(md5), HeldVersion::Nothing];

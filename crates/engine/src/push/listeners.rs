@@ -18,28 +18,33 @@
 //! module does not know what has changed or how watchers are notified.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use slab::Slab;
 
+use crate::capacity::{Capacity, Watched};
 use domain::model::{ConfigKey, Named, ServiceKey};
+
+/// Memory that a watch is charged with if its name has another watch, in bytes: both sides of the index, and what the
+/// connection stores. Tables that have just doubled take nearly this much (`loadtest capacity`).
+pub const WATCH_BYTES: usize = 200;
 
 /// A name that can be watched.
 pub trait Name: Named {
-    /// Memory that a watch takes in addition to its name, in bytes: both sides of the index, and what the long poll or
-    /// connection stores.
-    const WATCH_BYTES: usize;
+    /// The share that its watches are charged to.
+    const WATCHED: Watched;
+    /// Memory that the first watch of a name is charged with, in addition to twice its text, in bytes.
+    const FIRST_WATCH_BYTES: usize;
 }
 
 impl Name for ConfigKey {
-    /// Measured: 300,000 watches of different names take 350 bytes each. A connection also finds its watches by name,
-    /// which takes up to 130 bytes more.
-    const WATCH_BYTES: usize = 512;
+    const WATCHED: Watched = Watched::Configs;
+    const FIRST_WATCH_BYTES: usize = 512;
 }
 
 impl Name for ServiceKey {
-    /// Measured: 400,000 subscriptions of 10,000 clients to 1,000 services take 225 bytes each, including the client's
-    /// own index. (In addition, each client takes 530 bytes and its task 720.)
-    const WATCH_BYTES: usize = 256;
+    const WATCHED: Watched = Watched::Services;
+    const FIRST_WATCH_BYTES: usize = 256;
 }
 
 /// A watcher may use the memory that is left, divided by this.
@@ -63,8 +68,8 @@ pub struct Listeners<K, S, T> {
     watchers: Slab<Watcher<S, T>>,
     /// Number of watches of all watchers.
     watches: usize,
-    /// Memory of all watches, see [`Listeners::cost_of`].
-    cost_bytes: usize,
+    /// Counts and limits the memory of all watches.
+    capacity: Arc<Capacity>,
 }
 
 #[derive(Debug)]
@@ -76,37 +81,58 @@ struct WatchedKey<K> {
 }
 
 /// Reference from a key to a watch.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Back {
-    watcher: usize,
-    slot: usize,
+    watcher: u32,
+    slot: u32,
+}
+
+impl Back {
+    fn new(watcher: WatcherId, slot: Slot) -> Back {
+        Back {
+            watcher: narrow(watcher.0),
+            slot: narrow(slot.0),
+        }
+    }
+}
+
+/// An index in half the memory. Four billion names or watchers would need terabytes.
+fn narrow(index: usize) -> u32 {
+    u32::try_from(index).expect("fewer than four billion")
 }
 
 #[derive(Debug)]
 struct Watcher<S, T> {
     owner: T,
     watches: Slab<Watch<S>>,
-    /// Memory of these watches, see [`Listeners::cost_of`].
+    /// Memory of these watches if no other watcher shared their names, see [`Listeners::cost_of`].
     cost_bytes: usize,
 }
 
 /// Reference from a watcher to a key.
 #[derive(Debug)]
 struct Watch<S> {
-    key: usize,
+    key: u32,
     /// Index in the key's `watches`.
-    position: usize,
+    position: u32,
     seen: S,
 }
 
 impl<K, S, T> Default for Listeners<K, S, T> {
     fn default() -> Listeners<K, S, T> {
+        Listeners::new(Arc::default())
+    }
+}
+
+impl<K, S, T> Listeners<K, S, T> {
+    /// Starts without watchers.
+    pub fn new(capacity: Arc<Capacity>) -> Listeners<K, S, T> {
         Listeners {
             keys: Slab::new(),
             by_name: HashMap::new(),
             watchers: Slab::new(),
             watches: 0,
-            cost_bytes: 0,
+            capacity,
         }
     }
 }
@@ -141,15 +167,21 @@ impl<K: Name, S, T> Listeners<K, S, T> {
         let at_key = &mut self.keys[key];
         let position = at_key.watches.len();
         let of_watcher = &mut self.watchers[watcher.0];
-        let slot = of_watcher.watches.insert(Watch { key, position, seen });
+        let count = of_watcher.watches.len();
+        if count == of_watcher.watches.capacity() {
+            // Doubling would leave up to half of the memory unused.
+            of_watcher.watches.reserve_exact(count / 4 + 4);
+        }
+        let slot = Slot(of_watcher.watches.insert(Watch {
+            key: narrow(key),
+            position: narrow(position),
+            seen,
+        }));
         of_watcher.cost_bytes += Self::cost_of(name);
-        at_key.watches.push(Back {
-            watcher: watcher.0,
-            slot,
-        });
+        at_key.watches.push(Back::new(watcher, slot));
         self.watches += 1;
-        self.cost_bytes += Self::cost_of(name);
-        (Slot(slot), at_key.name.clone())
+        self.capacity.charge(K::WATCHED, Self::charge_for(name, position));
+        (slot, at_key.name.clone())
     }
 
     /// Removes a watch, if it exists.
@@ -161,21 +193,19 @@ impl<K: Name, S, T> Listeners<K, S, T> {
         let Some(watch) = watches.and_then(|watches| watches.try_remove(slot.0)) else {
             return;
         };
-        let key = &mut self.keys[watch.key];
-        let back = key.watches.swap_remove(watch.position);
-        assert!(
-            back.watcher == watcher.0 && back.slot == slot.0,
-            "the two sides disagree"
-        );
-        if let Some(moved) = key.watches.get(watch.position) {
-            self.watchers[moved.watcher].watches[moved.slot].position = watch.position;
+        let (at, position) = (watch.key as usize, watch.position as usize);
+        let key = &mut self.keys[at];
+        let back = key.watches.swap_remove(position);
+        assert!(back == Back::new(watcher, slot), "the two sides disagree");
+        if let Some(moved) = key.watches.get(position) {
+            self.watchers[moved.watcher as usize].watches[moved.slot as usize].position = watch.position;
         }
-        let cost_bytes = Self::cost_of(&key.name);
         self.watches -= 1;
-        self.cost_bytes -= cost_bytes;
-        self.watchers[watcher.0].cost_bytes -= cost_bytes;
+        self.capacity
+            .release(K::WATCHED, Self::charge_for(&key.name, key.watches.len()));
+        self.watchers[watcher.0].cost_bytes -= Self::cost_of(&key.name);
         if key.watches.is_empty() {
-            let key = self.keys.remove(watch.key);
+            let key = self.keys.remove(at);
             self.by_name.remove(&key.name);
         }
     }
@@ -203,10 +233,14 @@ impl<K: Name, S, T> Listeners<K, S, T> {
     /// All watches of a name, each with its watcher and data.
     pub fn of_key(&self, name: &K) -> impl Iterator<Item = (&T, Slot, &S)> {
         let key = self.by_name.get(name).map(|key| &self.keys[*key]);
-        key.into_iter().flat_map(|key| &key.watches).map(|back| {
-            let watcher = &self.watchers[back.watcher];
-            (&watcher.owner, Slot(back.slot), &watcher.watches[back.slot].seen)
-        })
+        key.into_iter()
+            .flat_map(|key| &key.watches)
+            .map(|back| self.follow(*back))
+    }
+
+    fn follow(&self, back: Back) -> (&T, Slot, &S) {
+        let (watcher, slot) = (&self.watchers[back.watcher as usize], back.slot as usize);
+        (&watcher.owner, Slot(slot), &watcher.watches[slot].seen)
     }
 
     /// At most `max` watches of a name before position `below` of its list, and the position for the next call; 0 if
@@ -221,11 +255,7 @@ impl<K: Name, S, T> Listeners<K, S, T> {
         let all = key.map_or(&[][..], |key| &key.watches);
         let end = below.min(all.len());
         let begin = end.saturating_sub(max);
-        let watches = all[begin..end].iter().map(|back| {
-            let watcher = &self.watchers[back.watcher];
-            (&watcher.owner, Slot(back.slot), &watcher.watches[back.slot].seen)
-        });
-        (watches, begin)
+        (all[begin..end].iter().map(|back| self.follow(*back)), begin)
     }
 
     /// The data of a watch.
@@ -255,7 +285,7 @@ impl<K: Name, S, T> Listeners<K, S, T> {
         watches
             .into_iter()
             .flatten()
-            .map(|(_, watch)| (&self.keys[watch.key].name, &watch.seen))
+            .map(|(_, watch)| (&self.keys[watch.key as usize].name, &watch.seen))
     }
 
     /// Number of watchers.
@@ -275,32 +305,38 @@ impl<K: Name, S, T> Listeners<K, S, T> {
 
     /// Memory that all watches are charged with, in bytes.
     pub fn cost_bytes(&self) -> usize {
-        self.cost_bytes
+        self.capacity.watch_bytes(K::WATCHED)
     }
 
-    /// True if a watcher may add watches when all watchers together may use `cost_bytes_max`. It may as long as it uses
-    /// less than a quarter of what is left. A few watchers can therefore never use up everything, and a single one gets
-    /// a fifth of the total.
+    /// True if a watcher may add watches. It may as long as it uses less than a quarter of what is left. A few watchers
+    /// can therefore never use up everything, and a single one gets a fifth of the total.
     ///
     /// (A fixed limit for each watcher would stop a few greedy ones, but not a larger number.)
-    pub fn has_room(&self, watcher: WatcherId, cost_bytes_max: usize) -> bool {
+    pub fn has_room(&self, watcher: WatcherId) -> bool {
         let own = self
             .watchers
             .get(watcher.0)
             .map_or(0, |watcher| watcher.cost_bytes);
-        let left = cost_bytes_max.saturating_sub(self.cost_bytes);
-        own < left / SHARE_OF_ROOM
+        own < self.capacity.watch_bytes_left(K::WATCHED) / SHARE_OF_ROOM
     }
 
-    /// Memory that a watch is charged with, in bytes.
+    /// Memory of the only watch of a name, in bytes.
     pub fn cost_of(name: &K) -> usize {
-        K::WATCH_BYTES + 2 * name.text_bytes()
+        K::FIRST_WATCH_BYTES + 2 * name.text_bytes()
+    }
+
+    /// Memory that a watch is charged with if its name has this number of other watches, in bytes.
+    fn charge_for(name: &K, others: usize) -> usize {
+        match others {
+            0 => Self::cost_of(name),
+            _ => WATCH_BYTES,
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
+    use std::collections::{BTreeMap, BTreeSet};
 
     use super::*;
     use domain::config::HeldVersion;
@@ -438,7 +474,16 @@ mod tests {
                 .values()
                 .map(|(name, _)| Listeners::<ConfigKey, HeldVersion, u64>::cost_of(name))
                 .sum::<usize>();
-            assert_eq!(listeners.cost_bytes(), cost, "seed {seed}");
+            let names: BTreeSet<_> = model.0.values().map(|(name, _)| name).collect();
+            let further = (model.0.len() - names.len()) * WATCH_BYTES;
+            let first = names
+                .into_iter()
+                .map(Listeners::<ConfigKey, HeldVersion, u64>::cost_of);
+            assert_eq!(
+                listeners.cost_bytes(),
+                first.sum::<usize>() + further,
+                "seed {seed}"
+            );
             let of_watchers = listeners.watchers.iter();
             let cost_of_each = of_watchers.map(|(_, watcher)| watcher.cost_bytes);
             assert_eq!(cost_of_each.sum::<usize>(), cost, "seed {seed}");

@@ -17,23 +17,17 @@ use super::fuzzy::FuzzyPush;
 use super::listeners::{Listeners, Slot, WatcherId};
 use super::marks::Marks;
 use super::pacing::{Pacing, window};
+use crate::capacity::Capacity;
 use crate::clock;
 use crate::metrics::NamingPush as Counters;
 use domain::model::ServiceKey;
-use domain::naming::RegistryEvent;
+use domain::naming::{Filter, RegistryEvent};
 use domain::seeded::{self, Bug};
-
-/// Maximum memory of all subscriptions together, in bytes ([`Listeners::cost_of`]). It is enough for about 700,000 with
-/// names of ordinary length. One client may use a quarter of what is left. Beyond that a subscriber is refused.
-const COST_BYTES_MAX: usize = 256 << 20;
 
 /// Error: there is no room for another subscription.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("this node, or this connection, has as many subscriptions as it may")]
 pub struct TooManySubscriptions;
-
-/// Clusters that a subscriber asks for, separated by commas; `None`: all.
-pub type Clusters = Option<Arc<str>>;
 
 /// Something that a client's task has to do.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -82,7 +76,7 @@ pub struct NamingPush {
 
 #[derive(Debug, Default)]
 struct ServiceSubscriptions {
-    listeners: Listeners<ServiceKey, Clusters, Arc<NamingWatcher>>,
+    listeners: Listeners<ServiceKey, Arc<Filter>, Arc<NamingWatcher>>,
     /// Clients by the id of their connection.
     watchers: HashMap<Arc<str>, Arc<NamingWatcher>>,
     /// Services with subscribers that have changed.
@@ -90,9 +84,11 @@ struct ServiceSubscriptions {
 }
 
 impl NamingPush {
-    /// Starts without subscriptions.
-    pub fn new() -> Arc<NamingPush> {
-        Arc::new(NamingPush::default())
+    /// Starts without subscriptions. Those that exceed the capacity are refused ([`Listeners::has_room`]).
+    pub fn new(capacity: Arc<Capacity>) -> Arc<NamingPush> {
+        let push = NamingPush::default();
+        push.lock().listeners = Listeners::new(capacity);
+        Arc::new(push)
     }
 
     /// Records events. Called under the lock of the registry, in order. Takes a short lock and never waits.
@@ -205,11 +201,11 @@ impl NamingPush {
     }
 
     /// Subscribers of a service, and the clusters that each asks for.
-    pub fn subscribers_of(&self, service: &ServiceKey) -> Vec<(Arc<NamingWatcher>, Clusters)> {
+    pub fn subscribers_of(&self, service: &ServiceKey) -> Vec<(Arc<NamingWatcher>, Arc<Filter>)> {
         let shared = self.lock();
         let found = shared.listeners.of_key(service);
         found
-            .map(|(watcher, _, clusters)| (Arc::clone(watcher), clusters.clone()))
+            .map(|(watcher, _, filter)| (Arc::clone(watcher), Arc::clone(filter)))
             .collect()
     }
 
@@ -270,18 +266,18 @@ impl NamingWatch {
     pub fn add(
         &self,
         service: &ServiceKey,
-        clusters: Clusters,
+        filter: Arc<Filter>,
     ) -> Result<(Slot, ServiceKey), TooManySubscriptions> {
         let mut shared = self.push.lock();
-        if !shared.listeners.has_room(self.id, COST_BYTES_MAX) {
+        if !shared.listeners.has_room(self.id) {
             return Err(TooManySubscriptions);
         }
-        Ok(shared.listeners.watch(self.id, service, clusters))
+        Ok(shared.listeners.watch(self.id, service, filter))
     }
 
     /// Changes the clusters that the client asks for.
-    pub fn set_clusters(&self, slot: Slot, clusters: Clusters) {
-        self.push.lock().listeners.set_seen(self.id, slot, clusters);
+    pub fn set_filter(&self, slot: Slot, filter: Arc<Filter>) {
+        self.push.lock().listeners.set_seen(self.id, slot, filter);
     }
 
     /// Ends subscriptions, a few under each lock.

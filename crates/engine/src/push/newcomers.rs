@@ -156,7 +156,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn what_changes_and_has_changed_lately_in_its_namespace_is_told() {
-        let push = ConfigPush::new();
+        let push = ConfigPush::new(Arc::default());
         change(&push, "dev", "old");
         tokio::time::advance(LOOKS_BACK / 2).await;
         change(&push, "dev", "lately");
@@ -176,7 +176,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn what_nobody_expects_wakes_nobody_and_is_bounded() {
-        let push = ConfigPush::new();
+        let push = ConfigPush::new(Arc::default());
         for number in 0..2 * CHANGES_MAX {
             change(&push, "dev", &format!("{number:05}"));
         }

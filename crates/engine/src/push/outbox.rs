@@ -26,6 +26,9 @@ use tokio::time::Instant;
 /// out.
 pub(super) const OUTSTANDING_MAX: usize = 256;
 
+/// An empty outbox keeps memory for this number of subjects.
+const KEPT_MAX: usize = 4;
+
 /// When a failed push is repeated (nacos-protocol.md, "Pushes").
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Retries {
@@ -203,7 +206,7 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
                 };
                 self.ready.push_back(subject.clone());
             }
-            None => drop(self.subjects.remove(subject)),
+            None => self.remove(subject),
         }
         marked.is_none()
     }
@@ -234,7 +237,17 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
             && let State::Sent { .. } = found.state
         {
             self.outstanding -= 1;
-            self.subjects.remove(subject);
+            self.remove(subject);
+        }
+    }
+
+    /// A client may be told of everything that it watches at once, and then of little for days. So the memory for many
+    /// subjects is released with the last one.
+    fn remove(&mut self, subject: &K) {
+        self.subjects.remove(subject);
+        if self.subjects.is_empty() && self.subjects.capacity() > KEPT_MAX {
+            self.subjects = HashMap::new();
+            self.ready = VecDeque::new();
         }
     }
 

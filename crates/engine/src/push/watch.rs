@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::config::{COST_BYTES_MAX, ConfigPush, LOCKED_STEP, TooManyWatches};
+use super::config::{ConfigPush, LOCKED_STEP, TooManyWatches};
 use super::config_watcher::ConfigWatcher;
 use super::listeners::{Slot, WatcherId};
 use domain::config::HeldVersion;
@@ -41,7 +41,7 @@ impl Watch {
     /// There are too many watches on this node or by this client.
     pub fn add(&mut self, key: &mut ConfigKey, seen: HeldVersion) -> Result<Slot, TooManyWatches> {
         let mut shared = self.push.lock();
-        if !shared.listeners.has_room(self.id, COST_BYTES_MAX) {
+        if !shared.listeners.has_room(self.id) {
             return Err(TooManyWatches);
         }
         let (slot, name) = shared.listeners.watch(self.id, key, seen);
@@ -56,7 +56,7 @@ impl Watch {
         keys: impl Iterator<Item = (&'a mut ConfigKey, HeldVersion)>,
     ) -> Result<(), TooManyWatches> {
         let mut shared = self.push.lock();
-        if !shared.listeners.has_room(self.id, COST_BYTES_MAX) {
+        if !shared.listeners.has_room(self.id) {
             return Err(TooManyWatches);
         }
         for (key, seen) in keys {

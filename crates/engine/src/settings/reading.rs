@@ -8,14 +8,15 @@ use super::{
     Backups, CONTENT_BYTES_MAX, Cluster, Config, Consistency, DEFAULT_FOLDER, GRPC_PORT_OFFSET, HealthChecks,
     LogFormat, Naming, Network, Operation, Settings, Sources, Storage, access, nacos, value,
 };
+use crate::capacity;
 use crate::tls::peer::PeerTls;
 use domain::model::validate::METADATA_MAX;
 
 /// Upper limit in characters for the configurable size of metadata. A page of 256 records must fit into one message
 /// between nodes.
 const METADATA_MOST: u64 = 32_768;
-/// Default for the maximum number of gRPC connections.
-const GRPC_CONNECTIONS_MAX: usize = 16_384;
+/// A lower value for the memory is taken for a number that lacks its unit.
+const MEMORY_BYTES_MIN: u64 = 64 << 20;
 /// File descriptors not available to HTTP connections, reserved for logs, tables, peers and gRPC.
 const DESCRIPTORS_RESERVED: u64 = 1_024;
 /// Difference between the port of the console and the HTTP port, as in r-nacos.
@@ -24,13 +25,14 @@ const CONSOLE_PORT_OFFSET: u16 = 2_000;
 impl Settings {
     /// Reads all settings. Errors are collected in `sources`; the result is only valid if there are none.
     pub(super) fn from_sources(sources: &mut Sources) -> Settings {
-        let network = network(sources);
+        let memory_bytes = sources.take("RNACOS_MEMORY", memory, capacity::memory_bytes);
+        let network = network(sources, memory_bytes);
         let storage = storage(sources);
         let cluster = cluster(sources, &network);
         let config = config(sources);
         let naming = naming(sources);
         let access = access::read(sources, network.host.is_loopback());
-        let operation = operation(sources);
+        let operation = operation(sources, memory_bytes);
         let nacos = nacos::carried(|name| sources.value(name));
         let cluster = Cluster {
             founding_refusal: nacos.refusal(),
@@ -49,6 +51,13 @@ impl Settings {
             operation,
             carried,
         }
+    }
+}
+
+fn memory(text: &str) -> value::Parsed<usize> {
+    match value::bytes(text)? {
+        ..MEMORY_BYTES_MIN => Err("at least 64MiB are expected, with the unit, such as 24GiB".to_owned()),
+        bytes => Ok(usize::try_from(bytes).unwrap_or(usize::MAX)),
     }
 }
 
@@ -73,7 +82,7 @@ fn ports(sources: &mut Sources) -> (u16, u16) {
     (http_port, grpc_port)
 }
 
-fn network(sources: &mut Sources) -> Network {
+fn network(sources: &mut Sources, memory_bytes: usize) -> Network {
     let (http_port, grpc_port) = ports(sources);
     let grpc_tls = certificate(sources, ["RNACOS_GRPC_TLS_CERT_FILE", "RNACOS_GRPC_TLS_KEY_FILE"]);
     let http_tls = certificate(sources, ["RNACOS_HTTP_TLS_CERT_FILE", "RNACOS_HTTP_TLS_KEY_FILE"]);
@@ -116,7 +125,7 @@ fn network(sources: &mut Sources) -> Network {
         workers: sources.take("RNACOS_HTTP_WORKERS", value::count, cores),
         connections_max: sources.take("RNACOS_HTTP_CONNECTIONS_MAX", value::count, connections_default),
         grpc_connections_max: sources.take("RNACOS_GRPC_CONNECTIONS_MAX", value::count, || {
-            GRPC_CONNECTIONS_MAX
+            capacity::connections_for(memory_bytes)
         }),
         trusted_proxies: sources
             .take_optional("RNACOS_TRUSTED_PROXIES", value::networks)
@@ -283,7 +292,7 @@ fn naming(sources: &mut Sources) -> Naming {
     }
 }
 
-fn operation(sources: &mut Sources) -> Operation {
+fn operation(sources: &mut Sources, memory_bytes: usize) -> Operation {
     let timeout = |text: &str| value::within(text, 100, 60_000);
     let stop = |text: &str| value::within(text, 1, 600);
     let format = |text: &str| match text.to_ascii_lowercase().as_str() {
@@ -294,6 +303,7 @@ fn operation(sources: &mut Sources) -> Operation {
     Operation {
         write_timeout: Duration::from_millis(sources.take("RNACOS_WRITE_TIMEOUT_MS", timeout, || 2_500)),
         shutdown_timeout: Duration::from_secs(sources.take("RNACOS_SHUTDOWN_TIMEOUT_SECOND", stop, || 10)),
+        memory_bytes,
         metrics: sources.take("RNACOS_ENABLE_METRICS", value::boolean, || true),
         webhook_networks: sources
             .take_optional("RNACOS_WEBHOOK_NETWORKS", value::networks)

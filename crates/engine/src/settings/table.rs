@@ -132,7 +132,7 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_GRPC_CONNECTIONS_MAX",
         "grpc-connections-max",
         "COUNT",
-        "16384",
+        "by RNACOS_MEMORY, at least 16384",
         "Maximum number of open gRPC connections of clients. Further connections are closed.",
     ),
     row(
@@ -968,6 +968,15 @@ pub const SETTINGS: &[Setting] = &[
         "MILLISECONDS",
         "2500",
         "Maximum time that a write or a linearizable read waits for a leader and a majority. Then the server returns an error. Keep it below 3 s, the timeout of the SDKs.",
+    ),
+    row(
+        OPERATION,
+        "0.4.0",
+        "RNACOS_MEMORY",
+        "memory",
+        "BYTES",
+        "limit of the control group, or memory of the machine",
+        "Memory that this node may use, such as `24GiB`. The limits for connections, instances, listeners and subscriptions follow from it. Set it if the node shares a machine with other programs and has no limit of its own.",
     ),
     row(
         OPERATION,

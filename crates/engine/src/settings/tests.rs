@@ -67,6 +67,25 @@ fn defaults_are_those_of_the_announcement() {
 }
 
 #[test]
+fn connections_follow_the_memory_unless_they_are_set() {
+    let connections = |pairs: &[(&str, &str)]| {
+        let settings = invoke(&[], pairs, "").unwrap().settings;
+        settings.network.grpc_connections_max
+    };
+    assert_eq!(connections(&[("RNACOS_MEMORY", "512MiB")]), 16_384);
+    assert_eq!(connections(&[("RNACOS_MEMORY", "24GiB")]), 276_707);
+    let both = [("RNACOS_MEMORY", "24GiB"), ("RNACOS_GRPC_CONNECTIONS_MAX", "7")];
+    assert_eq!(connections(&both), 7);
+    for wrong in ["24", "0", "much", "1.5GiB"] {
+        assert_eq!(
+            mistakes(invoke(&[], &[("RNACOS_MEMORY", wrong)], "")).len(),
+            1,
+            "{wrong}"
+        );
+    }
+}
+
+#[test]
 fn a_service_of_kubernetes_sets_no_port() {
     let pairs = [
         ("RNACOS_HTTP_SERVICE_HOST", "10.96.0.17"),

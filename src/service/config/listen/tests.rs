@@ -39,7 +39,7 @@ impl Scripted {
         let state = configs.iter().map(|(name, content)| (key(name), md5(content)));
         Arc::new(Scripted {
             state: Mutex::new(state.collect()),
-            push: ConfigPush::new(),
+            push: ConfigPush::new(Arc::default()),
             freshness: Default::default(),
             leader: watch::Sender::new(true),
             lag: Mutex::default(),

@@ -91,7 +91,7 @@ impl Inner {
             } else {
                 reported
             },
-            spelling: watched.spelling.clone(),
+            spelling: Spelling::clone(&watched.spelling),
         };
         self.remove(key);
         self.withheld.insert(key.clone(), withheld);

@@ -47,9 +47,10 @@ impl World {
     }
 
     fn begin(folder: TempDir) -> World {
-        let push = NamingPush::new();
+        let push = NamingPush::new(Arc::default());
         let pushing = Arc::clone(&push);
         let discovery = Discovery::open(DiscoveryParts {
+            capacity: Arc::default(),
             node: 1,
             folder: folder.path().to_owned(),
             on_events: Box::new(move |events| pushing.on_events(events)),

@@ -16,6 +16,8 @@ pub(in crate::naming) struct Listed {
     services: BTreeMap<Box<str>, BTreeMap<Box<str>, BTreeSet<ServiceKey>>>,
     /// Number of visible instances of all services, including disabled and unhealthy ones.
     pub(super) instances: usize,
+    /// Approximate memory of the instances of all services, including those that readers do not see.
+    pub(in crate::naming) entry_bytes: usize,
     count: usize,
 }
 

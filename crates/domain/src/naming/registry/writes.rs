@@ -150,7 +150,12 @@ impl Shown<'_> {
         edit: impl FnOnce(&mut Entry),
     ) {
         let (was_empty, instances) = (service.empty_since.is_some(), service.live);
-        let edited = service.edit(endpoint, now_ms, edit);
+        let all_bytes = &mut self.listed.entry_bytes;
+        let edited = service.edit(endpoint, now_ms, |entry| {
+            *all_bytes -= entry.bytes();
+            edit(entry);
+            *all_bytes += entry.bytes();
+        });
         self.listed.instances = self.listed.instances + service.live - instances;
         let is_empty = service.empty_since.is_some();
         match (was_empty, is_empty) {

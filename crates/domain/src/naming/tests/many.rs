@@ -187,3 +187,34 @@ fn a_bucket_is_replaced_page_by_page_whatever_happens_between_two_pages() {
     b.replaced_all(ME, through);
     assert_eq!(b.digest_of(ME), Some(a.own_digest()));
 }
+
+#[test]
+fn the_records_of_all_nodes_use_up_the_room_and_are_never_refused() {
+    let (mut a, mut b) = (registry(ME), registry(OTHER));
+    fill(&mut a, &connection("c"), 100);
+    b.set_bytes_max(a.bytes() / 2);
+    assert!(b.room(0) >= 50);
+    send(1, &a, &mut b);
+    assert_eq!((b.instance_count(), b.bytes()), (100, a.bytes()));
+    assert_eq!((b.room(0), b.room(3)), (0, 3));
+    register(&mut b, 2, &connection("d"), "s0", 99);
+    assert_eq!(b.room(3), 2, "only own records count for the minimum");
+    while b.drop_origin(3, ME) == Dropped::More {}
+    assert!(b.room(0) > 20);
+}
+
+#[test]
+fn metadata_count_as_long_as_their_instance_is_there() {
+    let mut a = registry(ME);
+    register(&mut a, 0, &Owner::Beats, "s", 1);
+    let before = a.bytes();
+    let described = Instance {
+        metadata: [("methods", "m".repeat(1_000).as_str())].into_iter().collect(),
+        ..Instance::default()
+    };
+    let registered = a.register(0, &connection("c"), &service("s"), &at(2), described, true);
+    assert_eq!(registered, Ok(()));
+    assert!(a.bytes() > before + 1_400);
+    a.disconnect(1, &"c".into());
+    assert_eq!(a.bytes(), before);
+}

@@ -121,6 +121,7 @@ fn replies() -> Vec<CallReply> {
             failure: Some("the log: a sync failed".to_owned()),
             warnings: vec!["two processes run as node 2".to_owned()],
             notices: vec!["a certificate ends".to_owned()],
+            shares: vec![Share::new(Share::CONNECTIONS, 3, 4)],
             left_behind: Some("node 3 has left".to_owned()),
             divergences: vec![Divergence {
                 node: NodeId(2),

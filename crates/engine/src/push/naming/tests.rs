@@ -33,7 +33,7 @@ fn who(id: &str) -> Who {
 fn subscribed(push: &Arc<NamingPush>, id: &str, names: &[&str]) -> NamingWatch {
     let watch = push.open(who(id));
     for name in names {
-        watch.add(&service(name), None).expect("there is room");
+        watch.add(&service(name), Arc::default()).expect("there is room");
     }
     watch
 }
@@ -55,7 +55,7 @@ fn services(watch: &NamingWatch) -> Vec<String> {
 
 /// Starts a pusher; the list of every service has this size.
 fn running(bytes: usize) -> Arc<NamingPush> {
-    let push = NamingPush::new();
+    let push = NamingPush::new(Arc::default());
     drop(tokio::spawn(Arc::clone(&push).run(move |_| bytes)));
     push
 }
@@ -135,18 +135,22 @@ async fn who_is_covered_is_asked() {
 
 #[test]
 fn beyond_the_bound_subscribers_are_refused_and_operators_see_the_others() {
-    let push = NamingPush::new();
+    let push = NamingPush::new(Arc::default());
     let watch = push.open(who("a"));
     let long = "s".repeat(1 << 20);
     let taken = (0..)
-        .take_while(|number| watch.add(&service(&format!("{long}{number}")), None).is_ok())
+        .take_while(|number| {
+            watch
+                .add(&service(&format!("{long}{number}")), Arc::default())
+                .is_ok()
+        })
         .count();
     assert_eq!(
         taken,
-        COST_BYTES_MAX / (2 << 20) / 5 + 1,
+        crate::capacity::WATCH_BYTES_MIN / (2 << 20) / 5 + 1,
         "a quarter of what is left"
     );
-    assert!(push.open(who("b")).add(&service("x"), None).is_ok());
+    assert!(push.open(who("b")).add(&service("x"), Arc::default()).is_ok());
     assert_eq!(push.load(), (1, taken, taken));
     assert_eq!(push.subscribed_by("a").len(), taken);
     assert_eq!(push.subscribed_by("b"), []);

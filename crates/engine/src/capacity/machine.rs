@@ -1,0 +1,94 @@
+//! Finds the memory that this process may use, as the Linux kernel reports it.
+
+use std::path::Path;
+
+/// The lowest limit of the control groups of this process, at most the memory of the machine. 0 if neither is known.
+pub fn memory_bytes() -> usize {
+    let bytes = lowest_limit(|path| std::fs::read_to_string(path).ok());
+    bytes.map_or(0, |bytes| usize::try_from(bytes).unwrap_or(usize::MAX))
+}
+
+fn lowest_limit(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
+    let machine = read(Path::new("/proc/meminfo")).and_then(|text| total_bytes(&text));
+    let groups = read(Path::new("/proc/self/cgroup")).unwrap_or_default();
+    let mut limits = Vec::from_iter(machine);
+    for (root, group, file) in groups.lines().filter_map(memory_group) {
+        // A limit also applies to all groups below. In a container, the own group may be mounted as the root.
+        for group in Path::new(group.trim_start_matches('/')).ancestors() {
+            let limit = read(&Path::new(root).join(group).join(file));
+            // A group without a limit has the word `max`, or a huge number.
+            limits.extend(limit.and_then(|text| text.trim().parse::<u64>().ok()));
+        }
+    }
+    limits.into_iter().min()
+}
+
+/// Reads lines as in proc(5), meminfo: `MemTotal:       16384 kB`.
+fn total_bytes(meminfo: &str) -> Option<u64> {
+    let line = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
+    let kib: u64 = line.split_whitespace().next()?.parse().ok()?;
+    kib.checked_mul(1_024)
+}
+
+/// Reads a line as in cgroups(7): `ID:CONTROLLERS:PATH`. Returns the mount point, the path and the file with the limit.
+fn memory_group(line: &str) -> Option<(&'static str, &str, &'static str)> {
+    let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
+    if controllers.is_empty() {
+        return Some(("/sys/fs/cgroup", path, "memory.max"));
+    }
+    let is_memory = controllers.split(',').any(|name| name == "memory");
+    is_memory.then_some(("/sys/fs/cgroup/memory", path, "memory.limit_in_bytes"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MACHINE: (&str, &str) = ("/proc/meminfo", "MemTotal:       8000 kB\nMemFree: 1 kB\n");
+
+    fn limit_with(files: &[(&str, &str)]) -> Option<u64> {
+        lowest_limit(|path| {
+            let found = files.iter().find(|(name, _)| Path::new(name) == path);
+            found.map(|(_, text)| (*text).to_owned())
+        })
+    }
+
+    #[test]
+    fn the_lowest_limit_above_the_own_group_counts() {
+        let limit = limit_with(&[
+            MACHINE,
+            ("/proc/self/cgroup", "0::/system.slice/rnacos.service\n"),
+            ("/sys/fs/cgroup/system.slice/rnacos.service/memory.max", "max\n"),
+            ("/sys/fs/cgroup/system.slice/memory.max", "4096\n"),
+            ("/sys/fs/cgroup/user.slice/memory.max", "1\n"),
+        ]);
+        assert_eq!(limit, Some(4_096));
+    }
+
+    #[test]
+    fn a_container_has_its_group_at_the_root() {
+        let limit = limit_with(&[
+            MACHINE,
+            (
+                "/proc/self/cgroup",
+                "5:cpu,cpuacct:/\n4:memory:/docker/a1\n0::/\n",
+            ),
+            ("/sys/fs/cgroup/memory/memory.limit_in_bytes", "2048\n"),
+        ]);
+        assert_eq!(limit, Some(2_048));
+    }
+
+    #[test]
+    fn without_a_limit_the_machine_counts() {
+        let limit = limit_with(&[
+            MACHINE,
+            ("/proc/self/cgroup", "4:memory:/\n"),
+            (
+                "/sys/fs/cgroup/memory/memory.limit_in_bytes",
+                "9223372036854771712\n",
+            ),
+        ]);
+        assert_eq!(limit, Some(8_192_000));
+        assert_eq!(limit_with(&[]), None);
+    }
+}

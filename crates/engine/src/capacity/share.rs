@@ -1,0 +1,114 @@
+//! How much of each limit a node uses, as it reports that to operators and other nodes.
+
+use serde::{Deserialize, Serialize};
+
+/// From this part of a limit on, operators are warned.
+const LOW_FROM: f64 = 0.8;
+
+/// The use of one limit.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Share {
+    /// Name of the limit: one of the constants below, or a name of a later version.
+    pub of: String,
+    /// Amount in use: a number for connections, otherwise bytes.
+    pub used: u64,
+    /// Amount at which the limit is reached.
+    pub max: u64,
+}
+
+impl Share {
+    /// Resident memory of the process. Nothing is refused at this limit.
+    pub const MEMORY: &str = "memory";
+    /// gRPC connections of clients.
+    pub const CONNECTIONS: &str = "connections";
+    /// Instances of all nodes.
+    pub const REGISTRY: &str = "registry";
+    /// Listeners and subscriptions.
+    pub const LISTENERS: &str = "listeners";
+    /// Rendered lists of instances. At this limit the oldest are dropped, which is normal.
+    pub const ANSWERS: &str = "answers";
+
+    /// The use of a limit.
+    pub fn new(of: &str, used: usize, max: usize) -> Share {
+        Share {
+            of: of.to_owned(),
+            used: used as u64,
+            max: max as u64,
+        }
+    }
+
+    /// The part in use, from 0 to 1.
+    pub fn part(&self) -> f64 {
+        (self.used as f64 / self.max.max(1) as f64).min(1.0)
+    }
+
+    /// A sentence for operators if the limit is near. It has no amounts, so that it is logged only once.
+    pub fn notice(&self) -> Option<String> {
+        let sentence = format!(
+            "over 80 % of the capacity for {} is in use: see docs/operations.md, \"Capacity\"",
+            self.of
+        );
+        (self.of != Share::ANSWERS && self.part() > LOW_FROM).then_some(sentence)
+    }
+}
+
+/// A sentence for operators if the others could not take the clients of a lost member. `members` has the id and the
+/// shares of each. `None` also if a member has not reported its shares.
+pub fn lost_node_notice(members: &[(u64, &[Share])]) -> Option<String> {
+    if members.len() < 2 {
+        return None;
+    }
+    // Every node holds all instances already, so only these move with the clients.
+    [Share::CONNECTIONS, Share::LISTENERS].into_iter().find_map(|of| {
+        let mut shares = Vec::new();
+        for (id, all) in members {
+            shares.push((*id, all.iter().find(|share| share.of == of)?));
+        }
+        let used: u128 = shares.iter().map(|(_, share)| u128::from(share.used)).sum();
+        let max: u128 = shares.iter().map(|(_, share)| u128::from(share.max)).sum();
+        // The cluster loses most with its largest node, and among equal ones with the fullest.
+        let (id, lost) = shares.iter().max_by_key(|(_, share)| (share.max, share.used))?;
+        let sentence = format!(
+            "if node {id} fails, the others lack the capacity for its {of}: add a node, or give the nodes more memory"
+        );
+        (used > max - u128::from(lost.max)).then_some(sentence)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn notice_of(connections: &[(usize, usize)]) -> Option<String> {
+        let share = |(used, max): &(usize, usize)| [Share::new(Share::CONNECTIONS, *used, *max)];
+        let shares: Vec<[Share; 1]> = connections.iter().map(share).collect();
+        let members: Vec<(u64, &[Share])> = (1..).zip(shares.iter().map(|shares| &shares[..])).collect();
+        lost_node_notice(&members)
+    }
+
+    #[test]
+    fn a_limit_is_named_when_it_is_near() {
+        assert_eq!(Share::new(Share::REGISTRY, 80, 100).notice(), None);
+        let notice = Share::new(Share::REGISTRY, 81, 100).notice();
+        assert!(notice.is_some_and(|sentence| sentence.contains("for registry")));
+        assert_eq!(Share::new(Share::ANSWERS, 100, 100).notice(), None);
+        assert_eq!(Share::new(Share::MEMORY, 300, 100).part(), 1.0);
+    }
+
+    #[test]
+    fn the_others_must_have_room_for_the_clients_of_any_node() {
+        assert_eq!(notice_of(&[(60, 100), (70, 100), (70, 100)]), None);
+        let equal = notice_of(&[(60, 100), (75, 100), (70, 100)]).expect("a notice");
+        assert!(equal.starts_with("if node 2 fails, the others lack the capacity for its connections"));
+        let unequal = notice_of(&[(90, 100), (90, 100), (90, 1_000)]).expect("a notice");
+        assert!(unequal.starts_with("if node 3 fails"), "{unequal}");
+        assert_eq!(notice_of(&[(99, 100)]), None);
+    }
+
+    #[test]
+    fn nothing_is_concluded_without_the_shares_of_a_member() {
+        let full = [Share::new(Share::CONNECTIONS, 100, 100)];
+        assert_eq!(lost_node_notice(&[(1, &full), (2, &full), (3, &[])]), None);
+    }
+}

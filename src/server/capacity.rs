@@ -1,0 +1,79 @@
+//! Tells the operator at the start which limits follow from the memory, and warns of those that do not fit.
+
+use engine::capacity::{self, CONNECTIONS_MIN, Capacity, INSTANCE_BYTES, OWN_RECORDS_MIN, Watched};
+use engine::push::WATCH_BYTES;
+
+/// Logs the limits in one line, and the warnings.
+pub(super) fn log(capacity: &Capacity) {
+    let watch_bytes = capacity.watch_bytes(Watched::Configs) + capacity.watch_bytes_left(Watched::Configs);
+    tracing::info!(
+        memory_mib = capacity.memory_bytes() >> 20,
+        connections = capacity.connections_possible(),
+        instances = (capacity.registry_bytes_max() / INSTANCE_BYTES).max(OWN_RECORDS_MIN),
+        listeners = watch_bytes / WATCH_BYTES,
+        answers_mib = capacity.answer_bytes_max() >> 20,
+        "capacity"
+    );
+    for warning in warnings(capacity, capacity::memory_bytes()) {
+        tracing::warn!("{warning}");
+    }
+}
+
+/// `machine_bytes` is the memory that the process really has; 0 if that is not known.
+fn warnings(capacity: &Capacity, machine_bytes: usize) -> Vec<String> {
+    let mut warnings = Vec::new();
+    let memory_bytes = capacity.memory_bytes();
+    if (1..memory_bytes).contains(&machine_bytes) {
+        warnings.push(format!(
+            "RNACOS_MEMORY is {} MiB, but the machine or the control group allows only {} MiB: lower it, or this node may \
+             be killed before it refuses clients",
+            memory_bytes >> 20,
+            machine_bytes >> 20
+        ));
+    }
+    if (1..capacity.full_bytes()).contains(&memory_bytes) {
+        warnings.push(format!(
+            "the limits of this node allow clients to use {} MiB of memory, and it has {} MiB: with very many clients or \
+             instances it may be killed before it refuses them (docs/operations.md, \"Capacity\")",
+            capacity.full_bytes() >> 20,
+            memory_bytes >> 20
+        ));
+    }
+    let (wanted, possible) = (capacity.connections_max(), capacity.connections_possible());
+    // A large machine has memory for more connections than its operator may ever need.
+    let is_chosen = memory_bytes != machine_bytes || capacity.has_chosen_connections();
+    if possible < wanted && (is_chosen || possible < CONNECTIONS_MIN) {
+        warnings.push(format!(
+            "the limit of open files allows {possible} gRPC connections, not {wanted}. Raise it: LimitNOFILE= for systemd, \
+             `ulimit -n` in a shell"
+        ));
+    }
+    warnings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const GIB: usize = 1 << 30;
+
+    fn warned(memory_bytes: usize, machine_bytes: usize, files: usize) -> String {
+        let capacity = Capacity::new(memory_bytes, capacity::connections_for(memory_bytes), files);
+        warnings(&capacity, machine_bytes).join("\n")
+    }
+
+    #[test]
+    fn ordinary_nodes_are_not_warned() {
+        for memory_bytes in [0, 4 * GIB, 64 * GIB] {
+            assert_eq!(warned(memory_bytes, memory_bytes, 20_000), "");
+        }
+    }
+
+    #[test]
+    fn what_does_not_fit_is_named() {
+        assert!(warned(GIB, GIB, usize::MAX).contains("2044 MiB of memory, and it has 1024 MiB"));
+        assert!(warned(8 * GIB, 4 * GIB, usize::MAX).contains("allows only 4096 MiB"));
+        assert!(warned(8 * GIB, 64 * GIB, 20_000).contains("allows 20000 gRPC connections"));
+        assert!(warned(8 * GIB, 8 * GIB, 3_000).contains("allows 3000 gRPC connections"));
+    }
+}

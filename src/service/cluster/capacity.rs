@@ -1,0 +1,70 @@
+//! How much of each limit this node uses.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use engine::capacity::{Capacity, Share, Watched};
+use engine::discovery::Discovery;
+use engine::metrics::{Grpc, Page, names, process};
+
+/// Reads the use of each limit from its owner.
+#[derive(Debug)]
+pub struct Gauges {
+    /// The limits.
+    pub capacity: Arc<Capacity>,
+    /// Holds instances and rendered answers.
+    pub discovery: Arc<Discovery>,
+    /// Counts connections.
+    pub grpc: Arc<Grpc>,
+}
+
+impl Gauges {
+    /// The present use of each limit.
+    pub fn shares(&self) -> Vec<Share> {
+        let (capacity, figures) = (&self.capacity, self.discovery.figures());
+        let usage = process::usage().filter(|_| capacity.memory_bytes() > 0);
+        let memory = usage.map(|usage| {
+            Share::new(
+                Share::MEMORY,
+                usage.memory_bytes as usize,
+                capacity.memory_bytes(),
+            )
+        });
+        let connections = self
+            .grpc
+            .open
+            .load(Relaxed)
+            .saturating_sub(self.grpc.peers.load(Relaxed));
+        let kinds = [Watched::Configs, Watched::Services];
+        let watch_bytes: usize = kinds.map(|kind| capacity.watch_bytes(kind)).iter().sum();
+        // The share counts as full as soon as one of the two kinds is refused.
+        let [for_configs, for_services] = kinds.map(|kind| capacity.watch_bytes_left(kind));
+        let registry_bytes = figures.registry_bytes;
+        let shares = [
+            Share::new(
+                Share::CONNECTIONS,
+                connections as usize,
+                capacity.connections_possible(),
+            ),
+            Share::new(
+                Share::REGISTRY,
+                registry_bytes,
+                registry_bytes + figures.room_bytes,
+            ),
+            Share::new(
+                Share::LISTENERS,
+                watch_bytes,
+                watch_bytes + for_configs.min(for_services),
+            ),
+            Share::new(Share::ANSWERS, figures.answer_bytes, capacity.answer_bytes_max()),
+        ];
+        memory.into_iter().chain(shares).collect()
+    }
+
+    /// Adds the metrics.
+    pub(super) fn render(&self, page: &mut Page) {
+        for share in self.shares() {
+            page.number(&names::CAPACITY_USED, &[("of", &share.of)], share.part());
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! The limits that follow from the memory of a node, as clients and operators meet them.
+
+use proto::nacos::config::{ConfigBatchListenRequest, ListenContext};
+use serde_json::Value;
+use support::door::Door;
+use support::grpc_node::Client;
+use support::wait::until;
+
+/// The members as the console gets them; here there is one.
+async fn member(server: &Door) -> Value {
+    let answer = server.get("/nacos/v3/console/rnacos/members").await;
+    let mut answer: Value = serde_json::from_str(&answer.body).expect("JSON");
+    answer["data"][0].take()
+}
+
+/// The amount in use, and the limit.
+async fn share(server: &Door, of: &str) -> (u64, u64) {
+    let member = member(server).await;
+    let shares = member["shares"].as_array().expect("a list");
+    let share = shares.iter().find(|share| share["of"] == of).expect("the share");
+    let number = |name: &str| share[name].as_u64().expect("a number");
+    (number("used"), number("max"))
+}
+
+async fn open(setting: (&str, &str)) -> Door {
+    Door::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false"), setting]).await
+}
+
+#[tokio::test]
+async fn shares_follow_the_memory_and_shrink_by_the_configs() {
+    let server = open(("RNACOS_MEMORY", "10496MiB")).await;
+    let (_, before) = share(&server, "listeners").await;
+    assert_eq!(before >> 20, 2_047, "a fifth of 10 GiB");
+    let content = "x".repeat(500_000);
+    let published = server.post("/nacos/v1/cs/configs", &format!("dataId=a&group=g&content={content}")).await;
+    assert_eq!(published.body, "true");
+    until("the config counts", async || before - share(&server, "listeners").await.1 >= 100_000).await;
+    server.close().await;
+}
+
+#[tokio::test]
+async fn what_clients_hold_is_counted_until_they_leave() {
+    let server = open(("RNACOS_MEMORY", "4GiB")).await;
+    let listen = ConfigBatchListenRequest {
+        listen: true,
+        config_listen_contexts: vec![ListenContext {
+            data_id: "a".into(),
+            group: "g".into(),
+            ..ListenContext::default()
+        }],
+        ..ConfigBatchListenRequest::default()
+    };
+    let (mut clients, mut charged) = (Vec::new(), Vec::new());
+    for _ in 0..2 {
+        let mut client = Client::at(server.grpc_address()).await;
+        assert_eq!(client.ask(&listen).await.body["resultCode"], 200);
+        clients.push(client);
+        charged.push(share(&server, "listeners").await.0);
+    }
+    assert_eq!(charged[1] - charged[0], 200, "the name is counted once");
+    let registered = server.post("/nacos/v1/ns/instance", "serviceName=s&ip=10.0.0.1&port=80").await;
+    assert_eq!(registered.body, "ok");
+    assert!(share(&server, "registry").await.0 > 0);
+    drop(clients);
+    until("nothing is charged", async || share(&server, "listeners").await.0 == 0).await;
+    server.close().await;
+}
+
+#[tokio::test]
+async fn operators_are_told_before_connections_are_refused() {
+    let server = open(("RNACOS_GRPC_CONNECTIONS_MAX", "10")).await;
+    let mut clients = Vec::new();
+    for _ in 0..8 {
+        clients.push(Client::at(server.grpc_address()).await);
+    }
+    assert_eq!(share(&server, "connections").await, (8, 10));
+    let is_told = async || member(&server).await["notices"].to_string().contains("capacity for connections");
+    assert!(!is_told().await);
+    clients.push(Client::at(server.grpc_address()).await);
+    assert!(is_told().await);
+    let metrics = server.get("/metrics").await.body;
+    assert!(metrics.contains("rnacos_capacity_used{of=\"connections\"} 0.9\n"), "{metrics}");
+    server.close().await;
+}
