@@ -140,7 +140,7 @@ impl Server {
         };
         let services = parts::services(&foundation, company);
         connections.peers.attach_services(&services);
-        let gateway = Gateway::new(Arc::clone(&services), clients.clone());
+        let gateway = Gateway::new(Arc::clone(&services), settings.network.compress, clients.clone());
         observers.disconnect_on_reload(Arc::clone(gateway.connections()));
         let counters = Arc::clone(&services.operation.metrics.grpc);
         ports.certificates.follow(&clients);

@@ -247,6 +247,14 @@ groups:
           summary: "the node is near a limit, at which it refuses clients or runs out of memory"
           description: "Capacity"
           runbook: docs/operations.md#alarms
+      - alert: RnacosServiceTooWide
+        expr: "rnacos_naming_wide_list_bytes > 0"
+        labels:
+          severity: warning
+        annotations:
+          summary: "the list of a service has over 3 MiB; SDKs get no changes once it exceeds their limit"
+          description: "Large services and configs"
+          runbook: docs/operations.md#alarms
       - alert: RnacosClientsRefused
         expr: "increase(rnacos_config_listeners_refused_total[5m]) + increase(rnacos_naming_subscriptions_refused_total[5m]) > 0"
         labels:

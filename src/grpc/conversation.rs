@@ -17,6 +17,7 @@ use tokio::time::timeout;
 use super::body::{self, Budget, CONNECTION_BODIES_BYTES_MAX, Encoding, Room};
 use super::connection::Client;
 use super::dispatch::{self, Call, EncodedAnswer, is_about_configs, is_node_only};
+use super::frame::Frame;
 use super::gateway::Gateway;
 use super::message_queue::MessageQueue;
 use super::{stream, unserved};
@@ -139,7 +140,10 @@ impl Conversation {
 
     async fn answer_unary(self: Arc<Self>, request: Request<RecvStream>, respond: SendResponse<Bytes>) {
         let encoding = Encoding::of(request.headers());
-        let is_python = is_python(request.headers());
+        let sender = Sender {
+            is_python: is_python(request.headers()),
+            takes_gzip: self.gateway.may_compress(request.headers()),
+        };
         let mut body = request.into_body();
         let room = Room::new(&self.bodies, &self.gateway.bodies);
         let read = body::read_one(&mut body, encoding, room).await;
@@ -159,14 +163,14 @@ impl Conversation {
                 return refuse(respond, NOT_A_PAYLOAD);
             }
         };
-        let frame = self.answer(payload, is_python).await;
+        let frame = self.answer(payload, sender).await;
         // NOTE: `body` must live until here. If it is dropped before its end was received, HTTP/2 resets the stream.
         self.send(respond, frame).await;
         drop((body, message));
     }
 
     /// Handles a request and counts its result.
-    async fn answer(self: &Arc<Self>, payload: Payload, is_python: bool) -> Bytes {
+    async fn answer(self: &Arc<Self>, payload: Payload, sender: Sender) -> Frame {
         let begun = clock::now();
         let metrics = &self.gateway.metrics;
         let row = self.gateway.table.find(payload.type_name());
@@ -178,7 +182,7 @@ impl Conversation {
             )
             .frame;
         };
-        let answer = self.route(row.map(|(_, row)| row), payload, is_python).await;
+        let answer = self.route(row.map(|(_, row)| row), payload, sender).await;
         metrics.answered(
             row.map(|(at, _)| at),
             answer.succeeded,
@@ -192,7 +196,7 @@ impl Conversation {
         self: &Arc<Self>,
         row: Option<&'static dispatch::Row>,
         payload: Payload,
-        is_python: bool,
+        sender: Sender,
     ) -> EncodedAnswer {
         let name = payload.type_name();
         if is_node_only(name) {
@@ -219,7 +223,7 @@ impl Conversation {
         let Some(client) = self.registered().await else {
             // The Python SDK takes codes from 300 to 399 for a healthy connection. After a quick restart of its node, an
             // application without other requests would never register again.
-            let code = match is_python && name == HealthCheckRequest::TYPE {
+            let code = match sender.is_python && name == HealthCheckRequest::TYPE {
                 true => code::FAILED,
                 false => code::UNREGISTERED,
             };
@@ -233,6 +237,7 @@ impl Conversation {
             client,
             payload,
             gateway: self.gateway.clone(),
+            takes_gzip: sender.takes_gzip,
             who: std::sync::OnceLock::new(),
         };
         dispatch::run(row, call).await
@@ -246,22 +251,22 @@ impl Conversation {
             support_ability_negotiation: true,
             ..ServerCheckResponse::ok()
         };
-        EncodedAnswer {
-            frame: nacos::frame(&answer.answering(request.request_id)),
-            succeeded: true,
-        }
+        EncodedAnswer::framed(nacos::frame(&answer.answering(request.request_id)).into())
     }
 
     /// Sends an answer and ends the stream.
-    async fn send(&self, mut respond: SendResponse<Bytes>, frame: Bytes) {
+    async fn send(&self, mut respond: SendResponse<Bytes>, frame: Frame) {
         // An error means that the client is gone and no answer is needed.
-        let Ok(mut stream) = respond.send_response(head(), false) else {
+        let Ok(mut stream) = respond.send_response(head(frame.is_compressed()), false) else {
             return;
         };
         if !self.line.is_blocked() {
             stream.reserve_capacity(frame.len());
             if stream.capacity() >= frame.len() {
-                if stream.send_data(frame, false).is_ok() {
+                if frame
+                    .into_pieces()
+                    .all(|piece| stream.send_data(piece, false).is_ok())
+                {
                     let _ = stream.send_trailers(ok_trailers());
                 }
                 return;
@@ -286,8 +291,8 @@ impl Conversation {
         }
     }
 
-    async fn send_slowly(&self, stream: &mut SendStream<Bytes>, mut frame: Bytes) {
-        while !frame.is_empty() {
+    async fn send_slowly(&self, stream: &mut SendStream<Bytes>, mut frame: Frame) {
+        while frame.len() > 0 {
             self.line.unblocked().await;
             stream.reserve_capacity(frame.len().min(PIECE_BYTES));
             let mut room = stream.capacity();
@@ -297,7 +302,7 @@ impl Conversation {
                     _ => return,
                 }
             }
-            let piece = frame.split_to(room.min(frame.len()).min(PIECE_BYTES));
+            let piece = frame.take(room.min(PIECE_BYTES));
             if stream.send_data(piece, false).is_err() {
                 return;
             }
@@ -349,6 +354,14 @@ impl Guest for Conversation {
     }
 }
 
+/// What the HTTP/2 headers of a request say about its client.
+#[derive(Clone, Copy)]
+struct Sender {
+    is_python: bool,
+    /// Whether the answer may be compressed.
+    takes_gzip: bool,
+}
+
 fn is_python(headers: &HeaderMap) -> bool {
     let agent = headers.get(header::USER_AGENT);
     agent.is_some_and(|agent| agent.as_bytes().starts_with(b"grpc-python"))
@@ -380,11 +393,15 @@ const NOT_A_PAYLOAD: GrpcStatus = GrpcStatus {
     message: "the message is not a Nacos payload",
 };
 
-/// The headers of every answer.
-pub(super) fn head() -> Response<()> {
+/// The headers of every answer. With `uses_gzip`, each message says whether it is compressed.
+pub(super) fn head(uses_gzip: bool) -> Response<()> {
     let mut head = Response::new(());
     let grpc = HeaderValue::from_static("application/grpc");
     head.headers_mut().insert(header::CONTENT_TYPE, grpc);
+    if uses_gzip {
+        head.headers_mut()
+            .insert("grpc-encoding", HeaderValue::from_static("gzip"));
+    }
     head
 }
 

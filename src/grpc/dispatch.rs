@@ -11,9 +11,10 @@ use std::task::{Context, Poll};
 
 use bytes::Bytes;
 use proto::nacos::remote::ErrorResponse;
-use proto::nacos::{self, Payload, Response, Text, code};
+use proto::nacos::{self, Message, Payload, Response, Text, code};
 
 use super::connection::{Client, Connections};
+use super::frame::Frame;
 use super::gateway::Gateway;
 use super::rights::Rights;
 use crate::api_code;
@@ -25,6 +26,7 @@ use domain::access::{Kind, Visible};
 use domain::model::NamespaceId;
 use engine::cluster::BoxFuture;
 use engine::error::Error;
+use engine::shared_json::SharedJson;
 use engine::shutdown::Shutdown;
 
 /// A type of request and its handler. Handlers define their rows with `rows!`.
@@ -43,6 +45,8 @@ pub struct Call {
     /// The request as received: headers, and the JSON from which the parsed request borrows.
     pub payload: Payload,
     pub(super) gateway: Arc<Gateway>,
+    /// Whether the answer may be compressed.
+    pub(super) takes_gzip: bool,
     /// The user determined by the access check.
     pub(super) who: OnceLock<Identity>,
 }
@@ -108,6 +112,21 @@ impl Call {
     /// What the client may be told of over its connection.
     pub(super) fn rights(&self) -> Rights<'_> {
         Rights::of(self.gateway.access(), &self.client)
+    }
+
+    /// Compresses JSON for [`Call::answer_with`] if the client takes that. Returns false if there was nothing to do.
+    pub(super) async fn compress(&self, json: &SharedJson) -> bool {
+        let is_needed = self.takes_gzip && json.awaits_compression();
+        if is_needed {
+            // Boxed, because few requests need it.
+            Box::pin(json.compress()).await;
+        }
+        is_needed
+    }
+
+    /// A successful answer with one more field, whose JSON is already encoded.
+    pub(super) fn answer_with(&self, answer: &impl Message, name: &str, json: &SharedJson) -> EncodedAnswer {
+        EncodedAnswer::framed(Frame::with(answer, name, json, self.takes_gzip))
     }
 
     /// Stores the user determined by the access check.
@@ -213,7 +232,7 @@ impl From<Error> for Failure {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EncodedAnswer {
     /// The complete gRPC message.
-    pub(super) frame: Bytes,
+    pub(super) frame: Frame,
     /// Whether the request succeeded, for the counters.
     pub(super) succeeded: bool,
 }
@@ -226,18 +245,18 @@ impl EncodedAnswer {
     ) -> EncodedAnswer {
         match result {
             Ok(answer) => EncodedAnswer {
-                frame: nacos::frame(&answer.answering(request_id)),
+                frame: nacos::frame(&answer.answering(request_id)).into(),
                 succeeded: true,
             },
             Err(failure) => EncodedAnswer {
-                frame: failure.render::<R>(request_id),
+                frame: failure.render::<R>(request_id).into(),
                 succeeded: false,
             },
         }
     }
 
     /// A successful answer that is already encoded.
-    pub(super) fn framed(frame: Bytes) -> EncodedAnswer {
+    pub(super) fn framed(frame: Frame) -> EncodedAnswer {
         EncodedAnswer {
             frame,
             succeeded: true,
@@ -252,7 +271,7 @@ impl EncodedAnswer {
     /// A failure that is already encoded.
     pub(super) fn failed(frame: Bytes) -> EncodedAnswer {
         EncodedAnswer {
-            frame,
+            frame: frame.into(),
             succeeded: false,
         }
     }
@@ -260,7 +279,7 @@ impl EncodedAnswer {
     /// An `ErrorResponse`, for any type of request.
     pub(super) fn error(code: i32, message: &str) -> EncodedAnswer {
         EncodedAnswer {
-            frame: nacos::frame(&ErrorResponse::with_code(code, message)),
+            frame: nacos::frame(&ErrorResponse::with_code(code, message)).into(),
             succeeded: false,
         }
     }

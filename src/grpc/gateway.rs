@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
+use http::HeaderMap;
 use tracing::warn;
 
 use super::body::{BODIES_BYTES_MAX, Budget};
@@ -35,6 +36,8 @@ pub struct Gateway {
     pub(super) bodies: Budget,
     /// Begins when clients are to be disconnected.
     pub(super) stopping: Shutdown,
+    /// Whether large messages are compressed for clients that offer it.
+    compresses: bool,
     /// Addresses whose malformed requests were logged recently.
     nonsense: Failures<IpAddr>,
 }
@@ -51,11 +54,12 @@ pub fn counters() -> Grpc {
 }
 
 impl Gateway {
-    /// Serves requests with `services` until `stopping` begins.
-    pub fn new(services: Arc<Services>, stopping: Shutdown) -> Arc<Gateway> {
+    /// Serves requests with `services` until `stopping` begins. With `compresses`, large messages are compressed for
+    /// clients that offer it.
+    pub fn new(services: Arc<Services>, compresses: bool, stopping: Shutdown) -> Arc<Gateway> {
         let metrics = services.operation.metrics.grpc.clone();
         let table = Table::new(handlers::rows());
-        let gateway = Gateway::with(Some(services.clone()), table, metrics, stopping);
+        let gateway = Gateway::with(Some(services.clone()), table, metrics, compresses, stopping);
         services.clients.set_adapter(gateway.connections.clone());
         gateway
     }
@@ -64,6 +68,7 @@ impl Gateway {
         services: Option<Arc<Services>>,
         table: Table,
         metrics: Arc<Grpc>,
+        compresses: bool,
         stopping: Shutdown,
     ) -> Arc<Gateway> {
         let gateway = Arc::new(Gateway {
@@ -76,6 +81,7 @@ impl Gateway {
             metrics,
             bodies: Budget::new(BODIES_BYTES_MAX),
             stopping,
+            compresses,
             nonsense: Failures::new(),
             services,
         });
@@ -107,6 +113,13 @@ impl Gateway {
     /// Access control; `None` without services.
     pub(super) fn access(&self) -> Option<&Access> {
         self.services.as_ref().map(|services| &*services.access)
+    }
+
+    /// True if the answers on a stream with these headers may be compressed with gzip.
+    pub(super) fn may_compress(&self, headers: &HeaderMap) -> bool {
+        let lists = headers.get_all("grpc-accept-encoding").into_iter();
+        let mut offered = lists.flat_map(|list| list.as_bytes().split(|byte| *byte == b','));
+        self.compresses && offered.any(|name| name.trim_ascii() == b"gzip")
     }
 
     /// Counts a request for the list of the busiest clients.

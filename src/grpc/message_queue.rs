@@ -14,45 +14,19 @@ use h2::{Reason, SendStream};
 use http::{HeaderMap, HeaderValue};
 use tokio::sync::Notify;
 
+use super::frame::Frame;
 use engine::listener::Line;
 
 /// Maximum size of the queue. A single message may be larger (up to 10 MiB) if the queue is empty. Beyond the limit,
 /// sending fails as busy.
 const WAITING_BYTES_MAX: usize = 64 << 10;
 
-/// An encoded message, in pieces that are sent one after the other. A piece that is the same for many clients is
-/// shared.
-#[derive(Debug)]
-pub(super) struct Frame([Bytes; 3]);
-
-impl From<Bytes> for Frame {
-    fn from(whole: Bytes) -> Frame {
-        Frame([whole, Bytes::new(), Bytes::new()])
-    }
-}
-
-impl From<[Bytes; 3]> for Frame {
-    fn from(pieces: [Bytes; 3]) -> Frame {
-        Frame(pieces)
-    }
-}
-
-impl Frame {
-    pub(super) fn len(&self) -> usize {
-        self.0.iter().map(Bytes::len).sum()
-    }
-
-    /// Removes and returns up to `max` bytes from the beginning without copying. Empty at the end.
-    fn take(&mut self, max: usize) -> Bytes {
-        let left = self.0.iter_mut().find(|piece| !piece.is_empty());
-        left.map_or_else(Bytes::new, |piece| piece.split_to(max.min(piece.len())))
-    }
-}
-
 /// The messages for one client. Dropping it resets the stream, unless the stream was ended before.
 #[derive(Debug)]
 pub(super) struct MessageQueue {
     line: Arc<Line>,
+    /// Whether messages may be compressed.
+    pub(super) takes_gzip: bool,
     state: Mutex<State>,
     /// Notified when a waiting message was sent.
     sent: Notify,
@@ -89,9 +63,10 @@ pub(super) enum NotTaken {
 }
 
 impl MessageQueue {
-    pub(super) fn new(line: Arc<Line>, stream: SendStream<Bytes>) -> MessageQueue {
+    pub(super) fn new(line: Arc<Line>, stream: SendStream<Bytes>, takes_gzip: bool) -> MessageQueue {
         MessageQueue {
             line,
+            takes_gzip,
             state: Mutex::new(State {
                 stream: Some(stream),
                 waiting: VecDeque::new(),
@@ -110,7 +85,7 @@ impl MessageQueue {
     ///
     /// # Errors
     /// The message was not accepted and will not be sent.
-    pub(super) fn send(&self, mut frame: Frame) -> Result<Position, NotTaken> {
+    pub(super) fn send(&self, frame: Frame) -> Result<Position, NotTaken> {
         let mut state = self.state();
         let state = &mut *state;
         let stream = state.stream.as_mut().ok_or(NotTaken::Gone)?;
@@ -121,9 +96,7 @@ impl MessageQueue {
             stream.reserve_capacity(frame.len());
             if stream.capacity() >= frame.len() {
                 state.sent_bytes += frame.len() as u64;
-                while let piece = frame.take(usize::MAX)
-                    && !piece.is_empty()
-                {
+                for piece in frame.into_pieces() {
                     stream.send_data(piece, false).map_err(|_| NotTaken::Gone)?;
                 }
                 return Ok(Position(state.sent_bytes));
@@ -245,28 +218,5 @@ impl MessageQueue {
     /// Ignores poisoning: no code panics while it holds the lock.
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn pieces_leave_in_order_and_in_any_portions() {
-        for portion in 1..9 {
-            let mut frame =
-                Frame::from(["abc", "", "defg"].map(|piece| Bytes::from_static(piece.as_bytes())));
-            let (mut taken, mut left) = (Vec::new(), frame.len());
-            while left > 0 {
-                let piece = frame.take(portion);
-                assert!(!piece.is_empty() && piece.len() <= portion);
-                left -= piece.len();
-                assert_eq!(frame.len(), left);
-                taken.extend_from_slice(&piece);
-            }
-            assert_eq!(taken, b"abcdefg");
-            assert!(frame.take(portion).is_empty());
-        }
     }
 }

@@ -16,6 +16,7 @@
 //! - [`connection`]: registered clients, and the state that handlers keep for each.
 //! - [`push`], `message_queue`: pushes and their acknowledgements. A push to a client that does not read fails as
 //!   *busy* instead of blocking.
+//! - `frame`: messages that share a large list or config with those for other clients.
 //! - [`dispatch`]: the table of request types. `handlers` contains its rows.
 //! - `moving`: asks clients to switch to another node. `metering` asks them which configs they hold.
 //! - `detection`: finds clients that are silent or do not read. `service::readiness` decides when clients
@@ -34,6 +35,7 @@ pub mod connection;
 mod conversation;
 mod detection;
 pub mod dispatch;
+mod frame;
 mod gateway;
 mod guard;
 mod handlers;

@@ -12,8 +12,10 @@ use tokio::sync::oneshot;
 use tokio::time::sleep;
 
 use super::connection::Client;
-use super::message_queue::{Frame, MessageQueue, NotTaken, Position};
+use super::frame::Frame;
+use super::message_queue::{MessageQueue, NotTaken, Position};
 use engine::metrics::Grpc;
+use engine::shared_json::SharedJson;
 
 /// Maximum number of pushes to one client without an acknowledgement. Beyond it, pushing fails as busy.
 const WAITING_ACKS_MAX: usize = 1_024;
@@ -21,10 +23,6 @@ const WAITING_ACKS_MAX: usize = 1_024;
 /// Minimum speed at which a client is expected to read, in bytes per second. Sent data may still be in the buffers of
 /// both machines.
 const READ_PER_SECOND: u64 = 32 << 10;
-
-/// Shared data smaller than this are copied into each message. As a separate piece they would need an HTTP/2 frame of
-/// their own, which costs more.
-const COPIED_BELOW: usize = 8 << 10;
 
 /// Reason why a push failed, as far as this node knows. In all cases the caller decides whether to try again, with the
 /// data that are current then.
@@ -109,25 +107,32 @@ impl Client {
     }
 
     /// Like [`Client::push`], with an additional field given by its name and its encoded JSON. Large JSON is shared
-    /// between clients and not copied.
+    /// between clients and not copied. It may have to be compressed first, so later pushes can overtake this one.
     ///
     /// # Errors
     /// See [`PushError`].
     ///
     /// # Cancel safety
-    /// As [`Client::push`].
+    /// If the future is dropped, the push may have been sent.
     pub async fn push_with<M: Message>(
         &self,
         ack_within: Duration,
         message: impl FnOnce(Text<'static>) -> M,
         name: &str,
-        json: Bytes,
+        json: SharedJson,
     ) -> Result<(), PushError> {
-        let begun = self.pushes.begin(|id| match json.len() {
-            ..COPIED_BELOW => nacos::frame_with(&message(id), name, &json).into(),
-            _ => nacos::frame_around(&message(id), name, json).into(),
-        })?;
-        let late = self.pushes.is_late(begun.sent, ack_within);
+        let takes_gzip = self.pushes.queue.takes_gzip;
+        if takes_gzip && json.awaits_compression() {
+            // Boxed, because few pushes need it.
+            Box::pin(json.compress()).await;
+        }
+        let begun = self
+            .pushes
+            .begin(|id| Frame::with(&message(id), name, &json, takes_gzip))?;
+        // The client needs as long to parse a list that was compressed.
+        let bytes = begun.sent.bytes.max(json.size_bytes() as u64);
+        drop(json);
+        let late = self.pushes.is_late(Sent { bytes, ..begun.sent }, ack_within);
         self.await_answer(late, begun).await
     }
 

@@ -64,12 +64,13 @@ pub(super) fn begin(
         return Box::pin(ready(()));
     }
     let encoding = Encoding::of(request.headers());
+    let takes_gzip = conversation.gateway.may_compress(request.headers());
     // The client treats the stream as open only after it has received the headers.
-    let Ok(stream) = respond.send_response(head(), false) else {
+    let Ok(stream) = respond.send_response(head(takes_gzip), false) else {
         conversation.unregister();
         return Box::pin(ready(()));
     };
-    let queue = Arc::new(MessageQueue::new(conversation.line.clone(), stream));
+    let queue = Arc::new(MessageQueue::new(conversation.line.clone(), stream, takes_gzip));
     conversation.send_by(queue.clone());
     Box::pin(Stream {
         queue: Some(queue),

@@ -1,5 +1,6 @@
 //! The body of an answer: either complete or sent in parts while it is created.
 
+use std::collections::VecDeque;
 use std::io::{self, Write};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -26,6 +27,8 @@ const WHOLE_BYTES_MAX: usize = 1 << 20;
 pub(super) enum Content {
     /// A complete body.
     Whole(Full<Bytes>),
+    /// A complete body in pieces, of which a large one is shared with other answers.
+    Pieces(VecDeque<Bytes>),
     /// A body in parts. If there is an error, or the writer is dropped before the end, the connection is closed. A
     /// client therefore cannot take an incomplete answer for a complete one.
     Parts(mpsc::Receiver<io::Result<Part>>),
@@ -145,6 +148,7 @@ impl Body for Content {
                 let frame = ready!(Pin::new(whole).poll_frame(context));
                 Poll::Ready(frame.map(|frame| frame.map_err(|never| match never {})))
             }
+            Content::Pieces(pieces) => Poll::Ready(pieces.pop_front().map(|piece| Ok(Frame::data(piece)))),
             Content::Parts(parts) => Poll::Ready(match ready!(parts.poll_recv(context)) {
                 Some(Ok(Part::Bytes(bytes))) => Some(Ok(Frame::data(bytes))),
                 Some(Ok(Part::End)) => None,
@@ -157,6 +161,7 @@ impl Body for Content {
     fn is_end_stream(&self) -> bool {
         match self {
             Content::Whole(whole) => whole.is_end_stream(),
+            Content::Pieces(pieces) => pieces.is_empty(),
             Content::Parts(_) => false,
         }
     }
@@ -164,6 +169,9 @@ impl Body for Content {
     fn size_hint(&self) -> SizeHint {
         match self {
             Content::Whole(whole) => whole.size_hint(),
+            Content::Pieces(pieces) => {
+                SizeHint::with_exact(pieces.iter().map(|piece| piece.len() as u64).sum())
+            }
             Content::Parts(_) => SizeHint::default(),
         }
     }

@@ -10,6 +10,7 @@ use super::form::ApiVersion;
 use super::reply::{self, JSON, JSON_UTF8, Reply, RestResult, ResultV2, TEXT, coded};
 use crate::api_code::{self, CodedError, TextError};
 use engine::error::Error;
+use engine::shared_json::{LARGE_BYTES, SharedJson};
 
 /// The version of the API to which a route belongs. It decides the format of answers and errors, and the names of
 /// parameters.
@@ -84,8 +85,36 @@ impl Dialect {
             Enveloped::Rest(_) => br#"{"code":200,"message":null,"data":"#,
             Enveloped::Result(_) => br#"{"code":0,"message":"success","data":"#,
         };
+        if value.len() >= LARGE_BYTES {
+            return reply::with_pieces(
+                self.content_type(),
+                [Bytes::from_static(beginning), value, "}".into()],
+            );
+        }
         let body = [beginning, &value, b"}"].concat();
         reply::reply(StatusCode::OK, Some(self.content_type()), body)
+    }
+
+    /// As [`Dialect::reply`] for an object with fields, with one more field whose large JSON is already encoded.
+    pub(super) fn reply_with(
+        self,
+        object: impl Serialize,
+        name: &str,
+        json: &SharedJson,
+    ) -> Result<Reply, Error> {
+        let text = serde_json::to_string(&self.envelope(object));
+        let mut head = text.map_err(|error| Error::Internal(error.to_string()))?;
+        // The object is the last field of an envelope.
+        let braces = if matches!(self.envelope(()), Enveloped::Without(())) {
+            "}"
+        } else {
+            "}}"
+        };
+        head.truncate(head.len() - braces.len());
+        let head = format!("{head},\"{name}\":");
+        let shared = json.large().into_iter().chain([json.rest()]).cloned();
+        let pieces = [head.into()].into_iter().chain(shared).chain([braces.into()]);
+        Ok(reply::with_pieces(self.content_type(), pieces))
     }
 
     /// The answer to a successful change.

@@ -77,6 +77,12 @@ pub(super) fn with_content(content_type: HeaderValue, content: Content) -> Reply
     reply
 }
 
+/// Status 200 with a body that consists of these pieces. They are not copied.
+pub(super) fn with_pieces(content_type: HeaderValue, pieces: impl IntoIterator<Item = Bytes>) -> Reply {
+    let pieces = pieces.into_iter().filter(|piece| !piece.is_empty());
+    with_content(content_type, Content::Pieces(pieces.collect()))
+}
+
 /// Status 200 with these headers.
 pub(super) fn with_headers(headers: HeaderMap, body: Bytes) -> Reply {
     let mut reply = Response::new(Content::Whole(Full::new(body)));

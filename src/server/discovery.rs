@@ -104,6 +104,6 @@ pub(super) async fn follow_members(handle: Handle, discovery: Arc<Discovery>) {
 /// beforehand, once for all.
 pub(super) async fn push(push: Arc<NamingPush>, discovery: Arc<Discovery>) {
     let everything = Filter::default();
-    let render = |service: &ServiceKey| discovery.query(service, &everything, Form::Grpc).len();
+    let render = |service: &ServiceKey| discovery.list(service, &everything, Form::Grpc).size_bytes();
     push.run(render).await;
 }

@@ -234,6 +234,8 @@ pub(super) async fn start(
     stopping.spawn_while_running(async move { cluster.notices.log().await });
     let clients = Arc::clone(&services.clients);
     stopping.spawn_while_running(async move { clients.log_busiest().await });
+    let clients = Arc::clone(&services.clients);
+    stopping.spawn_while_running(async move { clients.large_texts.sweep().await });
     stopping.spawn_while_running(Arc::clone(&services.naming.subscribers).serve_udp(udp));
     let (subscribers, clients) = (
         Arc::clone(&services.naming.subscribers),

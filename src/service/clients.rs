@@ -23,6 +23,7 @@ use super::questions::{OtherNodes, Question};
 use super::shared::Shared;
 use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
+use engine::shared_json::LargeTexts;
 
 /// Maximum number of clients that a node lists.
 pub(super) const LISTED_MAX: usize = 1_000;
@@ -118,6 +119,8 @@ pub struct Clients {
     pub busiest: Busiest,
     /// Connections that have ended lately.
     pub departures: Departures,
+    /// Large configs that clients are reading, encoded once for all.
+    pub large_texts: LargeTexts,
 }
 
 impl Clients {
@@ -129,6 +132,7 @@ impl Clients {
             connected: OnceLock::new(),
             busiest: Busiest::new(shared.node.started),
             departures: Departures::default(),
+            large_texts: LargeTexts::default(),
         }
     }
 

@@ -63,6 +63,22 @@ pub enum Reading {
 }
 
 impl Reading {
+    /// Name of the config.
+    pub fn key(&self) -> &ConfigKey {
+        match self {
+            Reading::Formal(entry) => &entry.key,
+            Reading::Matched(gray) | Reading::Tag(gray, _) => &gray.key,
+        }
+    }
+
+    /// The content.
+    pub fn content(&self) -> &bytes::Bytes {
+        match self {
+            Reading::Formal(entry) => &entry.content,
+            Reading::Matched(gray) | Reading::Tag(gray, _) => &gray.content,
+        }
+    }
+
     /// MD5 of the content.
     pub fn md5(&self) -> Md5 {
         match self {

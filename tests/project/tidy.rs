@@ -85,6 +85,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "http",
         &[
+            "shared_json",
             "ai",
             "kinds",
             "proposal",
@@ -112,6 +113,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "grpc",
         &[
+            "shared_json",
             "ai",
             "listener",
             "lock",
@@ -133,6 +135,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "service",
         &[
+            "shared_json",
             "capacity",
             "kinds",
             "ai",
@@ -227,7 +230,15 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "discovery",
         &[
-            "capacity", "distro", "naming", "model", "cluster", "clock", "error", "seeded",
+            "shared_json",
+            "capacity",
+            "distro",
+            "naming",
+            "model",
+            "cluster",
+            "clock",
+            "error",
+            "seeded",
         ],
     ),
     ("distro", &["naming", "model"]),
@@ -241,6 +252,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("clock", &[]),
     ("metrics", &[]),
     ("open_files", &[]),
+    ("shared_json", &[]),
     ("shutdown", &[]),
     ("seeded", &[]),
     ("telemetry", &["settings"]),

@@ -32,9 +32,17 @@ async fn shares_follow_the_memory_and_shrink_by_the_configs() {
     let (_, before) = share(&server, "listeners").await;
     assert_eq!(before >> 20, 2_047, "a fifth of 10 GiB");
     let content = "x".repeat(500_000);
-    let published = server.post("/nacos/v1/cs/configs", &format!("dataId=a&group=g&content={content}")).await;
+    let published = server
+        .post(
+            "/nacos/v1/cs/configs",
+            &format!("dataId=a&group=g&content={content}"),
+        )
+        .await;
     assert_eq!(published.body, "true");
-    until("the config counts", async || before - share(&server, "listeners").await.1 >= 100_000).await;
+    until("the config counts", async || {
+        before - share(&server, "listeners").await.1 >= 100_000
+    })
+    .await;
     server.close().await;
 }
 
@@ -58,11 +66,16 @@ async fn what_clients_hold_is_counted_until_they_leave() {
         charged.push(share(&server, "listeners").await.0);
     }
     assert_eq!(charged[1] - charged[0], 200, "the name is counted once");
-    let registered = server.post("/nacos/v1/ns/instance", "serviceName=s&ip=10.0.0.1&port=80").await;
+    let registered = server
+        .post("/nacos/v1/ns/instance", "serviceName=s&ip=10.0.0.1&port=80")
+        .await;
     assert_eq!(registered.body, "ok");
     assert!(share(&server, "registry").await.0 > 0);
     drop(clients);
-    until("nothing is charged", async || share(&server, "listeners").await.0 == 0).await;
+    until("nothing is charged", async || {
+        share(&server, "listeners").await.0 == 0
+    })
+    .await;
     server.close().await;
 }
 
@@ -74,11 +87,18 @@ async fn operators_are_told_before_connections_are_refused() {
         clients.push(Client::at(server.grpc_address()).await);
     }
     assert_eq!(share(&server, "connections").await, (8, 10));
-    let is_told = async || member(&server).await["notices"].to_string().contains("capacity for connections");
+    let is_told = async || {
+        member(&server).await["notices"]
+            .to_string()
+            .contains("capacity for connections")
+    };
     assert!(!is_told().await);
     clients.push(Client::at(server.grpc_address()).await);
     assert!(is_told().await);
     let metrics = server.get("/metrics").await.body;
-    assert!(metrics.contains("rnacos_capacity_used{of=\"connections\"} 0.9\n"), "{metrics}");
+    assert!(
+        metrics.contains("rnacos_capacity_used{of=\"connections\"} 0.9\n"),
+        "{metrics}"
+    );
     server.close().await;
 }

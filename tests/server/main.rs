@@ -26,6 +26,7 @@ mod http_door;
 mod http_naming;
 mod http_tls;
 mod importing;
+mod large_answers;
 mod library;
 mod listener;
 mod metrics;

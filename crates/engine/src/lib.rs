@@ -16,6 +16,7 @@ pub mod open_files;
 pub mod probe;
 pub mod push;
 pub mod settings;
+pub mod shared_json;
 pub mod shutdown;
 pub mod telemetry;
 pub mod terminal;

@@ -86,6 +86,8 @@ pub struct Network {
     pub connections_max: usize,
     /// Maximum number of gRPC connections of clients. The default falls while configs take memory.
     pub grpc_connections_max: usize,
+    /// Whether large gRPC messages are compressed for clients that offer it.
+    pub compress: bool,
     /// Proxies and NAT gateways whose headers with the client's address are trusted.
     pub trusted_proxies: Vec<Subnet>,
     /// Whether names may only contain the characters allowed by Nacos.

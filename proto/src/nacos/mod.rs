@@ -42,8 +42,8 @@ pub mod wire {
 
 pub use message::{Message, Response, Text, TextMap};
 pub use payload::{
-    HEADERS_MAX, Payload, PayloadError, ReadError, frame, frame_around, frame_as, frame_with, payload, read,
-    request_frame, request_payload,
+    HEADERS_MAX, Payload, PayloadError, ReadError, frame, frame_around, frame_as, frame_with, frame_without,
+    payload, read, request_frame, request_payload,
 };
 pub use value::{Json, LIST_ITEMS_MAX, MAP_ENTRIES_MAX};
 

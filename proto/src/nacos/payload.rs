@@ -242,14 +242,21 @@ pub fn frame_with<M: Message>(message: &M, name: &str, json: &[u8]) -> Bytes {
 /// copy. This suits large contents that are sent to many clients.
 #[must_use]
 pub fn frame_around<M: Message>(message: &M, name: &str, json: Bytes) -> [Bytes; 3] {
+    let (head, tail) = frame_without(message, name, json.len());
+    [head, json, tail]
+}
+
+/// The first and the last part of [`frame_around`], for JSON of this size.
+#[must_use]
+pub fn frame_without<M: Message>(message: &M, name: &str, json_bytes: usize) -> (Bytes, Bytes) {
     let ready = Ready {
         name,
-        json_bytes: json.len(),
+        json_bytes,
         json: None,
     };
     let mut head = encode(message, &[], "", true, Some(ready));
     let tail = head.split_off(head.len() - 1);
-    [head, json, tail]
+    (head, tail)
 }
 
 /// A field whose JSON is already rendered.

@@ -30,8 +30,8 @@ const ROWS: &[Row] = rows! {
     ConfigRemoveRequest => ConfigRemoveResponse: remove;
 };
 
-/// Answers that borrow from data read by the handler, which live no longer than the handler. So a content of up to 10
-/// MiB is copied only once, into the frame.
+/// Answers that borrow from data read by the handler, which live no longer than the handler. So a small content is
+/// copied only once, into the frame.
 const BORROWING: &[Row] = &[Row {
     name: ConfigQueryRequest::TYPE,
     run: query,
@@ -44,19 +44,35 @@ fn query(call: Call) -> BoxFuture<'static, EncodedAnswer> {
             Err(error) => return bad_body(&call, &error),
         };
         let id = request.request_id.clone();
-        let read = read(&call, &request).await;
-        let answer = match &read {
-            Ok(Some(reading)) => found(reading).map(|answer| without_what_is_known(answer, &request)),
+        let without_config = match read(&call, &request).await {
+            Ok(Some(reading)) => return with_content(&call, &reading, &request).await,
             // A client that gets "not found" deletes its local copy, so this node must be certain.
             Ok(None) if !call.node_is_current() => Err(Failure::starting()),
             Ok(None) => Ok(ConfigQueryResponse::failed(
                 code::CONFIG_NOT_FOUND,
                 "config data not exist",
             )),
-            Err(failure) => Err(failure.clone()),
+            Err(failure) => Err(failure),
         };
-        EncodedAnswer::of(answer, id)
+        EncodedAnswer::of(without_config, id)
     })
+}
+
+/// The answer with a config. A large content is encoded once for all its readers.
+async fn with_content(call: &Call, reading: &Reading, request: &ConfigQueryRequest<'_>) -> EncodedAnswer {
+    let (answer, id) = (found(reading), request.request_id.clone());
+    if given(request.local_md5.as_ref()).is_some_and(|known| answer.md5.as_deref() == Some(known)) {
+        return EncodedAnswer::of(Ok(not_modified(answer)), id);
+    }
+    if let Some(json) = call.services().clients.large_texts.json(reading.content()).await {
+        call.compress(&json).await;
+        return call.answer_with(&answer.answering(id), "content", &json);
+    }
+    let with_text = |content| ConfigQueryResponse {
+        content: Some(content),
+        ..answer
+    };
+    EncodedAnswer::of(text(reading.key(), reading.content()).map(with_text), id)
 }
 
 async fn read(call: &Call, request: &ConfigQueryRequest<'_>) -> Result<Option<Reading>, Failure> {
@@ -101,7 +117,8 @@ fn client_tag(call: &Call) -> Option<&str> {
 
 const TAG_HEADER: &str = "Vipserver-Tag";
 
-fn found(reading: &Reading) -> Result<ConfigQueryResponse<'_>, Failure> {
+/// The answer without the content.
+fn found(reading: &Reading) -> ConfigQueryResponse<'_> {
     match reading {
         Reading::Formal(entry) => formal(entry),
         Reading::Matched(gray) => {
@@ -117,14 +134,7 @@ fn found(reading: &Reading) -> Result<ConfigQueryResponse<'_>, Failure> {
 
 /// Clients from 3.3 on send the MD5 of their copy. If it is current, the content is left out of the answer, and the
 /// client combines the remaining fields with its copy.
-fn without_what_is_known<'a>(
-    answer: ConfigQueryResponse<'a>,
-    request: &ConfigQueryRequest<'_>,
-) -> ConfigQueryResponse<'a> {
-    let known = given(request.local_md5.as_ref());
-    if known.is_none() || answer.md5.as_deref() != known {
-        return answer;
-    }
+fn not_modified(answer: ConfigQueryResponse<'_>) -> ConfigQueryResponse<'_> {
     ConfigQueryResponse {
         content: None,
         md5: answer.md5,
@@ -135,20 +145,18 @@ fn without_what_is_known<'a>(
     }
 }
 
-fn formal(entry: &Entry) -> Result<ConfigQueryResponse<'_>, Failure> {
-    Ok(ConfigQueryResponse {
-        content: Some(text(&entry.key, &entry.content)?),
+fn formal(entry: &Entry) -> ConfigQueryResponse<'_> {
+    ConfigQueryResponse {
         md5: Some(digits(&entry.md5_hex)),
         content_type: Some(entry.attributes.kind.as_str().into()),
         encrypted_data_key: Some((&*entry.attributes.encrypted_data_key).into()),
         last_modified: entry.modified_ms,
         ..ConfigQueryResponse::ok()
-    })
+    }
 }
 
-fn variant<'a>(gray: &'a Gray, tag: Option<&'a str>) -> Result<ConfigQueryResponse<'a>, Failure> {
-    Ok(ConfigQueryResponse {
-        content: Some(text(&gray.key, &gray.content)?),
+fn variant<'a>(gray: &'a Gray, tag: Option<&'a str>) -> ConfigQueryResponse<'a> {
+    ConfigQueryResponse {
         md5: Some(digits(&gray.md5_hex)),
         content_type: Some(gray.attributes.kind.as_str().into()),
         encrypted_data_key: Some((&*gray.attributes.encrypted_data_key).into()),
@@ -156,7 +164,7 @@ fn variant<'a>(gray: &'a Gray, tag: Option<&'a str>) -> Result<ConfigQueryRespon
         beta: gray.rule.kind == RuleKind::Beta,
         tag: tag.map(Text::from),
         ..ConfigQueryResponse::ok()
-    })
+    }
 }
 
 fn digits(md5: &Md5Hex) -> Text<'_> {

@@ -85,7 +85,7 @@ async fn a_client_that_still_reads_a_large_push_is_not_late() {
             ..ConfigChangeNotifyRequest::default()
         };
         let list = bytes::Bytes::from(format!("\"{}\"", "i".repeat(bytes)));
-        ours.push_with(ACK, message, "serviceInfo", list)
+        ours.push_with(ACK, message, "serviceInfo", list.into())
     };
     let (pushed, ()) = tokio::join!(push(MANY), async {
         // The client's window is smaller than the push, so most of it cannot be sent yet.

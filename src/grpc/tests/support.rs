@@ -46,7 +46,13 @@ impl Port {
     pub(super) fn loading() -> Port {
         let (clients, network) = (Shutdown::new(), Shutdown::new());
         let metrics = Arc::new(Grpc::new(ROWS.iter().map(|row| row.name)));
-        let gateway = Gateway::with(None, Table::new(ROWS.iter()), metrics.clone(), clients.clone());
+        let gateway = Gateway::with(
+            None,
+            Table::new(ROWS.iter()),
+            metrics.clone(),
+            true,
+            clients.clone(),
+        );
         let local = ([127, 0, 0, 1], 9848).into();
         let server = Server::new(
             None,

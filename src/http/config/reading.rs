@@ -17,6 +17,7 @@ use domain::config::{Client, Gray, RuleKind};
 use domain::model::{Attributes, ConfigKey, HttpDate, Md5Hex};
 use engine::error::{Error, Result};
 use engine::settings::Consistency;
+use engine::shared_json::{LARGE_BYTES, SharedJson};
 
 const CONFIG_TYPE: HeaderName = HeaderName::from_static("config-type");
 const CONTENT_MD5: HeaderName = HeaderName::from_static("content-md5");
@@ -24,24 +25,47 @@ const ENCRYPTED_DATA_KEY: HeaderName = HeaderName::from_static("encrypted-data-k
 const IS_BETA: HeaderName = HeaderName::from_static("isbeta");
 const TAG: HeaderName = HeaderName::from_static("tag");
 
-/// Reads the version of a config that the client sees, and renders it in an API version.
-pub(super) fn read(
-    call: &Call<'_>,
-    key: ConfigKey,
-    show: fn(Option<Reading>) -> Result<Reply>,
-) -> Result<Answer> {
+/// Renders a config, or that there is none, in an API version.
+#[derive(Clone, Copy)]
+pub(super) enum Show {
+    /// The content is the body.
+    Plain(fn(Option<Reading>) -> Result<Reply>),
+    /// The content is a string in JSON. A large one is passed in that form, encoded once for all its readers.
+    InJson(fn(Option<Reading>, Option<SharedJson>) -> Result<Reply>),
+}
+
+impl Show {
+    fn answer(self, services: &Arc<Services>, reading: Option<Reading>) -> Result<Answer> {
+        match (self, reading) {
+            (Show::Plain(show), reading) => show(reading).map(Answer::Ready),
+            (Show::InJson(show), Some(reading)) if reading.content().len() >= LARGE_BYTES => {
+                let clients = Arc::clone(&services.clients);
+                Ok(Answer::later(async move {
+                    let json = clients.large_texts.json(reading.content()).await;
+                    show(Some(reading), json)
+                }))
+            }
+            (Show::InJson(show), reading) => show(reading, None).map(Answer::Ready),
+        }
+    }
+}
+
+/// Reads the version of a config that the client sees, and renders it.
+pub(super) fn read(call: &Call<'_>, key: ConfigKey, show: Show) -> Result<Answer> {
     let tag = call.params.get("tag");
     check_tag(tag)?;
     let client = request_client(call.request);
     if !is_linearizable(call.services, &call.params)? {
-        let read = reading(call.services, client, &key, tag);
-        return read.and_then(show).map(Answer::Ready);
+        return show.answer(call.services, reading(call.services, client, &key, tag)?);
     }
     let services = Arc::clone(call.services);
     let tag = tag.map(str::to_owned);
     Ok(Answer::later(async move {
         services.configs.catch_up().await?;
-        reading(&services, client, &key, tag.as_deref()).and_then(show)
+        match show.answer(&services, reading(&services, client, &key, tag.as_deref())?)? {
+            Answer::Ready(reply) => Ok(reply),
+            Answer::Later(reply) => reply.await,
+        }
     }))
 }
 

@@ -5,7 +5,7 @@ use http::StatusCode;
 use serde::Serialize;
 
 use super::attributes::AttributesJson;
-use super::reading::{headers_and_content, read};
+use super::reading::{Show, headers_and_content, read};
 use super::{publishing, transfer};
 use crate::http::answer::{Answer, List};
 use crate::http::dialect::Dialect;
@@ -48,7 +48,7 @@ fn get(call: Call<'_>) -> Result<Answer> {
             data: beta.map(|gray| GrayJson::from(gray.as_ref()).to_value()),
         });
     }
-    read(&call, key, |reading| Ok(config_reply(reading)))
+    read(&call, key, Show::Plain(|reading| Ok(config_reply(reading))))
 }
 
 fn config_reply(reading: Option<Reading>) -> Reply {

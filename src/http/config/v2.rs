@@ -1,12 +1,15 @@
 //! `/v2/cs/config`: reads and publishes configs in API v2.
 
 use super::publishing;
-use super::reading::{headers_and_content, read};
+use super::reading::{Show, headers_and_content, read};
 use crate::http::answer::Answer;
 use crate::http::dialect::Dialect;
 use crate::http::names;
+use crate::http::reply::Reply;
 use crate::http::routes::{Call, Route, rows};
+use crate::service::config::Reading;
 use engine::error::{Error, Result};
+use engine::shared_json::SharedJson;
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
@@ -16,16 +19,21 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// GET: the content of the version that the client sees.
 fn get(call: Call<'_>) -> Result<Answer> {
-    read(&call, call.config()?, |reading| {
-        let Some(reading) = reading else {
-            return Err(Error::NotFound("config data not exist".to_owned()));
-        };
-        let (mut headers, content) = headers_and_content(&reading);
-        let mut reply = Dialect::V2.reply(String::from_utf8_lossy(&content));
-        headers.remove(http::header::CONTENT_TYPE);
-        reply.headers_mut().extend(headers);
-        Ok(reply)
-    })
+    read(&call, call.config()?, Show::InJson(show))
+}
+
+fn show(reading: Option<Reading>, json: Option<SharedJson>) -> Result<Reply> {
+    let Some(reading) = reading else {
+        return Err(Error::NotFound("config data not exist".to_owned()));
+    };
+    let (mut headers, content) = headers_and_content(&reading);
+    let mut reply = match json {
+        Some(json) => Dialect::V2.reply_json(json.into_bytes()),
+        None => Dialect::V2.reply(String::from_utf8_lossy(&content)),
+    };
+    headers.remove(http::header::CONTENT_TYPE);
+    reply.headers_mut().extend(headers);
+    Ok(reply)
 }
 
 /// POST: publishes a config. Missing and blank parameters cause the same error.

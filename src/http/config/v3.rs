@@ -15,6 +15,7 @@ use crate::http::dialect::Dialect;
 use crate::http::form::Params;
 use crate::http::names;
 use crate::http::pages::{PageJson, page_v3};
+use crate::http::reply::Reply;
 use crate::http::reply::{self, TEXT, coded, or_null};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::config::{Name, Reading};
@@ -23,6 +24,7 @@ use domain::access::Kind;
 use domain::config::{Detail, Entry, Gray, GrayRule, Pattern, Query, RuleKind};
 use domain::model::{ConfigType, NamespaceId};
 use engine::error::{Error, Result};
+use engine::shared_json::SharedJson;
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
@@ -307,11 +309,22 @@ fn read(call: Call<'_>) -> Result<Answer> {
         }
         Err(error) => return Err(error),
     };
-    reading::read(&call, key, |reading| match reading {
+    reading::read(&call, key, reading::Show::InJson(show_to_client))
+}
+
+fn show_to_client(reading: Option<Reading>, json: Option<SharedJson>) -> Result<Reply> {
+    let Some(reading) = reading else {
         // Status 200 as recorded from Nacos, so that no proxy replaces the answer by its own error page.
-        None => Ok(coded(StatusCode::OK, 20_004, "resource not found", Value::Null)),
-        Some(reading) => Ok(Dialect::V3.reply(ReadJson::from(&reading))),
-    })
+        return Ok(coded(StatusCode::OK, 20_004, "resource not found", Value::Null));
+    };
+    let fields = ReadJson::from(&reading);
+    match json {
+        Some(json) => Dialect::V3.reply_with(fields, "content", &json),
+        None => Ok(Dialect::V3.reply(ReadJson {
+            content: Some(String::from_utf8_lossy(reading.content())),
+            ..fields
+        })),
+    }
 }
 
 /// `ConfigQueryResponse`, which SDKs also get over gRPC.
@@ -322,7 +335,9 @@ struct ReadJson<'a> {
     error_code: u16,
     message: Option<()>,
     request_id: Option<()>,
-    content: std::borrow::Cow<'a, str>,
+    /// Left out for a large content, which is added in its encoded form.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    content: Option<std::borrow::Cow<'a, str>>,
     encrypted_data_key: &'a str,
     content_type: &'a str,
     md5: &'a str,
@@ -334,12 +349,12 @@ struct ReadJson<'a> {
 
 impl<'a> From<&'a Reading> for ReadJson<'a> {
     fn from(reading: &'a Reading) -> ReadJson<'a> {
-        let read = |content: &'a [u8], key, kind: ConfigType, md5, modified_ms| ReadJson {
+        let read = |key, kind: ConfigType, md5, modified_ms| ReadJson {
             result_code: 200,
             error_code: 0,
             message: None,
             request_id: None,
-            content: String::from_utf8_lossy(content),
+            content: None,
             encrypted_data_key: key,
             content_type: kind.as_str(),
             md5,
@@ -350,18 +365,12 @@ impl<'a> From<&'a Reading> for ReadJson<'a> {
         };
         let variant = |gray: &'a Gray| {
             let key = &*gray.attributes.encrypted_data_key;
-            read(
-                &gray.content,
-                key,
-                gray.attributes.kind,
-                gray.md5_hex.as_str(),
-                gray.modified_ms,
-            )
+            read(key, gray.attributes.kind, gray.md5_hex.as_str(), gray.modified_ms)
         };
         match reading {
             Reading::Formal(entry) => {
                 let (key, md5) = (&*entry.attributes.encrypted_data_key, entry.md5_hex.as_str());
-                read(&entry.content, key, entry.attributes.kind, md5, entry.modified_ms)
+                read(key, entry.attributes.kind, md5, entry.modified_ms)
             }
             Reading::Matched(gray) => ReadJson {
                 beta: gray.rule.kind == RuleKind::Beta,

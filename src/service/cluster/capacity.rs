@@ -1,10 +1,11 @@
-//! How much of each limit this node uses.
+//! How much of each limit this node uses, and which lists are near the limits of SDKs.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
+use super::expiry::Notice;
 use engine::capacity::{Capacity, Share, Watched};
-use engine::discovery::Discovery;
+use engine::discovery::{Discovery, WIDE_BYTES};
 use engine::metrics::{Grpc, Page, names, process};
 
 /// Reads the use of each limit from its owner.
@@ -61,8 +62,32 @@ impl Gauges {
         memory.into_iter().chain(shares).collect()
     }
 
+    /// A notice for each service whose list is too large for some SDKs, or nearly so.
+    pub(super) fn wide_services(&self) -> impl Iterator<Item = Notice> {
+        self.discovery.wide_services().into_iter().map(|(service, _)| Notice {
+            sentence: format!(
+                "the list of the service {} in the namespace {} has over {} MiB, and some SDKs accept only 4 MiB: see \
+                 docs/operations.md, \"Large services and configs\"",
+                service.grouped(),
+                service.namespace_id().as_public_str(),
+                WIDE_BYTES >> 20
+            ),
+            is_problem: false,
+            is_of_node: false,
+        })
+    }
+
     /// Adds the metrics.
     pub(super) fn render(&self, page: &mut Page) {
+        page.head(&names::NAMING_WIDE_LIST);
+        for (service, bytes) in self.discovery.wide_services() {
+            let namespace = service.namespace_id();
+            let labels = [
+                ("namespace", namespace.as_public_str()),
+                ("service", service.grouped()),
+            ];
+            page.count(&names::NAMING_WIDE_LIST, &labels, bytes as u64);
+        }
         for share in self.shares() {
             page.number(&names::CAPACITY_USED, &[("of", &share.of)], share.part());
         }

@@ -86,6 +86,7 @@ impl Notices {
         let mut notices = self.of_certificates(now_ms);
         notices.extend(self.of_api_tokens(now_ms));
         notices.extend(self.of_peers());
+        notices.extend(self.gauges.wide_services());
         let shares = self.gauges.shares();
         let sentences = self
             .carried

@@ -9,7 +9,6 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use bytes::Bytes;
 use tokio::time::Instant;
 
 use super::subscribers::Subscribers;
@@ -24,6 +23,7 @@ use engine::error::{Error, Result};
 use engine::metrics;
 pub use engine::push::Who;
 use engine::push::{NamingPush, NamingWatch, NamingWatcher, Slot, TooManySubscriptions, WatcherTask};
+use engine::shared_json::SharedJson;
 use engine::shutdown::Shutdown;
 
 /// Maximum number of instances of a connection. Programs that mirror another registry have thousands.
@@ -80,6 +80,15 @@ impl Subscribers {
         self.registry
             .discovery
             .update(|registry, now_ms| registry.returns(now_ms, id));
+    }
+
+    /// The present JSON of a service for a gRPC client. A large list is shared, not copied.
+    ///
+    /// # Errors
+    /// This node does not know all instances yet. The query can safely be repeated.
+    pub fn list(&self, service: &ServiceKey, filter: &Filter) -> Result<SharedJson> {
+        self.registry.is_ready_for(service)?;
+        Ok(self.registry.discovery.list(service, filter, Form::Grpc))
     }
 
     /// The subscriptions of clients, and the pushes to them.
@@ -156,25 +165,33 @@ impl NamingClient {
     ///
     /// # Errors
     /// There are too many subscriptions.
-    pub fn subscribe(&self, service: &ServiceKey, filter: Filter) -> Result<Bytes> {
+    pub fn subscribe(&self, service: &ServiceKey, filter: Filter) -> Result<SharedJson> {
         let service = self.remember(service, &filter).inspect_err(|_| {
             self.metrics().refused.fetch_add(1, Relaxed);
         })?;
         // The subscription is registered before the answer is made. A change in between is therefore in the answer, or
         // is pushed.
-        let (state, bytes) = self.discovery.first_answer(&service, &filter, Form::Grpc);
+        Ok(self.answer(&service, &filter))
+    }
+
+    /// The answer to a request that has subscribed to a service. It must be sent at once, because pushes wait for it only
+    /// briefly.
+    pub fn answer(&self, service: &ServiceKey, filter: &Filter) -> SharedJson {
+        let (state, json) = self.discovery.first_answer(service, filter, Form::Grpc);
         let now = clock::now();
         let looks_away = self.looks_away_from_answers();
-        if let Some(subscription) = self.subscriptions().get_mut(&service) {
+        if let Some(subscription) = self.subscriptions().get_mut(service) {
             if !looks_away {
                 subscription.known = state;
             }
             subscription.held_until_us = self.after_answer_us();
         }
         if looks_away {
-            self.watcher().marks.mark(WatcherTask::Service(service), now);
+            self.watcher()
+                .marks
+                .mark(WatcherTask::Service(service.clone()), now);
         }
-        Ok(bytes)
+        json
     }
 
     /// As [`NamingClient::subscribe`], while this node does not know all instances yet. The service is pushed as soon
@@ -325,7 +342,7 @@ impl NamingClient {
 
     /// The list of a service to push now, with the state that it shows. `None` if the client knows that state already
     /// or does not subscribe.
-    pub(in crate::service) fn news(&self, service: &ServiceKey) -> Option<(Stamp, Bytes)> {
+    pub(in crate::service) fn news(&self, service: &ServiceKey) -> Option<(Stamp, SharedJson)> {
         let (filter, known) = {
             let subscriptions = self.subscriptions();
             let subscription = subscriptions.get(service)?;

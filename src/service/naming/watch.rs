@@ -11,7 +11,6 @@
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use bytes::Bytes;
 use tokio::time::Instant;
 
 use super::client::NamingClient;
@@ -20,12 +19,13 @@ use domain::model::ServiceKey;
 use domain::naming::Stamp;
 use engine::clock;
 use engine::push::{Due, Outbox, Retries, RunningPushes, WatcherTask, Which};
+use engine::shared_json::SharedJson;
 
 /// Sends messages to a client.
 pub trait NamingPusher: Sized {
-    /// Sends the JSON of a service when the future is first polled. Completes with true if the client has acknowledged
+    /// Sends the JSON of a service after the future is first polled. Completes with true if the client has acknowledged
     /// it, and with false if it has not within a few seconds or if sending failed.
-    fn carry(&self, service: Bytes) -> impl Future<Output = bool> + Send + 'static + use<Self>;
+    fn carry(&self, service: SharedJson) -> impl Future<Output = bool> + Send + 'static + use<Self>;
 
     /// Asks the client for a sign of life. Completes with true once it has answered; otherwise the connection is
     /// closed.
@@ -135,16 +135,16 @@ fn send_all(
                 let _again = outbox.failed(&subject, at);
             }
             WatcherTask::Service(service) => match client.news(service) {
-                Some((state, bytes)) => {
+                Some((state, json)) => {
                     let delay = at.saturating_duration_since(since);
                     client.metrics().delay.observe(delay);
                     let sent = Sent {
                         subject,
                         state,
                         at,
-                        bytes: bytes.len(),
+                        bytes: json.size_bytes(),
                     };
-                    under_way.add(sent, pusher.carry(bytes));
+                    under_way.add(sent, pusher.carry(json));
                 }
                 None => outbox.drop_sent(&subject),
             },

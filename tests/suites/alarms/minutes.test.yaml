@@ -187,6 +187,14 @@ tests:
       - {eval_time: 4m, expr: *firing}
       - {eval_time: 5m, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosCapacityLow", instance="ill", of="connections"}'}]}
 
+  - name: ServiceTooWide
+    interval: 1m
+    input_series:
+      - {series: 'rnacos_naming_wide_list_bytes{service="g@@a", instance="ill"}', values: _x3 3200000x3}
+    promql_expr_test:
+      - {eval_time: 2m, expr: *firing}
+      - {eval_time: 5m, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosServiceTooWide", instance="ill", service="g@@a"}'}]}
+
   - name: ClientsRefused
     interval: 1m
     input_series:

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use proto::nacos::naming as wire;
 
+use super::wide::WideServices;
 use crate::capacity::Capacity;
+use crate::shared_json::SharedJson;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{
     BEAT_INTERVAL_MS, Filter, InstanceView, Metadata, Registry, Stamp, View, Whole, preserved,
@@ -48,6 +50,8 @@ pub(super) struct Answers {
     capacity: Arc<Capacity>,
     /// Number of answers given so far. It serves as a clock for the age of stored answers.
     given: u64,
+    /// Services whose answers are too large for some SDKs, or nearly so.
+    pub(super) wide: WideServices,
 }
 
 /// Stored answers of a service. All of them show the same state.
@@ -64,9 +68,9 @@ struct OfService {
 struct Ready {
     filter: Filter,
     form: Form,
-    /// The stamp contained in `bytes`.
+    /// The stamp contained in `json`.
     stamp: Stamp,
-    bytes: Bytes,
+    json: SharedJson,
     /// Number of sweeps since the last reader.
     idle: u8,
     /// Value of [`Answers::given`] at the last reader.
@@ -77,7 +81,7 @@ struct Ready {
 #[derive(Debug)]
 pub(super) enum AnswerLookup {
     /// The answer.
-    Ready(Bytes),
+    Ready(SharedJson),
     /// The answer has to be rendered first.
     Job(Box<Job>),
 }
@@ -97,7 +101,7 @@ pub(super) struct Job {
 enum Material {
     Whole(Arc<Whole>),
     /// An answer that differs only in having a lower stamp.
-    Before(Bytes),
+    Before(SharedJson),
 }
 
 impl Job {
@@ -109,16 +113,21 @@ impl Job {
         }
     }
 
-    /// Renders the answer.
-    pub(super) fn make(&self) -> Bytes {
+    /// Renders the answer. Each new subscriber raises the stamp, so answers for gRPC share everything before it.
+    pub(super) fn make(&self) -> SharedJson {
         match &self.from {
-            Material::Before(bytes) => restamped(bytes, self.stamp),
+            Material::Before(json) => json.with_rest(restamped(json.rest(), self.stamp)),
             Material::Whole(whole) => {
                 let view = View {
                     stamp: self.stamp,
                     ..whole.view(&self.filter)
                 };
-                render(&self.service, &self.filter, self.form, &view).into()
+                let json = render(&self.service, &self.filter, self.form, &view);
+                let shared_bytes = match self.form {
+                    Form::Grpc => stamp_name_at(&json).unwrap_or_default(),
+                    Form::Http => 0,
+                };
+                SharedJson::new(json, shared_bytes)
             }
         }
     }
@@ -135,7 +144,12 @@ impl OfService {
 
     fn bytes(&self) -> usize {
         let whole = self.whole.as_ref().map_or(0, |whole| whole.bytes());
-        whole + self.ready.iter().map(|ready| ready.bytes.len()).sum::<usize>()
+        whole
+            + self
+                .ready
+                .iter()
+                .map(|ready| ready.json.size_bytes())
+                .sum::<usize>()
     }
 
     /// Value of [`Answers::given`] at the last reader.
@@ -206,9 +220,9 @@ impl Answers {
         if let Some(ready) = shown.as_mut().and_then(|shown| shown.ready(filter, form)) {
             (ready.idle, ready.given) = (0, given);
             if ready.stamp == stamp {
-                return AnswerLookup::Ready(ready.bytes.clone());
+                return AnswerLookup::Ready(ready.json.clone());
             }
-            before = Some(Material::Before(ready.bytes.clone()));
+            before = Some(Material::Before(ready.json.clone()));
         }
         let whole = shown.and_then(|shown| shown.whole.clone());
         let from = match (before, whole) {
@@ -236,15 +250,15 @@ impl Answers {
     }
 
     /// The result of a job if another reader has rendered it in the meantime.
-    pub(super) fn made_meanwhile(&mut self, job: &Job) -> Option<Bytes> {
+    pub(super) fn made_meanwhile(&mut self, job: &Job) -> Option<SharedJson> {
         let shown = self.by_service.get_mut(&job.service);
         let shown = shown.filter(|shown| shown.content == job.content)?;
         let ready = shown.ready(&job.filter, job.form)?;
-        (ready.stamp >= job.stamp).then(|| ready.bytes.clone())
+        (ready.stamp >= job.stamp).then(|| ready.json.clone())
     }
 
     /// Stores a rendered answer, unless the service has changed in the meantime.
-    pub(super) fn put_back(&mut self, registry: &Registry, job: Job, bytes: &Bytes) {
+    pub(super) fn put_back(&mut self, registry: &Registry, job: Job, json: &SharedJson) {
         let Job {
             service,
             filter,
@@ -253,6 +267,8 @@ impl Answers {
             stamp,
             ..
         } = job;
+        self.wide
+            .note(&service, content, json.size_bytes(), filter == Filter::default());
         if registry.version(&service).map(|(content, _)| content) != Some(content) {
             return;
         }
@@ -260,7 +276,7 @@ impl Answers {
             filter,
             form,
             stamp,
-            bytes: bytes.clone(),
+            json: json.clone(),
             idle: 0,
             given: self.given,
         };
@@ -332,7 +348,7 @@ impl Answers {
 }
 
 /// An answer without instances, for servers built with a deliberate bug.
-pub(super) fn empty(registry: &Registry, service: &ServiceKey, filter: &Filter, form: Form) -> Bytes {
+pub(super) fn empty(registry: &Registry, service: &ServiceKey, filter: &Filter, form: Form) -> SharedJson {
     let view = View {
         stamp: registry
             .version(service)
@@ -346,12 +362,15 @@ pub(super) fn empty(registry: &Registry, service: &ServiceKey, filter: &Filter, 
 /// `"lastRefTime":` comes after the instances. Its last occurrence is therefore never a text set by a client.
 const STAMP_NAME: &[u8] = b"\"lastRefTime\":";
 
-/// A copy of an answer with another stamp.
-fn restamped(bytes: &[u8], stamp: Stamp) -> Bytes {
-    let name = bytes
+fn stamp_name_at(bytes: &[u8]) -> Option<usize> {
+    bytes
         .windows(STAMP_NAME.len())
-        .rposition(|window| window == STAMP_NAME);
-    let Some(at) = name.map(|at| at + STAMP_NAME.len()) else {
+        .rposition(|window| window == STAMP_NAME)
+}
+
+/// A copy of an answer, or of its end, with another stamp.
+fn restamped(bytes: &[u8], stamp: Stamp) -> Bytes {
+    let Some(at) = stamp_name_at(bytes).map(|at| at + STAMP_NAME.len()) else {
         return Bytes::copy_from_slice(bytes);
     };
     let (before, rest) = bytes.split_at(at);
@@ -363,7 +382,7 @@ fn restamped(bytes: &[u8], stamp: Stamp) -> Bytes {
     out.into()
 }
 
-fn render(service: &ServiceKey, filter: &Filter, form: Form, view: &View) -> Vec<u8> {
+fn render(service: &ServiceKey, filter: &Filter, form: Form, view: &View) -> Bytes {
     let info = wire::ServiceInfo {
         name: match form {
             Form::Http => service.grouped().into(),
@@ -382,7 +401,7 @@ fn render(service: &ServiceKey, filter: &Filter, form: Form, view: &View) -> Vec
         ..wire::ServiceInfo::default()
     };
     // Cannot fail: all map keys are strings.
-    serde_json::to_vec(&info).unwrap_or_default()
+    serde_json::to_vec(&info).unwrap_or_default().into()
 }
 
 /// An instance as shown in answers.
@@ -516,12 +535,33 @@ mod tests {
     fn what_somebody_else_has_made_meanwhile_is_not_made_again() {
         let (mut answers, mut registry) = (Answers::default(), registry(1));
         let waits = job(&mut answers, &registry, "").expect("nothing is ready");
-        assert_eq!(answers.made_meanwhile(&waits), None);
+        assert!(answers.made_meanwhile(&waits).is_none());
         assert!(!is_ready(&mut answers, &registry, ""));
-        assert_eq!(answers.made_meanwhile(&waits), Some(waits.make()));
+        let made = answers.made_meanwhile(&waits).map(SharedJson::into_bytes);
+        assert_eq!(made, Some(waits.make().into_bytes()));
         registry.raise(0, &service());
         let newer = job(&mut answers, &registry, "").expect("another stamp");
-        assert_eq!(answers.made_meanwhile(&newer), None);
+        assert!(answers.made_meanwhile(&newer).is_none());
+    }
+
+    #[test]
+    fn a_long_list_with_a_raised_stamp_shares_its_instances() {
+        let (mut answers, mut registry) = (Answers::default(), registry(200));
+        let mut answer = |registry: &Registry| {
+            let AnswerLookup::Job(job) = answers.find(registry, 0, &service(), &of(""), Form::Grpc) else {
+                panic!("nothing is ready with this stamp");
+            };
+            let json = job.make();
+            answers.put_back(registry, *job, &json);
+            let shared_at = json.large().expect("a large list").as_ptr();
+            let read: serde_json::Value = serde_json::from_slice(&json.into_bytes()).expect("JSON");
+            assert_eq!(read["hosts"].as_array().map(Vec::len), Some(200));
+            (shared_at, read["lastRefTime"].as_u64())
+        };
+        let first = answer(&registry);
+        registry.raise(0, &service());
+        let second = answer(&registry);
+        assert!(first.0 == second.0 && first.1 < second.1);
     }
 
     #[test]

@@ -31,12 +31,14 @@ mod node;
 mod reading;
 mod reserve;
 mod rows;
+mod wide;
 pub mod wire;
 
 pub use answers::{CACHE_MS, Form, instance_id};
 pub use forward::{InstanceOperation, OperationKind, OperationResult};
 pub use network::LinkEnd;
 pub use node::{Discovery, DiscoveryParts, Figures, HangUp, OnEvents, Readiness, Rows};
+pub use wide::WIDE_BYTES;
 
 #[cfg(test)]
 mod tests;

@@ -181,6 +181,7 @@ impl DiscoveryState {
             if self.sweeps == 0 {
                 self.registry.shrink();
                 self.answers.sweep();
+                self.answers.wide.sweep(&self.registry);
             }
         }
     }

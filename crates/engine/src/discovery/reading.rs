@@ -8,6 +8,7 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 
 use super::answers::{AnswerLookup, Form, Job, empty};
 use super::node::{Discovery, DiscoveryState};
+use crate::shared_json::SharedJson;
 use domain::distro::BEGINNING_MS;
 use domain::model::ServiceKey;
 use domain::naming::{Filter, Stamp};
@@ -39,13 +40,18 @@ impl Discovery {
     /// The answer to a reader, in the JSON of nacos-protocol.md, "The JSON of a service". Stored bytes are returned
     /// while nothing changes.
     pub fn query(&self, service: &ServiceKey, filter: &Filter, form: Form) -> Bytes {
+        self.list(service, filter, form).into_bytes()
+    }
+
+    /// As [`Discovery::query`], without copying a large list for gRPC.
+    pub fn list(&self, service: &ServiceKey, filter: &Filter, form: Form) -> SharedJson {
         let (_, found) = self.lock().find(self.now_ms(), service, filter, form);
         self.made(found)
     }
 
     /// The first answer to a new subscriber, and the stamp of the state that it shows. The stamp in the answer is
     /// raised above any that the subscriber may have received from another node.
-    pub fn first_answer(&self, service: &ServiceKey, filter: &Filter, form: Form) -> (Stamp, Bytes) {
+    pub fn first_answer(&self, service: &ServiceKey, filter: &Filter, form: Form) -> (Stamp, SharedJson) {
         let (state, found) = {
             let mut shared = self.lock();
             let now_ms = self.now_ms();
@@ -62,7 +68,7 @@ impl Discovery {
         filter: &Filter,
         form: Form,
         known: Stamp,
-    ) -> Option<(Stamp, Bytes)> {
+    ) -> Option<(Stamp, SharedJson)> {
         let (state, found) = {
             let mut shared = self.lock();
             let state = shared.registry.version(service).map(|(content, _)| content);
@@ -74,46 +80,52 @@ impl Discovery {
                 shared.registry.raise(self.now_ms(), service);
             }
             if seeded::has(Bug::PushedEmpty) {
-                let bytes = empty(&shared.registry, service, filter, form);
-                return Some((state.unwrap_or_default(), bytes));
+                let json = empty(&shared.registry, service, filter, form);
+                return Some((state.unwrap_or_default(), json));
             }
             shared.find(self.now_ms(), service, filter, form)
         };
         Some((state, self.made(found)))
     }
 
+    /// Services whose lists have at least [`super::WIDE_BYTES`], with that size. A list is only known once a client of this
+    /// node has read it.
+    pub fn wide_services(&self) -> Vec<(ServiceKey, usize)> {
+        self.lock().answers.wide.all()
+    }
+
     /// The answer, rendered without the lock if necessary. Two callers at the same moment may both render it.
-    fn made(&self, found: AnswerLookup) -> Bytes {
+    fn made(&self, found: AnswerLookup) -> SharedJson {
         let job = match found {
-            AnswerLookup::Ready(bytes) => return bytes,
+            AnswerLookup::Ready(json) => return json,
             AnswerLookup::Job(job) => job,
         };
         if job.is_long() && on_a_worker() {
             return tokio::task::block_in_place(|| self.make_in_turn(*job));
         }
-        let bytes = job.make();
-        self.put_back(*job, &bytes);
-        bytes
+        let json = job.make();
+        self.put_back(*job, &json);
+        json
     }
 
     /// Renders a large answer. Only one is rendered at a time: any number of clients that read large services with
     /// different filters occupy a single processor, and the other worker threads remain free.
-    fn make_in_turn(&self, job: Job) -> Bytes {
+    fn make_in_turn(&self, job: Job) -> SharedJson {
         let _turn = self.long_jobs.lock().unwrap_or_else(PoisonError::into_inner);
         let meanwhile = self.lock().answers.made_meanwhile(&job);
         meanwhile.unwrap_or_else(|| {
-            let bytes = job.make();
-            self.put_back(job, &bytes);
-            bytes
+            let json = job.make();
+            self.put_back(job, &json);
+            json
         })
     }
 
-    fn put_back(&self, job: Job, bytes: &Bytes) {
+    fn put_back(&self, job: Job, json: &SharedJson) {
         let mut shared = self.lock();
         let DiscoveryState {
             registry, answers, ..
         } = &mut *shared;
-        answers.put_back(registry, job, bytes);
+        answers.put_back(registry, job, json);
     }
 }
 

@@ -123,7 +123,7 @@ async fn answers_are_shared_until_something_changes() {
     let name = |answer: &[u8]| serde_json::from_slice::<serde_json::Value>(answer).unwrap()["name"].clone();
     assert_eq!((name(&first), name(&grpc)), ("g@@s".into(), "s".into()));
     // A new subscriber gets the same with a higher stamp.
-    let (_, raised) = node.first_answer(&service(), &filter, Form::Http);
+    let raised = node.first_answer(&service(), &filter, Form::Http).1.into_bytes();
     assert!(stamp(&raised) > stamp(&first));
     let strip = |answer: &[u8]| {
         let text = String::from_utf8(answer.to_vec()).unwrap();
@@ -177,7 +177,10 @@ fn what_clients_call_themselves_does_not_move_the_stamp() {
         healthy: true,
     }));
     let first = node.query(&service(), &Filter::default(), Form::Http);
-    let (_, raised) = node.first_answer(&service(), &Filter::default(), Form::Http);
+    let raised = node
+        .first_answer(&service(), &Filter::default(), Form::Http)
+        .1
+        .into_bytes();
     let parsed: serde_json::Value = serde_json::from_slice(&raised).unwrap();
     assert_eq!(parsed["hosts"][0]["metadata"]["lastRefTime"], "1");
     assert!(stamp(&raised) > stamp(&first));

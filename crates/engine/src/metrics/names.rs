@@ -152,6 +152,7 @@ families! {
     NAMING_OWN_RECORDS = Gauge "rnacos_naming_own_records" "Instance records that this node has written, including deregistrations.";
     NAMING_COPIES = Gauge "rnacos_naming_copies" "Copies of instance records of other nodes.";
     NAMING_ANSWER_BYTES = Gauge "rnacos_naming_answer_bytes" "Bytes of cached service lists.";
+    NAMING_WIDE_LIST = Gauge "rnacos_naming_wide_list_bytes" "Size of each list of instances from 3 MiB on that clients of this node have read, by namespace and service.";
     NAMING_UDP = Gauge "rnacos_naming_udp_subscriptions" "Subscriptions of clients that are notified over UDP.";
     NAMING_FORWARDED = Gauge "rnacos_naming_forwarded_in_flight" "HTTP writes being forwarded to the node that is responsible for the service.";
     DISTRO_PEERS = Gauge "rnacos_distro_peers" "Nodes with which this node exchanges instances.";

@@ -127,6 +127,7 @@ fn network(sources: &mut Sources, memory_bytes: usize) -> Network {
         grpc_connections_max: sources.take("RNACOS_GRPC_CONNECTIONS_MAX", value::count, || {
             capacity::connections_for(memory_bytes)
         }),
+        compress: sources.take("RNACOS_COMPRESS", value::boolean, || true),
         trusted_proxies: sources
             .take_optional("RNACOS_TRUSTED_PROXIES", value::networks)
             .unwrap_or_default(),

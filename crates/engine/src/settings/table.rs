@@ -137,6 +137,15 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NETWORK,
+        "0.4.0",
+        "RNACOS_COMPRESS",
+        "compress",
+        "BOOL",
+        "true",
+        "Compress lists of instances and configs from 32 KiB on with gzip, for gRPC clients that offer it. Answers over HTTP are never compressed.",
+    ),
+    row(
+        NETWORK,
         "0.2",
         "RNACOS_TRUSTED_PROXIES",
         "trusted-proxies",

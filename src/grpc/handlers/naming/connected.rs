@@ -5,7 +5,6 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use proto::nacos::naming::NotifySubscriberRequest;
 use proto::nacos::remote::ClientDetectionRequest;
 use proto::nacos::{Message, Text, TextMap};
@@ -19,6 +18,7 @@ use crate::grpc::push::PushError;
 use crate::service::clients::Clients;
 use crate::service::naming::client::{NamingClient, Who};
 use crate::service::naming::watch::NamingPusher;
+use engine::shared_json::SharedJson;
 
 /// Time limit for the acknowledgement of a push and for the answer to a liveness check (nacos-protocol.md, "Pushes").
 const ACK_WITHIN: Duration = Duration::from_secs(5);
@@ -84,7 +84,7 @@ fn who(client: &Client) -> Who {
 struct ToClient(Arc<Client>);
 
 impl NamingPusher for ToClient {
-    fn carry(&self, service: Bytes) -> impl Future<Output = bool> + Send + use<> {
+    fn carry(&self, service: SharedJson) -> impl Future<Output = bool> + Send + use<> {
         let client = Arc::clone(&self.0);
         async move {
             let pushed = client.push_with(ACK_WITHIN, Notification::new, SERVICE_INFO, service);

@@ -10,11 +10,11 @@ use super::connected::Connected;
 use super::{SERVICE_INFO, ready_for, service};
 use crate::grpc::dispatch::{Call, EncodedAnswer, Failure, Row, bad_body};
 use crate::grpc::guard;
-use crate::service::naming::Form;
 use crate::service::naming::filter;
 use domain::model::ServiceKey;
 use domain::naming::Filter;
 use engine::cluster::BoxFuture;
+use engine::shared_json::SharedJson;
 
 /// Timestamp of the service in a failed answer. It is lower than all real timestamps, so that no SDK replaces its data.
 /// SDKs ignore 0.
@@ -60,7 +60,7 @@ trait ServiceRequest {
     fn asked(&self) -> RequestedService<'_>;
 
     /// JSON of the service as the client may see it.
-    fn find(&self, call: &Call) -> impl Future<Output = Result<Bytes, Failure>> + Send;
+    fn find(&self, call: &Call) -> impl Future<Output = Result<SharedJson, Failure>> + Send;
 }
 
 /// The answer with the service inserted.
@@ -69,7 +69,7 @@ async fn answer<R: ServiceRequest>(call: &Call, request: &R) -> EncodedAnswer {
     let failure = match request.find(call).await {
         Ok(json) => {
             let answer = <R::Response<'_>>::ok().answering(id);
-            return EncodedAnswer::framed(nacos::frame_with(&answer, SERVICE_INFO, &json));
+            return call.answer_with(&answer, SERVICE_INFO, &json);
         }
         Err(failure) => failure,
     };
@@ -98,12 +98,12 @@ impl ServiceRequest for ServiceQueryRequest<'_> {
         }
     }
 
-    async fn find(&self, call: &Call) -> Result<Bytes, Failure> {
+    async fn find(&self, call: &Call) -> Result<SharedJson, Failure> {
         guard::admit(call, self).await?;
         let key = service(&self.namespace, &self.group_name, &self.service_name)?;
         let filter = filter(&self.cluster, self.healthy_only)?;
         ready_for(call, &key).await?;
-        Ok(call.services().naming.registry.query(&key, &filter, Form::Grpc)?)
+        list(call, &key, &filter).await
     }
 }
 
@@ -122,13 +122,13 @@ impl ServiceRequest for SubscribeServiceRequest<'_> {
         }
     }
 
-    async fn find(&self, call: &Call) -> Result<Bytes, Failure> {
+    async fn find(&self, call: &Call) -> Result<SharedJson, Failure> {
         let admitted = guard::admit(call, self).await;
         let key = service(&self.namespace, &self.group_name, &self.service_name);
         let filter = filter(&self.clusters, false);
         if let (Err(refused), Ok(key), Ok(filter)) = (&admitted, &key, &filter) {
             return withhold(call, self, key, filter)
-                .then(|| self.asked().without_hosts().into())
+                .then(|| Bytes::from(self.asked().without_hosts()).into())
                 .ok_or_else(|| refused.clone());
         }
         admitted?;
@@ -142,14 +142,27 @@ impl ServiceRequest for SubscribeServiceRequest<'_> {
                 connected.client.subscribe_to_come(&key, &filter)?;
             }
             ready?;
-            return Ok(connected.client.subscribe(&key, filter)?);
+            let json = connected.client.subscribe(&key, filter.clone())?;
+            if !call.compress(&json).await {
+                return Ok(json);
+            }
+            // IMPORTANT: a newer list may have been pushed meanwhile, and SDKs keep the one that they get last. So the
+            // answer is made again. If the service has changed, it is sent without compression instead of waiting again.
+            return Ok(connected.client.answer(&key, &filter));
         }
         ready?;
         if let Some(connected) = call.client.find_extension::<Connected>() {
             connected.client.unsubscribe(&key);
         }
-        Ok(call.services().naming.registry.query(&key, &filter, Form::Grpc)?)
+        list(call, &key, &filter).await
     }
+}
+
+/// The present list of a service.
+async fn list(call: &Call, key: &ServiceKey, filter: &Filter) -> Result<SharedJson, Failure> {
+    let json = call.services().naming.subscribers.list(key, filter)?;
+    call.compress(&json).await;
+    Ok(json)
 }
 
 /// The client may not read the service. It is pushed as soon as the client may, because some SDKs do not ask again.

@@ -149,7 +149,8 @@ impl Pusher {
 }
 
 impl NamingPusher for Pusher {
-    fn carry(&self, bytes: Bytes) -> impl Future<Output = bool> + Send + 'static + use<> {
+    fn carry(&self, json: SharedJson) -> impl Future<Output = bool> + Send + 'static + use<> {
+        let bytes = json.into_bytes();
         let carried = Arc::clone(&self.0);
         async move {
             let info: Value = serde_json::from_slice(&bytes).expect("JSON");
@@ -190,7 +191,7 @@ async fn a_subscriber_is_told_of_changes_and_of_nothing_that_it_knows() {
     let (subscriber, pusher) = world.served("s");
     pusher.acks_after(Some(MS));
     let answer = subscriber.subscribe(&service(), Filter::default()).expect("room");
-    assert_eq!(ports(&answer), [1]);
+    assert_eq!(ports(&answer.into_bytes()), [1]);
     tokio::time::sleep(S).await;
     assert_eq!(pusher.take(), [[0; 0]; 0], "it knows that");
     publisher.register(&service(), vec![at(2)]).expect("room");
@@ -457,7 +458,7 @@ async fn in_the_end_everybody_knows_what_there_is() {
             match next(6) {
                 0 => {
                     let answer = client.subscribe(&service(), Filter::default()).expect("room");
-                    known.insert(who, ports(&answer));
+                    known.insert(who, ports(&answer.into_bytes()));
                 }
                 1 => pusher.acks_after([None, Some(MS), Some(800 * MS)][next(3) as usize]),
                 2 | 3 => {

@@ -1,0 +1,94 @@
+//! Services whose lists are too large for some SDKs, or nearly so. A list is never cut, so operators must know of them.
+
+use std::collections::BTreeMap;
+
+use domain::model::ServiceKey;
+use domain::naming::{Registry, Stamp};
+
+/// From this size on, a list is reported. Several SDKs accept at most 4 MiB.
+pub const WIDE_BYTES: usize = 3 << 20;
+/// Maximum number of services that are reported. Further ones are ignored.
+const SERVICES_MAX: usize = 20;
+/// A service that has changed is forgotten if no large list was rendered during this number of sweeps.
+const IDLE_SWEEPS: u8 = 3;
+
+/// The services of which this node has rendered a large list.
+#[derive(Debug, Default)]
+pub(super) struct WideServices(BTreeMap<ServiceKey, Wide>);
+
+#[derive(Debug)]
+struct Wide {
+    /// Size of the list.
+    bytes: usize,
+    /// The state of the service that it shows.
+    content: Stamp,
+    /// Number of sweeps since it was rendered.
+    idle: u8,
+}
+
+impl WideServices {
+    /// A list was rendered. `is_whole` is true if no filter has left out instances.
+    pub(super) fn note(&mut self, service: &ServiceKey, content: Stamp, bytes: usize, is_whole: bool) {
+        if bytes < WIDE_BYTES {
+            if is_whole {
+                self.0.remove(service);
+            }
+        } else if self.0.len() < SERVICES_MAX || self.0.contains_key(service) {
+            self.0.insert(
+                service.clone(),
+                Wide {
+                    bytes,
+                    content,
+                    idle: 0,
+                },
+            );
+        }
+    }
+
+    /// Forgets services whose size is no longer known.
+    pub(super) fn sweep(&mut self, registry: &Registry) {
+        self.0.retain(|service, wide| {
+            wide.idle = wide.idle.saturating_add(1);
+            let content = registry.version(service).map(|(content, _)| content);
+            wide.idle < IDLE_SWEEPS || content == Some(wide.content)
+        });
+    }
+
+    /// Each service with the size of its list in bytes.
+    pub(super) fn all(&self) -> Vec<(ServiceKey, usize)> {
+        self.0
+            .iter()
+            .map(|(service, wide)| (service.clone(), wide.bytes))
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use domain::model::{Endpoint, NamespaceId};
+    use domain::naming::{Instance, Origin, Owner, StampClock};
+
+    #[test]
+    fn a_service_is_reported_until_it_is_smaller_or_its_size_is_unknown() {
+        let service = ServiceKey::new(&NamespaceId::default(), "g", "s");
+        let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
+        let register = |registry: &mut Registry, port| {
+            let place = Endpoint::new("10.0.0.1", port, "");
+            let done = registry.register(0, &Owner::Beats, &service, &place, Instance::default(), true);
+            assert_eq!(done, Ok(()));
+            registry.version(&service).expect("a service").0
+        };
+        let (mut wide, content) = (WideServices::default(), register(&mut registry, 1));
+        wide.note(&service, content, WIDE_BYTES, true);
+        wide.note(&service, content, 100, false);
+        (0..300).for_each(|_| wide.sweep(&registry));
+        assert_eq!(wide.all(), [(service.clone(), WIDE_BYTES)]);
+        let content = register(&mut registry, 2);
+        wide.sweep(&registry);
+        assert_eq!(wide.all(), []);
+        wide.note(&service, content, WIDE_BYTES, false);
+        wide.note(&service, content, WIDE_BYTES - 1, true);
+        assert_eq!(wide.all(), []);
+    }
+}

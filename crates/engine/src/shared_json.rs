@@ -1,0 +1,276 @@
+//! JSON that many clients get: a list of instances, or the content of a config. A large one is encoded once and compressed
+//! once, and all messages refer to the same bytes.
+//!
+//! Each message has a few bytes of its own, such as the request id before the list and the timestamp after it. A
+//! compressed message is still one gzip member (RFC 1952), because deflate (RFC 1951) is a sequence of blocks:
+//!
+//! ```text
+//!  header | stored blocks: own bytes | compressed blocks: shared | stored blocks: own bytes | CRC-32, length
+//! ```
+//!
+//! The shared blocks refer to nothing before them, and end at a byte. The checksums of the three parts are combined.
+
+mod texts;
+
+use std::io::Write as _;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use flate2::write::DeflateEncoder;
+use flate2::{Compression, Crc};
+use proto::grpc::PREFIX_BYTES;
+use tokio::sync::{OnceCell, Semaphore};
+
+pub use texts::LargeTexts;
+
+/// From this size on, JSON is shared and may be compressed.
+pub const LARGE_BYTES: usize = 32 << 10;
+/// Work on less than this takes about a millisecond, and is done on the caller's thread.
+const QUICK_BYTES: usize = 128 << 10;
+/// Higher levels take several times as long, and make lists of instances hardly smaller.
+const LEVEL: u32 = 2;
+/// A gzip member with deflate, without a name or time.
+const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
+
+/// Limits the threads of this process that encode or compress. Further work waits for its turn.
+static TURNS: Semaphore = Semaphore::const_new(2);
+
+/// A JSON value: a large beginning that is shared, if there is one, and the rest. Clones copy no text.
+#[derive(Clone, Debug)]
+pub struct SharedJson {
+    large: Option<Arc<Large>>,
+    rest: Bytes,
+}
+
+#[derive(Debug)]
+struct Large {
+    plain: Bytes,
+    /// Set when the first client needs it; to `None` if compression saves too little.
+    compressed: OnceCell<Option<Compressed>>,
+}
+
+#[derive(Debug)]
+struct Compressed {
+    /// Deflate blocks, none of which is marked as the last.
+    blocks: Bytes,
+    /// Checksum and length of the plain bytes.
+    crc: Crc,
+}
+
+impl From<Bytes> for SharedJson {
+    /// JSON that is never compressed.
+    fn from(rest: Bytes) -> SharedJson {
+        SharedJson { large: None, rest }
+    }
+}
+
+impl SharedJson {
+    /// JSON whose first `shared_bytes` stay the same when [`SharedJson::with_rest`] replaces the others.
+    pub fn new(mut json: Bytes, shared_bytes: usize) -> SharedJson {
+        let large = (shared_bytes >= LARGE_BYTES).then(|| {
+            Arc::new(Large {
+                plain: json.split_to(shared_bytes),
+                compressed: OnceCell::new(),
+            })
+        });
+        SharedJson { large, rest: json }
+    }
+
+    /// The same shared beginning with another rest.
+    #[must_use]
+    pub fn with_rest(&self, rest: Bytes) -> SharedJson {
+        SharedJson {
+            large: self.large.clone(),
+            rest,
+        }
+    }
+
+    /// The shared beginning; `None` for a small value.
+    pub fn large(&self) -> Option<&Bytes> {
+        self.large.as_ref().map(|large| &large.plain)
+    }
+
+    /// Everything after the shared beginning.
+    pub fn rest(&self) -> &Bytes {
+        &self.rest
+    }
+
+    /// Size without compression.
+    pub fn size_bytes(&self) -> usize {
+        self.large().map_or(0, Bytes::len) + self.rest.len()
+    }
+
+    /// The value in one piece. This copies a large one that has a rest.
+    pub fn into_bytes(self) -> Bytes {
+        match self.large() {
+            Some(large) if self.rest.is_empty() => large.clone(),
+            Some(large) => [&large[..], &self.rest].concat().into(),
+            None => self.rest,
+        }
+    }
+
+    /// True if [`SharedJson::compress`] has work to do.
+    pub fn awaits_compression(&self) -> bool {
+        self.large
+            .as_ref()
+            .is_some_and(|large| !large.compressed.initialized())
+    }
+
+    /// Compresses the shared beginning, unless somebody else has done so or is doing it.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, the next caller does the work.
+    pub async fn compress(&self) {
+        let Some(large) = &self.large else { return };
+        let compress = async || {
+            let plain = large.plain.clone();
+            in_turn(plain.len(), move || compressed(&plain)).await
+        };
+        large.compressed.get_or_init(compress).await;
+    }
+
+    /// Compresses a gRPC frame that consists of `head`, the shared beginning and `tail`. The second piece of the result
+    /// is shared. `None` if the beginning is not compressed.
+    pub fn gzip_frame(&self, head: &[u8], tail: &[u8]) -> Option<[Bytes; 3]> {
+        let shared = self.large.as_ref()?.compressed.get()?.as_ref()?;
+        let head = head.get(PREFIX_BYTES..)?;
+        let mut crc = Crc::new();
+        crc.update(head);
+        crc.combine(&shared.crc);
+        crc.update(tail);
+
+        let mut end = Vec::with_capacity(tail.len() + 32);
+        store(&mut end, tail);
+        // An empty stored block that is marked as the last.
+        end.extend_from_slice(&[1, 0, 0, 0xff, 0xff]);
+        end.extend_from_slice(&crc.sum().to_le_bytes());
+        end.extend_from_slice(&crc.amount().to_le_bytes());
+
+        let mut member = GZIP_HEADER.to_vec();
+        store(&mut member, head);
+        let length = u32::try_from(member.len() + shared.blocks.len() + end.len()).ok()?;
+        // In the prefix of gRPC, 1 says that the message is compressed.
+        let beginning = [&[1][..], &length.to_be_bytes(), &member].concat();
+        Some([beginning.into(), shared.blocks.clone(), end.into()])
+    }
+
+    /// True while a clone or a message refers to the shared bytes. Only for a value without a rest.
+    fn is_in_use(&self) -> bool {
+        self.large.as_ref().is_some_and(|large| {
+            let compressed = large.compressed.get().and_then(Option::as_ref);
+            Arc::strong_count(large) > 1
+                || !large.plain.is_unique()
+                || compressed.is_some_and(|compressed| !compressed.blocks.is_unique())
+        })
+    }
+}
+
+/// `None` if this saves less than a quarter, which is not worth the work of the clients.
+fn compressed(plain: &[u8]) -> Option<Compressed> {
+    let mut encoder = DeflateEncoder::new(Vec::new(), Compression::new(LEVEL));
+    // Flushing ends the blocks at a byte. Writing into a `Vec` cannot fail.
+    encoder.write_all(plain).and_then(|()| encoder.flush()).ok()?;
+    let blocks = encoder.get_ref();
+    (blocks.len() <= plain.len() / 4 * 3).then(|| {
+        let mut crc = Crc::new();
+        crc.update(plain);
+        Compressed {
+            blocks: Bytes::copy_from_slice(blocks),
+            crc,
+        }
+    })
+}
+
+/// Appends bytes as deflate blocks without compression (RFC 1951, 3.2.4).
+fn store(out: &mut Vec<u8>, bytes: &[u8]) {
+    for block in bytes.chunks(usize::from(u16::MAX)) {
+        let length = block.len() as u16;
+        out.push(0);
+        out.extend_from_slice(&length.to_le_bytes());
+        out.extend_from_slice(&(!length).to_le_bytes());
+        out.extend_from_slice(block);
+    }
+}
+
+/// Does work on this number of bytes without delaying other tasks. `None` also if the process is stopping; callers then do
+/// without the result.
+async fn in_turn<T: Send + 'static>(
+    bytes: usize,
+    work: impl FnOnce() -> Option<T> + Send + 'static,
+) -> Option<T> {
+    if bytes < QUICK_BYTES {
+        return work();
+    }
+    let turn = TURNS.acquire().await.ok()?;
+    let done = tokio::task::spawn_blocking(move || {
+        // The turn ends with the work, even if the caller has gone.
+        let _turn = turn;
+        work()
+    });
+    done.await.ok()?
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Read as _;
+
+    use flate2::bufread::GzDecoder;
+    use rand::RngExt as _;
+
+    use super::*;
+
+    fn list(hosts: usize) -> SharedJson {
+        let hosts: String = (0..hosts)
+            .map(|host| format!(r#"{{"ip":"10.0.0.{host}","port":80}},"#))
+            .collect();
+        SharedJson::new(format!("[{hosts}7]").into(), hosts.len() + 1)
+    }
+
+    /// The message in a compressed frame. The decoder checks the checksum and the length, and reads one member only.
+    fn unpacked(pieces: &[Bytes]) -> Vec<u8> {
+        let frame = pieces.concat();
+        let (prefix, member) = frame.split_at(PREFIX_BYTES);
+        assert_eq!(prefix, [&[1][..], &(member.len() as u32).to_be_bytes()].concat());
+        let (mut decoder, mut message) = (GzDecoder::new(member), Vec::new());
+        decoder.read_to_end(&mut message).expect("gzip");
+        assert!(decoder.into_inner().is_empty(), "one member");
+        message
+    }
+
+    #[tokio::test]
+    async fn each_client_gets_its_own_bytes_around_the_same_blocks() {
+        for json in [list(2_000), list(20_000)] {
+            assert!(json.awaits_compression() && json.gzip_frame(b"00000", b"").is_none());
+            let later = json.with_rest("8]".into());
+            later.compress().await;
+            assert!(!json.awaits_compression());
+            let plain = json.large().expect("a large list");
+            let mut blocks = Vec::new();
+            // A client chooses the length of its request id.
+            for own in [0, 1, 65_535, 65_536, 200_000] {
+                let (head, tail) = (vec![b'h'; own], vec![b't'; own]);
+                let pieces = json
+                    .gzip_frame(&[b"00000", &*head].concat(), &tail)
+                    .expect("compressed");
+                assert!(
+                    unpacked(&pieces) == [&head[..], plain, &tail].concat(),
+                    "{own} own bytes"
+                );
+                assert!(pieces[1].len() < plain.len() / 5);
+                blocks.push(pieces[1].as_ptr());
+            }
+            assert!(blocks.iter().all(|at| *at == blocks[0]));
+        }
+    }
+
+    #[tokio::test]
+    async fn small_and_random_values_are_not_compressed() {
+        let mut random = rand::rng();
+        let noise: Vec<u8> = (0..LARGE_BYTES).map(|_| random.random()).collect();
+        for json in [list(10), SharedJson::new(noise.into(), LARGE_BYTES)] {
+            json.compress().await;
+            assert!(!json.awaits_compression() && json.gzip_frame(b"00000", b"").is_none());
+            assert_eq!(json.size_bytes(), json.into_bytes().len());
+        }
+    }
+}

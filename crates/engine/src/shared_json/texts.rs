@@ -1,0 +1,167 @@
+//! Large texts as JSON strings. A text is encoded for its first reader, and kept for those that follow.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::OnceCell;
+
+use super::{LARGE_BYTES, SharedJson, in_turn};
+
+/// Beyond this size of all kept texts, those that nobody is receiving are dropped. The others must stay: otherwise each
+/// slow reader could hold a copy of its own.
+const KEPT_BYTES_MAX: usize = 64 << 20;
+/// A text is dropped if nobody has asked for it between two sweeps.
+const SWEEP_EVERY: Duration = Duration::from_secs(10);
+
+/// The large texts that clients have read lately.
+#[derive(Debug, Default)]
+pub struct LargeTexts(Mutex<Kept>);
+
+#[derive(Debug, Default)]
+struct Kept {
+    /// By address and length of the text. Checksums could be made to collide.
+    texts: HashMap<(usize, usize), Text>,
+    /// Size of these texts.
+    bytes: usize,
+}
+
+#[derive(Debug)]
+struct Text {
+    /// Held so that no other text gets its address.
+    plain: Bytes,
+    /// Set to `None` if the text is not UTF-8.
+    json: Arc<OnceCell<Option<SharedJson>>>,
+    /// True if somebody has asked for it since the last sweep.
+    is_wanted: bool,
+}
+
+impl LargeTexts {
+    /// The text as a JSON string. `None` if it is small or not UTF-8: the caller then encodes it with the rest of its
+    /// answer. Readers share the result if they pass clones of the same `Bytes`.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, the next reader does the work.
+    pub async fn json(&self, text: &Bytes) -> Option<SharedJson> {
+        if text.len() < LARGE_BYTES {
+            return None;
+        }
+        let json = self.lock().find(text);
+        let encode = async || {
+            let text = text.clone();
+            in_turn(text.len(), move || encoded(&text)).await
+        };
+        json.get_or_init(encode).await.clone()
+    }
+
+    /// Drops texts that nobody reads any more; never returns.
+    pub async fn sweep(&self) {
+        loop {
+            tokio::time::sleep(SWEEP_EVERY).await;
+            self.lock()
+                .drop_unused(|text| std::mem::take(&mut text.is_wanted));
+        }
+    }
+
+    /// A poisoned lock is ignored: no code can panic while it is held.
+    fn lock(&self) -> MutexGuard<'_, Kept> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Kept {
+    fn find(&mut self, plain: &Bytes) -> Arc<OnceCell<Option<SharedJson>>> {
+        let place = (plain.as_ptr().addr(), plain.len());
+        if let Some(text) = self.texts.get_mut(&place) {
+            text.is_wanted = true;
+            return Arc::clone(&text.json);
+        }
+        if self.bytes + plain.len() > KEPT_BYTES_MAX {
+            self.drop_unused(|_| false);
+        }
+        let json = Arc::new(OnceCell::new());
+        let text = Text {
+            plain: plain.clone(),
+            json: Arc::clone(&json),
+            is_wanted: true,
+        };
+        self.texts.insert(place, text);
+        self.bytes += plain.len();
+        json
+    }
+
+    /// Drops the texts that nobody is receiving or waiting for, unless `keeps` is true for them.
+    fn drop_unused(&mut self, keeps: impl Fn(&mut Text) -> bool) {
+        self.texts.retain(|_, text| {
+            let is_received = text
+                .json
+                .get()
+                .and_then(Option::as_ref)
+                .is_some_and(SharedJson::is_in_use);
+            let is_in_use = is_received || Arc::strong_count(&text.json) > 1;
+            keeps(text) || is_in_use
+        });
+        self.bytes = self.texts.values().map(|text| text.plain.len()).sum();
+    }
+}
+
+fn encoded(text: &[u8]) -> Option<SharedJson> {
+    let mut json = Vec::with_capacity(text.len() + text.len() / 8);
+    serde_json::to_writer(&mut json, std::str::from_utf8(text).ok()?).ok()?;
+    json.shrink_to_fit();
+    let shared_bytes = json.len();
+    Some(SharedJson::new(json.into(), shared_bytes))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn text(bytes: usize) -> Bytes {
+        "a\"\n\u{e4}".repeat(bytes / 5 + 1).into()
+    }
+
+    async fn sent(texts: &LargeTexts, text: &Bytes) -> Bytes {
+        let json = texts.json(text).await.expect("a large text");
+        json.large().expect("it is shared").clone()
+    }
+
+    #[tokio::test]
+    async fn readers_at_the_same_time_share_one_encoding() {
+        let (texts, long) = (LargeTexts::default(), text(1 << 20));
+        let (first, second) = tokio::join!(sent(&texts, &long), sent(&texts, &long));
+        assert_eq!(first.as_ptr(), second.as_ptr());
+        let read: String = serde_json::from_slice(&first).expect("a JSON string");
+        assert!(read.as_bytes() == long);
+        assert!(texts.json(&text(100)).await.is_none());
+        assert!(texts.json(&vec![0xff; LARGE_BYTES].into()).await.is_none());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_text_is_kept_as_long_as_somebody_receives_it() {
+        let (texts, slow, quick) = (LargeTexts::default(), text(LARGE_BYTES), text(LARGE_BYTES));
+        let under_way = sent(&texts, &slow).await;
+        drop(sent(&texts, &quick).await);
+        let kept_after_sweeps = async |sweeps: u32| {
+            let time = SWEEP_EVERY * sweeps + SWEEP_EVERY / 2;
+            assert!(tokio::time::timeout(time, texts.sweep()).await.is_err());
+            texts.lock().texts.len()
+        };
+        assert_eq!((kept_after_sweeps(1).await, kept_after_sweeps(5).await), (2, 1));
+        assert_eq!(sent(&texts, &slow).await.as_ptr(), under_way.as_ptr());
+        drop(under_way);
+        assert_eq!(kept_after_sweeps(2).await, 0);
+    }
+
+    #[test]
+    fn texts_that_nobody_receives_have_a_limit() {
+        let mut kept = Kept::default();
+        let awaited = kept.find(&text(LARGE_BYTES));
+        for _ in 0..20 {
+            kept.find(&vec![0; 10 << 20].into());
+            assert!(kept.bytes <= KEPT_BYTES_MAX);
+        }
+        assert!(kept.texts.values().any(|text| Arc::ptr_eq(&text.json, &awaited)));
+    }
+}

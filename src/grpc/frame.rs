@@ -1,0 +1,80 @@
+//! An encoded message on its way to a client. A piece that is the same for many clients is shared.
+
+use bytes::Bytes;
+use proto::nacos::{self, Message};
+
+use engine::shared_json::SharedJson;
+
+/// JSON smaller than this is copied into each message. As a separate piece it would need an HTTP/2 frame of its own,
+/// which costs more.
+const COPIED_BELOW: usize = 8 << 10;
+
+/// A gRPC message with its prefix, in pieces that are sent one after the other.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Frame([Bytes; 3]);
+
+impl From<Bytes> for Frame {
+    fn from(whole: Bytes) -> Frame {
+        Frame([whole, Bytes::new(), Bytes::new()])
+    }
+}
+
+impl Frame {
+    /// A message with one more field, whose JSON is already encoded. With `takes_gzip`, the message is compressed if
+    /// [`SharedJson::compress`] was called.
+    pub(super) fn with<M: Message>(message: &M, name: &str, json: &SharedJson, takes_gzip: bool) -> Frame {
+        let Some(large) = json.large() else {
+            return match json.rest().len() {
+                ..COPIED_BELOW => nacos::frame_with(message, name, json.rest()).into(),
+                _ => Frame(nacos::frame_around(message, name, json.rest().clone())),
+            };
+        };
+        let (head, brace) = nacos::frame_without(message, name, json.size_bytes());
+        let tail = [&json.rest()[..], &brace].concat();
+        let compressed = takes_gzip.then(|| json.gzip_frame(&head, &tail)).flatten();
+        Frame(compressed.unwrap_or_else(|| [head, large.clone(), tail.into()]))
+    }
+
+    /// True if the prefix says that the message is compressed. Only meaningful before anything was taken.
+    pub(super) fn is_compressed(&self) -> bool {
+        let [first, ..] = &self.0;
+        first.first() == Some(&1)
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.0.iter().map(Bytes::len).sum()
+    }
+
+    /// Removes and returns up to `max` bytes from the beginning without copying. Empty at the end.
+    pub(super) fn take(&mut self, max: usize) -> Bytes {
+        let left = self.0.iter_mut().find(|piece| !piece.is_empty());
+        left.map_or_else(Bytes::new, |piece| piece.split_to(max.min(piece.len())))
+    }
+
+    /// The pieces that are not empty.
+    pub(super) fn into_pieces(self) -> impl Iterator<Item = Bytes> {
+        self.0.into_iter().filter(|piece| !piece.is_empty())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pieces_leave_in_order_and_in_any_portions() {
+        for portion in 1..9 {
+            let mut frame = Frame(["abc", "", "defg"].map(|piece| Bytes::from_static(piece.as_bytes())));
+            let (mut taken, mut left) = (Vec::new(), frame.len());
+            while left > 0 {
+                let piece = frame.take(portion);
+                assert!(!piece.is_empty() && piece.len() <= portion);
+                left -= piece.len();
+                assert_eq!(frame.len(), left);
+                taken.extend_from_slice(&piece);
+            }
+            assert_eq!(taken, b"abcdefg");
+            assert!(frame.take(portion).is_empty());
+        }
+    }
+}
