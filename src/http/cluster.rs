@@ -4,6 +4,7 @@ mod health;
 mod loader;
 mod nodes;
 mod operation;
+mod server_list;
 mod upkeep;
 
 use super::routes::Route;
@@ -14,5 +15,6 @@ pub(super) static ROWS: &[&[Route]] = &[
     loader::ROWS,
     nodes::ROWS,
     operation::ROWS,
+    server_list::ROWS,
     upkeep::ROWS,
 ];

@@ -18,6 +18,7 @@ use crate::service::clients::Clients;
 use crate::service::cluster::Cluster;
 use crate::service::cluster::capacity::Gauges;
 use crate::service::cluster::expiry::Notices;
+use crate::service::cluster::server_list::ServerList;
 use crate::service::config::Configs;
 use crate::service::follow::{self, Follow, FollowerParts};
 use crate::service::imports::{Importer, Jobs};
@@ -88,6 +89,7 @@ pub(super) fn services(from: &Foundation<'_>, company: CompanyLogins) -> Arc<Ser
             &shared,
             Arc::clone(&clients),
             notices(from, &shared, &access),
+            ServerList::new(settings.cluster.client_address.clone()),
         )),
         locks: Locks::new(&shared, Arc::clone(&observers.locks)),
         migration: Migration {
@@ -275,6 +277,8 @@ pub(super) async fn start(
     stopping.spawn_while_running(async move { cluster.compare_states().await });
     let cluster = Arc::clone(&services.cluster);
     stopping.spawn_while_running(async move { cluster.keep_trends().await });
+    let cluster = Arc::clone(&services.cluster);
+    stopping.spawn_while_running(async move { cluster.learn_client_addresses().await });
     let (cluster, handle, reader) = (&services.cluster, from.handle, from.reader);
     stopping.spawn_while_running(free_room::run(
         Arc::clone(cluster),

@@ -76,6 +76,7 @@ impl Services {
             Question::LastLogins { users } => written(&self.access.last_logins(&users)),
             Question::Strangers {} => written(&self.access.strangers()),
             Question::Member {} => written(&self.cluster.member_here()),
+            Question::ClientAddresses {} => written(&self.cluster.client_addresses()),
             Question::Trends { day } => written(&self.cluster.trends.points(day)),
             Question::Health { instances } => written(&self.naming.health.answer(&instances)),
             Question::RegistryClient { id } => written(&self.naming.subscribers.client_here(&id)),

@@ -6,6 +6,7 @@ pub mod expiry;
 pub mod health;
 pub mod members;
 pub mod nodes;
+pub mod server_list;
 pub mod trends;
 
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use raft::Index;
 
 use self::agreement::Agreement;
 use self::expiry::Notices;
+use self::server_list::ServerList;
 use self::trends::Trends;
 use super::clients::Clients;
 use super::log::ReplicatedLog;
@@ -42,11 +44,13 @@ pub struct Cluster {
     agreement: Agreement,
     /// Load of this node over time.
     pub(super) trends: Trends,
+    /// Addresses of the members for clients.
+    server_list: ServerList,
 }
 
 impl Cluster {
     /// Creates this part of the services.
-    pub fn new(shared: &Shared, clients: Arc<Clients>, notices: Notices) -> Cluster {
+    pub fn new(shared: &Shared, clients: Arc<Clients>, notices: Notices, server_list: ServerList) -> Cluster {
         Cluster {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
@@ -58,6 +62,7 @@ impl Cluster {
             notices,
             agreement: Agreement::default(),
             trends: Trends::default(),
+            server_list,
         }
     }
 

@@ -9,7 +9,7 @@
 //! Questions and answers are the types below as JSON. Unknown fields are ignored and unknown questions are refused, so
 //! nodes of different versions can talk to each other.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -127,6 +127,8 @@ pub(super) enum Question {
     Strangers {},
     /// What is the state of the member? The answer is a [`MemberState`](super::cluster::members::MemberState).
     Member {},
+    /// At which addresses do clients reach the members? The answer is a list.
+    ClientAddresses {},
     /// How busy was the node? The answer is a list of [`Point`](super::cluster::trends::Point)s.
     Trends {
         /// If true, the last day, otherwise the last hour.
@@ -306,6 +308,11 @@ impl OtherNodes {
         self.consensus.status().identity.id.0
     }
 
+    /// Ids of this node and of the members that it is connected to.
+    pub(super) fn connected(&self) -> BTreeSet<u64> {
+        self.discovery.living()
+    }
+
     /// Asks every other member and returns the answers, sorted by id; `None` for a member that did not answer.
     pub(super) async fn ask<T>(&self, question: &Question) -> Vec<(Member, Option<T>)>
     where
@@ -377,7 +384,7 @@ impl OtherNodes {
     where
         T: DeserializeOwned + Send + 'static,
     {
-        let connected = self.discovery.living();
+        let connected = self.connected();
         let answers = self
             .ask_those(question, |member| connected.contains(&member.id.0))
             .await;

@@ -152,6 +152,8 @@ pub struct Cluster {
     pub node_id: u64,
     /// Address at which other nodes reach this one, `host:port`.
     pub node_address: String,
+    /// Address at which clients reach the HTTP port, `host:port`; `None` if the node serves no list of servers.
+    pub client_address: Option<String>,
     /// Whether to found a cluster if the data folder is empty.
     pub auto_init: bool,
     /// Member through which to join a cluster if the data folder is empty.

@@ -571,6 +571,7 @@ pub(crate) fn rows() -> Vec<Row> {
         "/v2/console/health/readiness",
         "/",
         "/index.html",
+        "/serverlist",
         "/openapi.json",
         "/actuator/health",
         "/actuator/prometheus",

@@ -40,6 +40,8 @@ pub struct Node {
     tuning: Tuning,
     /// RNACOS_FEATURE_LEVEL_MAX
     pub held: Option<u32>,
+    /// Its `RNACOS_CLIENT_ADDR`.
+    pub client_address: Option<&'static str>,
     last: Index,
 }
 
@@ -53,6 +55,7 @@ impl Node {
             wrong_port: None,
             tuning: Tuning::default(),
             held: None,
+            client_address: None,
             last: Index(0),
         }
     }
@@ -107,6 +110,7 @@ impl Node {
         if let Some(join) = &self.join {
             settings.push(("RNACOS_RAFT_JOIN_ADDR", join.as_str()));
         }
+        settings.extend(self.client_address.map(|address| ("RNACOS_CLIENT_ADDR", address)));
         let held = self.held.map(|level| level.to_string());
         if let Some(level) = &held {
             settings.push(("RNACOS_FEATURE_LEVEL_MAX", level.as_str()));

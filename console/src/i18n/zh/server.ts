@@ -228,6 +228,7 @@ export const server: Record<string, string> = {
   'over 80 % of the capacity for {} is in use: see docs/operations.md, "Capacity"': '{1} 的容量已使用超过 80%：请参阅 docs/operations.md 的“Capacity”一节',
   'if node {} fails, the others lack the capacity for its {}: add a node, or give the nodes more memory': '如果节点 {1} 故障，其他节点没有足够的容量接管它的 {2}：请添加节点，或为节点增加内存',
   'the list of the service {} in the namespace {} has over {} MiB, and some SDKs accept only 4 MiB: see docs/operations.md, "Large services and configs"': '命名空间 {2} 中服务 {1} 的实例列表已超过 {3} MiB，而某些 SDK 最多只接受 4 MiB：请参阅 docs/operations.md 的“Large services and configs”一节',
+  'the addresses of most nodes are not known: start them, each with RNACOS_CLIENT_ADDR': '多数节点的地址未知：请启动这些节点，并为每个节点设置 RNACOS_CLIENT_ADDR',
   'renew it; the new files are read without a restart': '请更新证书，新文件无需重启即可生效',
   'clients that use TLS refuse this node. Renew it; the new files are read without a restart': '使用 TLS 的客户端会拒绝此节点。请更新证书，新文件无需重启即可生效',
   'add its successor to the file, and give clients certificates of that one': '请把后继的颁发机构加入该文件，并为客户端签发它的证书',

@@ -240,6 +240,7 @@ fn cluster(sources: &mut Sources, network: &Network) -> Cluster {
         colour: sources.take_optional("RNACOS_CLUSTER_COLOUR", value::colour),
         node_id,
         node_address,
+        client_address: sources.take_optional("RNACOS_CLIENT_ADDR", value::host_port),
         auto_init,
         join_address,
         members,

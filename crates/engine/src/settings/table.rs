@@ -311,6 +311,15 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         CLUSTER,
+        "0.4.0",
+        "RNACOS_CLIENT_ADDR",
+        "client-addr",
+        "HOST:PORT",
+        "none: no list of servers",
+        "Address at which clients reach the HTTP port of this node. If each node has it, `/nacos/serverlist` lists these addresses without a login, for SDKs that are given an `endpoint`.",
+    ),
+    row(
+        CLUSTER,
         "0.1",
         "RNACOS_RAFT_AUTO_INIT",
         "raft-auto-init",

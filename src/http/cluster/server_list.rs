@@ -1,0 +1,24 @@
+//! `/serverlist`: the nodes, for SDKs that are given an `endpoint` instead of addresses.
+
+use http::StatusCode;
+
+use crate::http::answer::Answer;
+use crate::http::reply::{self, TEXT};
+use crate::http::routes::{Call, Route, rows};
+use engine::error::Result;
+
+#[rustfmt::skip]
+pub(super) static ROWS: &[Route] = rows! {
+    Get "/serverlist" Open Nothing Plain list;
+};
+
+/// One `host:port` on each line. SDKs send no login here.
+fn list(call: Call<'_>) -> Result<Answer> {
+    Ok(Answer::Ready(match call.services.cluster.server_list()? {
+        Some(addresses) => reply::text(addresses.join("\n") + "\n"),
+        None => {
+            let advice = "this node serves no list of servers: set RNACOS_CLIENT_ADDR on each node\n";
+            reply::reply(StatusCode::NOT_FOUND, Some(TEXT), advice)
+        }
+    }))
+}

@@ -1,0 +1,158 @@
+//! The addresses at which clients reach the members, for SDKs that ask an `endpoint` for their servers.
+//!
+//! The list follows the membership, not the health: one that shrank during an election would move all SDKs to one node.
+//! Each node knows its own address from its settings, and asks the others for theirs. They also tell what they know of third
+//! members, so that a node which has just started lists a member that is down.
+
+use std::collections::BTreeSet;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use raft::Member;
+use serde::{Deserialize, Serialize};
+
+use super::Cluster;
+use crate::service::questions::Question;
+use engine::clock;
+use engine::error::{Error, Result};
+
+/// Interval at which this node looks whether it must ask.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// Interval of the questions while nothing changes. A node may have restarted with another address, too quickly to be missed.
+const ASK_EVERY: Duration = Duration::from_secs(30);
+/// A member that has just connected may still be starting. It is asked again for this time until it answers.
+const INSIST_FOR: Duration = Duration::from_secs(5);
+
+/// What a node knows about the addresses for clients.
+#[derive(Debug)]
+pub struct ServerList {
+    /// `host:port` of this node; `None` if it has none, and then serves no list.
+    own: Option<String>,
+    /// At most one for each other member.
+    others: Mutex<Vec<ClientAddress>>,
+}
+
+/// What a member has said about its address.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(in crate::service) struct ClientAddress {
+    node: u64,
+    /// A new node may get the id of a removed one.
+    incarnation: u64,
+    /// `None` if it has none.
+    address: Option<String>,
+}
+
+impl ClientAddress {
+    fn is_of(&self, member: &Member) -> bool {
+        (self.node, self.incarnation) == (member.id.0, member.incarnation.0)
+    }
+}
+
+impl ServerList {
+    /// `own` is the address of this node from the settings.
+    pub fn new(own: Option<String>) -> ServerList {
+        ServerList {
+            own,
+            others: Mutex::default(),
+        }
+    }
+
+    /// Takes the answer of a member. What it says of itself replaces what was known; what it says of others only fills gaps.
+    fn learn(&self, from: &Member, answer: Vec<ClientAddress>, others: &[Member]) {
+        let mut known = self.others();
+        known.retain(|old| others.iter().any(|member| old.is_of(member)));
+        for new in answer {
+            let Some(member) = others.iter().find(|member| new.is_of(member)) else {
+                continue;
+            };
+            match known.iter_mut().find(|old| old.is_of(member)) {
+                Some(old) if new.is_of(from) => *old = new,
+                Some(_) => {}
+                None => known.push(new),
+            }
+        }
+    }
+
+    /// A poisoned lock is ignored: no code can panic while it is held.
+    fn others(&self) -> MutexGuard<'_, Vec<ClientAddress>> {
+        self.others.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Cluster {
+    /// `host:port` of each member whose address is known, sorted by id. `None` if this node has no address for clients.
+    ///
+    /// # Errors
+    /// The addresses of a majority are not known. SDKs then keep their list.
+    pub fn server_list(&self) -> Result<Option<Vec<String>>> {
+        if self.server_list.own.is_none() {
+            return Ok(None);
+        }
+        let (known, status) = (self.client_addresses(), self.log.consensus().status());
+        let members = &status.raft.configuration.members;
+        let address_of = |member| known.iter().find(|one| one.is_of(member))?.address.clone();
+        let addresses: Vec<String> = members.values().filter_map(address_of).collect();
+        if addresses.len() * 2 <= members.len() {
+            return Err(Error::Unavailable(
+                "the addresses of most nodes are not known: start them, each with RNACOS_CLIENT_ADDR"
+                    .to_owned(),
+            ));
+        }
+        Ok(Some(addresses))
+    }
+
+    /// The address of this node, and those that it knows of others.
+    pub(in crate::service) fn client_addresses(&self) -> Vec<ClientAddress> {
+        let status = self.log.consensus().status();
+        let mut known = self.server_list.others().clone();
+        known.push(ClientAddress {
+            node: status.identity.id.0,
+            incarnation: status.identity.incarnation.0,
+            address: self.server_list.own.clone(),
+        });
+        known
+    }
+
+    /// Asks members for their addresses when they connect, and from time to time. Ends with its task.
+    pub async fn learn_client_addresses(&self) {
+        if self.server_list.own.is_none() {
+            return;
+        }
+        let (mut connected, mut waited_for) = (BTreeSet::new(), BTreeSet::new());
+        let (mut changed_at, mut asks_all_at) = (clock::now(), clock::now());
+        loop {
+            let status = self.log.consensus().status();
+            let members = status.raft.configuration.members.values();
+            let others: Vec<Member> = members
+                .filter(|member| member.id != status.identity.id)
+                .cloned()
+                .collect();
+            let mut living = self.others.connected();
+            living.retain(|id| others.iter().any(|member| member.id.0 == *id));
+            let now = clock::now();
+            if living != connected {
+                (connected, changed_at, asks_all_at) = (living, now, now);
+            }
+            if asks_all_at <= now {
+                (waited_for, asks_all_at) = (connected.clone(), now + ASK_EVERY);
+            } else if changed_at + INSIST_FOR <= now {
+                waited_for.clear();
+            }
+            if !waited_for.is_empty() {
+                let is_asked = |member: &Member| waited_for.contains(&member.id.0);
+                let answers = self
+                    .others
+                    .ask_those(&Question::ClientAddresses {}, is_asked)
+                    .await;
+                for (member, answer) in answers {
+                    if let Some(answer) = answer {
+                        waited_for.remove(&member.id.0);
+                        self.server_list.learn(&member, answer, &others);
+                    }
+                }
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+    }
+}
