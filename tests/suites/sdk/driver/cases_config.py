@@ -104,7 +104,8 @@ def expired(run):
 def size(bytes_):
     def case(run):
         a, b, key = run.client("a"), run.client("b"), run.key()
-        alphabet = string.ascii_letters + string.digits + " \n"
+        # The server compresses the larger contents for SDKs that offer gzip. For the smaller one that saves too little.
+        alphabet = string.ascii_letters + string.digits + " \n" if bytes_ < 1 << 20 else "abcdef \n"
         content = "".join(run.random.choices(alphabet, k=bytes_)) + "€"
         check(a.publish(key, content, within=60), "publish said no")
         found = b.eventually(key, content)

@@ -70,6 +70,7 @@ class Node:
             "RNACOS_CONSOLE_HOST": "127.0.0.1",
             "RNACOS_RAFT_NODE_ID": self.number,
             "RNACOS_RAFT_NODE_ADDR": f"127.0.0.1:{self.grpc}",
+            "RNACOS_CLIENT_ADDR": self.address,
             "RNACOS_DATA_DIR": os.path.join(self.folder, "db"),
             "RUST_LOG": os.environ.get("RUST_LOG", "info"),
         }

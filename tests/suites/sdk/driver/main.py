@@ -20,6 +20,7 @@ import cases_config
 import cases_maintainer
 import cases_naming
 import cases_naming_faults
+import cases_naming_growth
 import idle
 import sdks
 from client import Client, Gone, SdkError
@@ -30,7 +31,7 @@ ROOT = os.path.normpath(os.path.join(sdks.HERE, "../../.."))
 PARTS = ("fast", "full", "long")
 DOMAINS = {
     "config": cases_config.CASES,
-    "naming": cases_naming.CASES + cases_naming_faults.CASES,
+    "naming": cases_naming.CASES + cases_naming_faults.CASES + cases_naming_growth.CASES,
     "ai": cases_ai.CASES,
     "app": cases_apps.CASES,
     "maintainer": cases_maintainer.CASES,

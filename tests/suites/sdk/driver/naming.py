@@ -56,7 +56,7 @@ def same(hosts, wanted):
 class Registry:
     """A client for services in an SDK's process. Its methods are the calls of the line protocol."""
 
-    def __init__(self, run, name, process, servers, namespace):
+    def __init__(self, run, name, process, servers, namespace, **more):
         self.run = run
         self.name = name
         self.process = process
@@ -69,6 +69,7 @@ class Registry:
             namespace=namespace,
             timeoutMs=10000,
             **run.login,
+            **more,
         )
 
     def call(self, op, service, within=30, **fields):

@@ -330,27 +330,30 @@ NEEDS_GRPC = "it registers addresses over gRPC only"
 NO_SKILLS = "it does not download skills"
 OLD_CARDS = "its cards have the old form only"
 NOT_ASKED = "it does not answer when it is asked what it holds"
+NO_ENDPOINT = "its test client takes no endpoint"
 
+NO_BATCHES = {"batch": NO_BATCH, "wide": NO_BATCH, "too-wide": NO_BATCH}
 # Cases that do not apply to SDKs with gRPC.
 GRPC = {"beats": NO_BEATS, "udp": NO_UDP}
 OLD = {"fuzzy": NO_FUZZY, "watch": NO_FUZZY, "lock": NO_LOCK, "waiting": NO_WAITING}
 JAVA = {"beta": NO_GRAY, "tag": NO_GRAY, **GRPC}
 JAVA_30 = {**JAVA, "waiting": NO_WAITING}
-HTTP = {"held": NOT_ASKED, "cas": NO_CAS, "beta": NO_GRAY, "tag": NO_GRAY, "batch": NO_BATCH, **OLD}
+HTTP = {"held": NOT_ASKED, "cas": NO_CAS, "beta": NO_GRAY, "tag": NO_GRAY, "endpoint": NO_ENDPOINT, **NO_BATCHES, **OLD}
+PYTHON_OR_RUST = {"held": NOT_ASKED, **GRPC, **OLD, "9m": FOUR_MIB, "endpoint": NO_ENDPOINT}
 
 ALL = [
     JavaAhead("java33", "3.3.0", JAVA),
     Java("java3", "3.2.1-2026.03.30", JAVA_30),
     Java("java30", "3.0.3", JAVA_30),
     Java("java2", "2.5.1", {**JAVA, **OLD}),
-    Java("java20", "2.0.4", {**JAVA, **OLD, "batch": NO_BATCH}, quirks={"one ear": ONE_EAR, "clear": NO_TLS}),
+    Java("java20", "2.0.4", {**JAVA, **OLD, **NO_BATCHES}, quirks={"one ear": ONE_EAR, "clear": NO_TLS}),
     # After each refused poll this SDK doubles its pause.
     Java1("java1", "1.4.8", HTTP, quirks={"full task": FULL_TASK, "again": 60}),
     Go("go", "2.3.5", {"held": NOT_ASKED, **GRPC, **OLD}, quirks={"removal": NOT_TOLD, "bulk": 6, "unbatch": NO_BATCH}),
     Python3(
         "python3",
         "3.2.0",
-        {"held": NOT_ASKED, **GRPC, **OLD, "9m": FOUR_MIB, "skills": NO_SKILLS, "heartbeats": NEEDS_GRPC},
+        {**PYTHON_OR_RUST, "skills": NO_SKILLS, "heartbeats": NEEDS_GRPC},
         quirks={"bulk": 6, "compares": COMPARES, "pick": NO_PICK, "redo": 35, "old cards": OLD_CARDS},
     ),
     # This SDK registers and subscribes again only every 30 s, also after a reconnect. Version 2.0 needs
@@ -358,7 +361,7 @@ ALL = [
     Python(
         "python2",
         "2.0.11",
-        {"held": NOT_ASKED, **GRPC, **OLD, "9m": FOUR_MIB},
+        PYTHON_OR_RUST,
         quirks={"bulk": 6, "relisten": 15, "compares": COMPARES, "pick": NO_PICK, "redo": 45},
     ),
     Python0(
@@ -384,7 +387,7 @@ ALL = [
     Rust(
         "rust",
         "0.8.3",
-        {"held": NOT_ASKED, **GRPC, **OLD, "9m": FOUR_MIB, "created": FIRST},
+        {**PYTHON_OR_RUST, "created": FIRST},
         quirks={"removal": NOT_TOLD, "relisten": 15, "bulk": 15, "first": FIRST, "unbatch": NO_BATCH, "again": 20},
     ),
     Maintainer("maintainer", "3.2.1-2026.03.30"),

@@ -24,6 +24,7 @@ type command struct {
 	Op        string   `json:"op"`
 	Client    string   `json:"client"`
 	Servers   []string `json:"servers"`
+	Endpoint  string   `json:"endpoint"`
 	Namespace string   `json:"namespace"`
 	Username  string   `json:"username"`
 	Password  string   `json:"password"`
@@ -177,6 +178,7 @@ func settings(c *command) (*vo.NacosClientParam, error) {
 	}
 	config := constant.NewClientConfig(
 		constant.WithNamespaceId(c.Namespace),
+		constant.WithEndpoint(c.Endpoint),
 		constant.WithUsername(c.Username),
 		constant.WithPassword(c.Password),
 		constant.WithTimeoutMs(timeout),

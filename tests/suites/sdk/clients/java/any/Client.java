@@ -143,7 +143,13 @@ public final class Client {
             servers.append(servers.length() == 0 ? "" : ",").append(scheme).append(server.getAsString());
         }
         Properties properties = new Properties();
-        properties.put(PropertyKeyConst.SERVER_ADDR, servers.toString());
+        if (command.has("endpoint")) {
+            String[] hostAndPort = text(command, "endpoint").split(":");
+            properties.put(PropertyKeyConst.ENDPOINT, hostAndPort[0]);
+            properties.put(PropertyKeyConst.ENDPOINT_PORT, hostAndPort[1]);
+        } else {
+            properties.put(PropertyKeyConst.SERVER_ADDR, servers.toString());
+        }
         properties.put(PropertyKeyConst.NAMESPACE, text(command, "namespace"));
         if (command.has("username")) {
             properties.put(PropertyKeyConst.USERNAME, text(command, "username"));
