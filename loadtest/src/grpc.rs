@@ -5,29 +5,32 @@
 
 use std::fmt;
 use std::future::poll_fn;
+use std::io::Read as _;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::Context as _;
 use bytes::Bytes;
+use flate2::read::GzDecoder;
 use h2::client::{ResponseFuture, SendRequest};
 use h2::{RecvStream, SendStream};
 use http::{HeaderMap, Request, Uri};
-use proto::grpc::FrameDecoder;
+use proto::grpc::{Frame, FrameDecoder, MESSAGE_BYTES_MAX};
 use proto::nacos::remote::{
     ClientDetectionResponse, ConnectResetResponse, ConnectionSetupRequest, HealthCheckRequest,
     HealthCheckResponse, ServerCheckRequest, ServerCheckResponse,
 };
 use proto::nacos::{self, Message as _, Payload, SUCCESS, Text, config, naming, remote};
 use tokio::net::{TcpSocket, TcpStream};
+use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
 use crate::ports::GRPC_OFFSET;
 
-/// Client version in the registration.
-const VERSION: &str = "rnacos-loadtest:1.0";
+/// Bytes at the beginning of a push that contain its request id.
+const SKIMMED_BYTES: u64 = 512;
 
 /// Flow-control window per stream and connection. It is so large that no answer waits for a window update.
 const WINDOW_BYTES: u32 = 1 << 20;
@@ -45,6 +48,56 @@ pub type OnPush = Arc<dyn Fn(&Payload) + Send + Sync>;
 #[must_use]
 pub fn silent() -> OnPush {
     Arc::new(|_| {})
+}
+
+/// How a client presents itself, and how it reads.
+#[derive(Debug, Clone, Copy)]
+pub struct Manner {
+    /// Client version in the registration.
+    pub version: &'static str,
+    /// Label `module` in the registration. The Java server takes instances only from `naming`.
+    pub module: &'static str,
+    /// Whether it offers gzip.
+    pub offers_gzip: bool,
+    /// Whether it acknowledges compressed lists without unpacking them. The handler of pushes is not called then.
+    pub skims: bool,
+}
+
+impl Manner {
+    /// A client for which servers have no special rules.
+    pub const PLAIN: Self = Self {
+        version: "rnacos-loadtest:1.0",
+        module: "config",
+        offers_gzip: false,
+        skims: false,
+    };
+
+    /// The client of the Java SDK for services.
+    pub const JAVA: Self = Self {
+        version: "Nacos-Java-Client:v2.5.1",
+        module: "naming",
+        offers_gzip: true,
+        skims: false,
+    };
+}
+
+/// What the tasks of a connection tell its owner.
+#[derive(Debug, Default)]
+struct Progress {
+    /// Set when the stream has ended. Then the server no longer knows the connection.
+    has_ended: AtomicBool,
+    ended: Notify,
+    /// Number of pushed lists.
+    lists: AtomicU64,
+    /// Bytes received on the stream.
+    pushed_bytes: AtomicU64,
+}
+
+impl Progress {
+    fn end(&self) {
+        self.has_ended.store(true, Ordering::Relaxed);
+        self.ended.notify_one();
+    }
 }
 
 /// Why a call has no usable answer. Whether the request was carried out is unknown.
@@ -78,8 +131,8 @@ pub struct Sdk {
     requests: SendRequest<Bytes>,
     unary: Uri,
     connection_id: String,
-    /// Set when the stream has ended. Then the server no longer knows the connection.
-    ended: Arc<AtomicBool>,
+    manner: Manner,
+    progress: Arc<Progress>,
     tasks: [tokio::task::AbortHandle; 2],
 }
 
@@ -107,8 +160,13 @@ impl Sdk {
     /// Connects, and returns when the server has registered the connection. Only the registration has a timeout, so
     /// the caller must set one for the whole.
     pub async fn open(address: SocketAddr, on_push: OnPush) -> Result<Self, CallError> {
+        Self::open_as(Manner::PLAIN, address, on_push).await
+    }
+
+    /// Like [`Sdk::open`], in another manner.
+    pub async fn open_as(manner: Manner, address: SocketAddr, on_push: OnPush) -> Result<Self, CallError> {
         let socket = TcpStream::connect(address).await.map_err(broken)?;
-        Self::over(socket, address, on_push).await
+        Self::over(socket, address, manner, on_push).await
     }
 
     /// Like [`Sdk::open`], from this local address.
@@ -119,10 +177,16 @@ impl Sdk {
         };
         let socket = socket.map_err(broken)?;
         socket.bind(SocketAddr::new(source, 0)).map_err(broken)?;
-        Self::over(socket.connect(address).await.map_err(broken)?, address, on_push).await
+        let socket = socket.connect(address).await.map_err(broken)?;
+        Self::over(socket, address, Manner::PLAIN, on_push).await
     }
 
-    async fn over(socket: TcpStream, address: SocketAddr, on_push: OnPush) -> Result<Self, CallError> {
+    async fn over(
+        socket: TcpStream,
+        address: SocketAddr,
+        manner: Manner,
+        on_push: OnPush,
+    ) -> Result<Self, CallError> {
         socket.set_nodelay(true).map_err(broken)?;
         let own_ip = socket.local_addr().map_err(broken)?.ip().to_string();
         let (requests, connection) = h2::client::Builder::new()
@@ -131,18 +195,19 @@ impl Sdk {
             .enable_push(false)
             .handshake::<_, Bytes>(socket)
             .await?;
-        let ended = Arc::new(AtomicBool::new(false));
-        let driver_ended = Arc::clone(&ended);
+        let progress = Arc::new(Progress::default());
+        let of_driver = Arc::clone(&progress);
         let driver = tokio::spawn(async move {
             // The reason is reported by the calls that fail.
             let _ = connection.await;
-            driver_ended.store(true, Ordering::Relaxed);
+            of_driver.end();
         });
         let mut sdk = Self {
             requests,
             unary: uri(address, "/Request/request"),
             connection_id: String::new(),
-            ended,
+            manner,
+            progress,
             tasks: [driver.abort_handle(), driver.abort_handle()],
         };
         let answer = sdk.ask(&ServerCheckRequest::default()).await?;
@@ -163,26 +228,45 @@ impl Sdk {
     /// True if further calls are possible.
     #[must_use]
     pub fn usable(&self) -> bool {
-        !self.ended.load(Ordering::Relaxed)
+        !self.progress.has_ended.load(Ordering::Relaxed)
+    }
+
+    /// Completes when no further calls are possible. This is cancel safe.
+    pub async fn ended(&self) {
+        while self.usable() {
+            self.progress.ended.notified().await;
+        }
+    }
+
+    /// Number of lists of instances that were pushed, and the bytes of all pushes as they were sent.
+    #[must_use]
+    pub fn pushed(&self) -> (u64, u64) {
+        let Progress {
+            lists, pushed_bytes, ..
+        } = &*self.progress;
+        (
+            lists.load(Ordering::Relaxed),
+            pushed_bytes.load(Ordering::Relaxed),
+        )
     }
 
     async fn set_up(&mut self, stream: Uri, own_ip: String, on_push: OnPush) -> Result<(), CallError> {
         let (response, mut out) = self.request(stream).await?;
         let setup = ConnectionSetupRequest {
-            client_version: VERSION.into(),
+            client_version: self.manner.version.into(),
             labels: [
                 ("source".into(), "sdk".into()),
-                ("module".into(), "config".into()),
+                ("module".into(), self.manner.module.into()),
                 ("AppName".into(), "loadtest".into()),
             ]
             .into(),
             ..Default::default()
         };
         out.send_data(nacos::request_frame(&setup, &[], &own_ip), false)?;
-        let ended = Arc::clone(&self.ended);
+        let (manner, progress) = (self.manner, Arc::clone(&self.progress));
         let pushes = tokio::spawn(async move {
-            let _ = take_pushes(response, out, on_push).await;
-            ended.store(true, Ordering::Relaxed);
+            let _ = take_pushes(response, out, manner, &progress, on_push).await;
+            progress.end();
         });
         self.tasks[1] = pushes.abort_handle();
         Ok(())
@@ -211,6 +295,22 @@ impl Sdk {
     /// This is cancel safe: if the future is dropped, the stream is reset and the connection stays usable. Whether
     /// the request was carried out is unknown.
     pub async fn call(&mut self, frame: Bytes) -> Result<Payload, CallError> {
+        let mut decoder = FrameDecoder::default();
+        self.exchange(frame, |chunk| decoder.push(chunk)).await?;
+        let frame = decoder.next_frame().map_err(not_nacos)?;
+        let frame = frame.ok_or_else(|| not_nacos("an answer without a message"))?;
+        payload_of(frame, self.manner)
+    }
+
+    /// Sends a message as a unary call, and returns the size of the answer as it was sent. The answer is not stored.
+    pub async fn ask_and_count<M: nacos::Message>(&mut self, message: &M) -> Result<usize, CallError> {
+        let mut bytes = 0;
+        let frame = nacos::request_frame(message, &[], "");
+        self.exchange(frame, |chunk| bytes += chunk.len()).await?;
+        Ok(bytes)
+    }
+
+    async fn exchange(&mut self, frame: Bytes, mut take: impl FnMut(Bytes)) -> Result<(), CallError> {
         let (response, mut out) = self.request(self.unary.clone()).await?;
         out.send_data(frame, true)?;
         let response = response.await?;
@@ -218,24 +318,24 @@ impl Sdk {
         if head.status != 200 {
             return Err(CallError::NotNacos(format!("HTTP status {}", head.status)));
         }
-        let mut decoder = FrameDecoder::default();
         while let Some(chunk) = body.data().await {
             let chunk = chunk?;
             body.flow_control().release_capacity(chunk.len())?;
-            decoder.push(chunk);
+            take(chunk);
         }
         check_status(&head.headers)?;
-        if let Some(trailers) = body.trailers().await? {
-            check_status(&trailers)?;
-        }
-        next_payload(&mut decoder)?.ok_or_else(|| CallError::NotNacos("an answer without a message".into()))
+        body.trailers().await?.as_ref().map_or(Ok(()), check_status)
     }
 
     async fn request(&mut self, uri: Uri) -> Result<(ResponseFuture, SendStream<Bytes>), CallError> {
         poll_fn(|context| self.requests.poll_ready(context)).await?;
-        let request = Request::post(uri)
+        let mut request = Request::post(uri)
             .header("content-type", "application/grpc")
-            .header("te", "trailers")
+            .header("te", "trailers");
+        if self.manner.offers_gzip {
+            request = request.header("grpc-accept-encoding", "gzip");
+        }
+        let request = request
             .body(())
             .map_err(|error| CallError::Broken(error.to_string()))?;
         Ok(self.requests.send_request(request, false)?)
@@ -264,15 +364,41 @@ fn check_status(headers: &HeaderMap) -> Result<(), CallError> {
     }
 }
 
-fn next_payload(decoder: &mut FrameDecoder) -> Result<Option<Payload>, CallError> {
-    let not_nacos = |error: &dyn fmt::Display| CallError::NotNacos(error.to_string());
-    match decoder.next_frame().map_err(|error| not_nacos(&error))? {
-        None => Ok(None),
-        Some(frame) if frame.compressed => Err(CallError::NotNacos("compressed without being asked".into())),
-        Some(frame) => Payload::decode(frame.message)
-            .map(Some)
-            .map_err(|error| not_nacos(&error)),
-    }
+fn not_nacos(error: impl fmt::Display) -> CallError {
+    CallError::NotNacos(error.to_string())
+}
+
+fn payload_of(frame: Frame, manner: Manner) -> Result<Payload, CallError> {
+    let message = match frame.compressed {
+        false => frame.message,
+        true if manner.offers_gzip => unpacked(&frame, MESSAGE_BYTES_MAX as u64)?.into(),
+        true => return Err(not_nacos("compressed without being asked")),
+    };
+    Payload::decode(message).map_err(not_nacos)
+}
+
+/// The first bytes of a compressed message.
+fn unpacked(frame: &Frame, bytes_max: u64) -> Result<Vec<u8>, CallError> {
+    let mut message = Vec::new();
+    let read = GzDecoder::new(&*frame.message)
+        .take(bytes_max)
+        .read_to_end(&mut message);
+    read.map(|_| message).map_err(not_nacos)
+}
+
+/// The answer to a compressed list, of which only the beginning is unpacked.
+fn answer_to_skimmed(frame: &Frame) -> Result<Bytes, CallError> {
+    let beginning = unpacked(frame, SKIMMED_BYTES)?;
+    let beginning = String::from_utf8_lossy(&beginning);
+    let id = beginning
+        .split_once("\"requestId\":\"")
+        .and_then(|(_, rest)| rest.split('"').next());
+    let id = id.ok_or_else(|| not_nacos("a push that does not begin with its id"))?;
+    Ok(ok::<naming::NotifySubscriberResponse<'_>>(Some(id.into())))
+}
+
+fn ok<'a, R: nacos::Response<'a>>(id: Option<Text<'a>>) -> Bytes {
+    nacos::frame(&R::ok().answering(id))
 }
 
 /// Parses the answer if it has this type and reports success.
@@ -299,6 +425,8 @@ pub fn understood<'a, R: nacos::Response<'a> + serde::Deserialize<'a>>(
 async fn take_pushes(
     response: ResponseFuture,
     mut out: SendStream<Bytes>,
+    manner: Manner,
+    progress: &Progress,
     on_push: OnPush,
 ) -> Result<(), CallError> {
     let mut body: RecvStream = response.await?.into_body();
@@ -306,10 +434,23 @@ async fn take_pushes(
     while let Some(chunk) = body.data().await {
         let chunk = chunk?;
         body.flow_control().release_capacity(chunk.len())?;
+        progress
+            .pushed_bytes
+            .fetch_add(chunk.len() as u64, Ordering::Relaxed);
         decoder.push(chunk);
-        while let Some(push) = next_payload(&mut decoder)? {
-            on_push(&push);
-            if let Some(answer) = answer_to(&push) {
+        while let Some(frame) = decoder.next_frame().map_err(not_nacos)? {
+            let (answer, is_list) = if frame.compressed && manner.skims {
+                (Some(answer_to_skimmed(&frame)?), true)
+            } else {
+                let push = payload_of(frame, manner)?;
+                on_push(&push);
+                (
+                    answer_to(&push),
+                    push.type_name() == naming::NotifySubscriberRequest::TYPE,
+                )
+            };
+            progress.lists.fetch_add(u64::from(is_list), Ordering::Relaxed);
+            if let Some(answer) = answer {
                 out.send_data(answer, false)?;
             }
         }
@@ -319,9 +460,6 @@ async fn take_pushes(
 
 /// The answer of an SDK to a push; `None` for unknown types and for the acknowledgement of the registration.
 fn answer_to(push: &Payload) -> Option<Bytes> {
-    fn ok<'a, R: nacos::Response<'a>>(id: Option<Text<'a>>) -> Bytes {
-        nacos::frame(&R::ok().answering(id))
-    }
     // The id is read without parsing the whole message. With lists of a thousand instances, parsing would be most of
     // the work of a load generator.
     let id = match early_id(push.json()) {

@@ -15,6 +15,7 @@
 //! - [`fanout`]: time until listeners are notified; [`sessions`]: many idle connections;
 //! - [`tools`]: many clients that ask for MCP servers again and again;
 //! - [`logins`]: costs of checking a token; [`fleet`]: many applications that log in at once;
+//! - [`capacity`]: memory and bytes at the largest sizes; [`company`]: many applications through a working day;
 //! - [`comeback`]: thousands of clients that return at once, under load;
 //! - [`follow`]: the costs of following another registry, and what subscribers see while applications move;
 //! - [`footprint`]: memory and disk space of a node with many configs;
@@ -24,8 +25,10 @@
 //!   [`compare`]: servers measured in turn; [`cluster`]: cost of a write per node, also with network delay ([`relay`]);
 //!   [`growth`]: costs as the number of configs grows.
 
+pub mod capacity;
 pub mod cluster;
 pub mod comeback;
+pub mod company;
 pub mod compare;
 pub mod content;
 pub mod fanout;

@@ -20,6 +20,7 @@ use loadtest::run::{Check, Plan, Work, run};
 use loadtest::sessions::{IdlePlan, idle};
 use loadtest::tools::{ToolsPlan, tools};
 
+mod capacity_cli;
 mod cluster_cli;
 mod follow_cli;
 mod growth_cli;
@@ -43,6 +44,10 @@ enum Command {
     /// Publish and read configs, register, beat for and ask for instances, over HTTP and gRPC.
     #[command(visible_alias = "config")]
     Run(ConfigArguments),
+    /// Let the applications of a company arrive, idle, change their instances and lose a node, and check every list.
+    Company(naming_cli::CompanyArguments),
+    /// See what memory and bytes one node needs at the largest sizes, and what it does beyond its limits.
+    Capacity(capacity_cli::CapacityArguments),
     /// Let many gRPC clients listen on one config, publish it, and time until each is told.
     Fanout(FanoutArguments),
     /// Let many gRPC clients subscribe to one service, change an instance, and time until each is told.
@@ -286,6 +291,8 @@ fn main() -> anyhow::Result<()> {
     runtime.block_on(async {
         match arguments.command {
             Command::Run(config) => Box::pin(load(config)).await,
+            Command::Company(company) => Box::pin(naming_cli::company(company)).await,
+            Command::Capacity(capacity) => Box::pin(capacity_cli::run(capacity)).await,
             Command::Push(push) => Box::pin(naming_cli::push(push)).await,
             Command::Storm(storm) => Box::pin(naming_cli::storm(storm)).await,
             Command::Fill(fill) => Box::pin(naming_cli::fill(fill)).await,

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use loadtest::company::{self, CompanyPlan};
 use loadtest::compare::Comparison;
 use loadtest::fanout::FanoutPlan;
 use loadtest::naming::fill::{FillPlan, Over};
@@ -97,6 +98,67 @@ impl Tested {
             running: Some(running),
         }
     }
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct CompanyArguments {
+    #[command(flatten)]
+    servers: Servers,
+    /// Applications, each a connection of its own; several numbers are several runs.
+    #[arg(long, value_delimiter = ',', default_values_t = [1_500, 15_000], value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(1..=1_000_000))]
+    applications: Vec<usize>,
+    /// Seconds of idling, and of changes.
+    #[arg(long, default_value_t = 30)]
+    seconds: u64,
+    /// Instances that change each second.
+    #[arg(long, default_value_t = 50)]
+    changes: u32,
+    /// Seconds for which lists are watched after a node was killed. Only a cluster of --peers loses a node.
+    #[arg(long, default_value_t = 60)]
+    after_loss: u64,
+}
+
+/// Starts each server anew for each run, since memory is measured.
+pub(crate) async fn company(arguments: CompanyArguments) -> anyhow::Result<()> {
+    let mut are_well = true;
+    for _ in 0..arguments.servers.rounds.max(1) {
+        for applications in &arguments.applications {
+            let Some(comparison) = arguments.servers.comparison()? else {
+                are_well &= company_at(&arguments, *applications, arguments.servers.named()).await?;
+                continue;
+            };
+            for peer in &comparison.peers {
+                let scratch = Scratch::new(None, "loadtest-company")?;
+                let tested = Tested::of(Running::start(peer, scratch.path()).await?);
+                are_well &= company_at(&arguments, *applications, tested).await?;
+            }
+        }
+    }
+    anyhow::ensure!(
+        are_well,
+        "something was refused, or a list was short or never right"
+    );
+    Ok(())
+}
+
+async fn company_at(
+    arguments: &CompanyArguments,
+    applications: usize,
+    mut tested: Tested,
+) -> anyhow::Result<bool> {
+    let plan = CompanyPlan {
+        name: tested.name,
+        addresses: tested.addresses,
+        pids: tested.pids,
+        applications,
+        phase: Duration::from_secs(arguments.seconds),
+        changes_per_second: arguments.changes.into(),
+        after_loss: Duration::from_secs(arguments.after_loss),
+    };
+    let kill = tested.running.as_mut().map(|running| |node| running.kill(node));
+    let figures = Box::pin(company::run(&plan, kill)).await?;
+    arguments.servers.tell(&figures)?;
+    Ok(figures.is_well())
 }
 
 #[derive(Debug, Args)]

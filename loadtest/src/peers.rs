@@ -146,6 +146,12 @@ impl Running {
         self.children.iter().map(Child::pid).collect()
     }
 
+    /// Kills the node at this position.
+    pub fn kill(&mut self, place: usize) -> anyhow::Result<()> {
+        self.children[place].kill()?;
+        Ok(())
+    }
+
     /// Kills the node at this position and starts it again. Does not wait until it answers.
     pub fn kill_and_start(&mut self, place: usize) -> anyhow::Result<()> {
         self.children[place].kill()?;

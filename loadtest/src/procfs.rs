@@ -57,6 +57,15 @@ fn usage_of(pid: u32) -> io::Result<Usage> {
     })
 }
 
+/// Resident memory of several processes without the pages of files, which the kernel maps and drops at any time.
+pub fn anonymous_bytes(pids: &[u32]) -> io::Result<u64> {
+    let of = |pid: &u32| {
+        let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
+        Ok(line_number(&status, "RssAnon:").ok_or_else(|| unreadable("status"))? * 1024)
+    };
+    pids.iter().map(of).sum()
+}
+
 /// CPU time of the existing threads of a process by name. Threads whose names differ only by a final number are added
 /// up.
 pub fn threads(pid: u32) -> io::Result<BTreeMap<String, Duration>> {

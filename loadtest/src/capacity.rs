@@ -1,0 +1,224 @@
+//! Memory and bytes of one node at the largest sizes: many listeners, subscriptions and instances, a long list, and a
+//! large config.
+//!
+//! Each case needs a node that has served nothing before, because a process uses freed memory again.
+
+mod large;
+mod many;
+
+use std::fmt;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use proto::nacos::config::{ConfigBatchListenRequest, ConfigChangeBatchListenResponse, ListenContext};
+use proto::nacos::naming::{BatchInstanceRequest, BatchInstanceResponse, SubscribeServiceRequest};
+use proto::nacos::{Message, Payload};
+use serde::Serialize;
+use tokio::time::timeout;
+
+use crate::grpc::{Manner, OnPush, Sdk, beside, silent, understood, wait_until_open};
+use crate::naming::{GROUP, REGISTER, Registration};
+use crate::procfs::{self, Usage};
+
+/// Timeout of a request.
+const PATIENCE: Duration = Duration::from_secs(60);
+/// Number of clients that connect or send a request at the same time.
+const AT_ONCE: usize = 16;
+
+/// What is measured.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, clap::ValueEnum)]
+#[serde(rename_all = "kebab-case")]
+pub enum Case {
+    /// 18,000 clients listen to 467 configs each.
+    Listeners,
+    /// 18,000 clients subscribe to 100 services each.
+    Subscriptions,
+    /// 10,000,000 instances, in services of ten.
+    Instances,
+    /// One of 10,000 instances changes before 10,000 subscribers.
+    Wide,
+    /// 200 clients read a config of 10 MB at once.
+    Config,
+}
+
+/// Parameters of a run.
+#[derive(Debug, Clone)]
+pub struct CapacityPlan {
+    /// HTTP address of the node.
+    pub address: SocketAddr,
+    /// Its processes.
+    pub pids: Vec<u32>,
+    /// Part of the full size of a case.
+    pub scale: f64,
+    /// Listeners or subscriptions of a client, or instances of a service, instead of the number of the case.
+    pub each: Option<usize>,
+    /// Whether each client watches names of its own.
+    pub own_names: bool,
+    /// Size of the metadata of an instance.
+    pub metadata_bytes: usize,
+    /// Whether clients offer gzip.
+    pub offers_gzip: bool,
+}
+
+/// Results of a run.
+#[derive(Debug, Clone, Serialize)]
+pub struct CapacityFigures {
+    /// The case.
+    pub case: Case,
+    /// Each result with what it is.
+    pub figures: Vec<(&'static str, f64)>,
+}
+
+/// Runs a case. Fails if the node refuses something, or gives a wrong answer.
+pub async fn run(case: Case, plan: &CapacityPlan) -> anyhow::Result<CapacityFigures> {
+    wait_until_open(&[plan.address]).await?;
+    let (before, begun) = (plan.usage()?, tokio::time::Instant::now());
+    let mut figures = match case {
+        Case::Listeners | Case::Subscriptions => many::watches(plan, case).await?,
+        Case::Instances => many::instances(plan).await?,
+        Case::Wide => large::list(plan).await?,
+        Case::Config => large::config(plan).await?,
+    };
+    let used = plan.usage()?.since(before);
+    figures.extend([
+        ("MiB at most", mib(used.rss_peak_bytes)),
+        ("s of CPU", used.cpu.as_secs_f64()),
+        ("s", begun.elapsed().as_secs_f64()),
+    ]);
+    Ok(CapacityFigures { case, figures })
+}
+
+type Figures = Vec<(&'static str, f64)>;
+
+impl CapacityPlan {
+    /// The part of a full size, at least 1.
+    fn scaled(&self, full: usize) -> usize {
+        ((full as f64 * self.scale).round() as usize).max(1)
+    }
+
+    /// The present memory is without the pages of the program, so that small differences can be measured.
+    fn usage(&self) -> anyhow::Result<Usage> {
+        Ok(Usage {
+            rss_bytes: procfs::anonymous_bytes(&self.pids).context("the server has ended")?,
+            ..procfs::usage(&self.pids)?
+        })
+    }
+
+    fn manner(&self) -> Manner {
+        Manner {
+            offers_gzip: self.offers_gzip,
+            ..Manner::JAVA
+        }
+    }
+
+    async fn open_as(&self, manner: Manner, on_push: OnPush) -> anyhow::Result<Sdk> {
+        let opened = Sdk::open_as(manner, beside(self.address), on_push);
+        Ok(timeout(PATIENCE, opened).await.context("connect")??)
+    }
+
+    async fn open(&self) -> anyhow::Result<Sdk> {
+        self.open_as(self.manner(), silent()).await
+    }
+
+    async fn open_many(&self, count: usize) -> anyhow::Result<Vec<Sdk>> {
+        stream::iter(0..count)
+            .map(|_| self.open())
+            .buffered(AT_ONCE)
+            .try_collect()
+            .await
+    }
+}
+
+/// Lets each client do some work, a few at a time. `work` also gets the number of the client.
+async fn with_each(
+    clients: &mut [Sdk],
+    work: impl AsyncFn(usize, &mut Sdk) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let all = stream::iter(clients.iter_mut().enumerate().map(Ok));
+    all.try_for_each_concurrent(AT_ONCE, |(number, client)| work(number, client))
+        .await
+}
+
+async fn ask(client: &mut Sdk, request: &impl Message) -> anyhow::Result<Payload> {
+    Ok(timeout(PATIENCE, client.ask(request))
+        .await
+        .context("no answer")??)
+}
+
+/// Listens to configs that do not exist. They cost a listener as much as others.
+async fn listen(client: &mut Sdk, names: impl Iterator<Item = String>) -> anyhow::Result<()> {
+    let context = |name: String| ListenContext {
+        data_id: name.into(),
+        group: GROUP.into(),
+        ..Default::default()
+    };
+    let request = ConfigBatchListenRequest {
+        config_listen_contexts: names.map(context).collect(),
+        ..Default::default()
+    };
+    understood::<ConfigChangeBatchListenResponse<'_>>(&ask(client, &request).await?)?;
+    Ok(())
+}
+
+fn subscription(service: &str) -> SubscribeServiceRequest<'_> {
+    SubscribeServiceRequest {
+        service_name: service.into(),
+        group_name: GROUP.into(),
+        subscribe: true,
+        ..Default::default()
+    }
+}
+
+/// Sets the instances of a client in a service. `described` is the value of their only metadata, unless it is empty.
+async fn register(
+    client: &mut Sdk,
+    service: &str,
+    numbers: std::ops::Range<usize>,
+    described: &str,
+) -> anyhow::Result<()> {
+    let metadata = Vec::from_iter((!described.is_empty()).then_some(("methods", described)));
+    let registration = |number| Registration {
+        service,
+        instance: number as u32,
+        metadata: "",
+    };
+    let registrations: Vec<_> = numbers.map(registration).collect();
+    let instances = registrations
+        .iter()
+        .map(|one| one.message(REGISTER, &metadata).instance);
+    let request = BatchInstanceRequest {
+        service_name: service.into(),
+        group_name: GROUP.into(),
+        kind: "batchRegisterInstance".into(),
+        instances: instances.collect(),
+        ..Default::default()
+    };
+    understood::<BatchInstanceResponse<'_>>(&ask(client, &request).await?)?;
+    Ok(())
+}
+
+fn mib(bytes: u64) -> f64 {
+    bytes as f64 / f64::from(1 << 20)
+}
+
+/// The growth of the resident memory, divided by a number of things, in bytes.
+fn bytes_each(before: Usage, after: Usage, count: usize) -> f64 {
+    (after.rss_bytes as f64 - before.rss_bytes as f64) / count.max(1) as f64
+}
+
+impl fmt::Display for CapacityFigures {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let text = |(what, value): &(&str, f64)| {
+            let decimals = if value.fract() == 0.0 || *value >= 100.0 {
+                0
+            } else {
+                2
+            };
+            format!("{value:.decimals$} {what}")
+        };
+        let figures: Vec<String> = self.figures.iter().map(text).collect();
+        write!(f, "{:?}: {}", self.case, figures.join(", "))
+    }
+}

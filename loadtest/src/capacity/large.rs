@@ -1,0 +1,169 @@
+//! One long list or one large config for many clients: the bytes that are sent, and the memory for that.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use proto::nacos::config::{
+    ConfigPublishRequest, ConfigPublishResponse, ConfigQueryRequest, ConfigQueryResponse,
+};
+use proto::nacos::naming::NotifySubscriberRequest;
+use tokio::time::{Instant, sleep};
+
+use super::{CapacityPlan, Figures, PATIENCE, ask, mib, register, subscription, with_each};
+use crate::content::Dice;
+use crate::grpc::{Manner, OnPush, Sdk, understood};
+use crate::naming::GROUP;
+
+const SERVICE: &str = "wide";
+/// One of this many subscribers unpacks its lists and checks them.
+const CHECKING_EVERY: usize = 100;
+/// Size of the large config.
+const CONFIG_BYTES: usize = 10_000_000;
+/// Interval at which a condition is checked.
+const POLL: Duration = Duration::from_millis(10);
+
+/// One more instance is registered in a service with many instances and many subscribers.
+pub(super) async fn list(plan: &CapacityPlan) -> anyhow::Result<Figures> {
+    let count = plan.scaled(10_000);
+    let instances = plan.each.unwrap_or(count).clamp(1, 10_000);
+    let described = "m".repeat(plan.metadata_bytes);
+    let (mut provider, mut newcomer) = (plan.open().await?, plan.open().await?);
+    register(&mut provider, SERVICE, 0..instances, &described).await?;
+
+    let (complete, list_bytes) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
+    let (counted, measured) = (Arc::clone(&complete), Arc::clone(&list_bytes));
+    let check: OnPush = Arc::new(move |push| {
+        let list = push.read::<NotifySubscriberRequest<'_>>();
+        if list.is_ok_and(|list| list.service_info.hosts.len() == instances + 1) {
+            counted.fetch_add(1, Relaxed);
+            measured.store(push.json().len(), Relaxed);
+        }
+    });
+    let mut clients = Vec::new();
+    for number in 0..count {
+        let skims = number % CHECKING_EVERY != 0;
+        let on_push = if skims {
+            crate::grpc::silent()
+        } else {
+            Arc::clone(&check)
+        };
+        clients.push(
+            plan.open_as(
+                Manner {
+                    skims,
+                    ..plan.manner()
+                },
+                on_push,
+            )
+            .await?,
+        );
+    }
+    with_each(&mut clients, async |_, sdk| {
+        sdk.ask_and_count(&subscription(SERVICE)).await?;
+        // A client that says it is the Java SDK is also pushed the list.
+        until("the first push", || sdk.pushed().0 >= 1).await
+    })
+    .await?;
+
+    let pushed_bytes = |clients: &[Sdk]| clients.iter().map(|sdk| sdk.pushed().1).sum::<u64>();
+    let (before, begun) = (pushed_bytes(&clients), Instant::now());
+    register(&mut newcomer, SERVICE, instances..instances + 1, &described).await?;
+    until("all have the change", || {
+        clients.iter().all(|sdk| sdk.pushed().0 >= 2)
+    })
+    .await?;
+    let seconds = begun.elapsed().as_secs_f64();
+    let checking = count.div_ceil(CHECKING_EVERY);
+    anyhow::ensure!(complete.load(Relaxed) == checking, "a list lacks instances");
+    Ok(vec![
+        ("instances", instances as f64),
+        ("subscribers", count as f64),
+        ("MB in the list", list_bytes.load(Relaxed) as f64 / 1e6),
+        (
+            "MB sent for a change",
+            (pushed_bytes(&clients) - before) as f64 / 1e6,
+        ),
+        ("s until all have it", seconds),
+    ])
+}
+
+/// Many clients read a large config at once, while another one reads a small config again and again.
+pub(super) async fn config(plan: &CapacityPlan) -> anyhow::Result<Figures> {
+    let (mut other, content) = (plan.open().await?, properties(CONFIG_BYTES));
+    for (data_id, content) in [("large", &*content), ("small", "a=1")] {
+        let publish = ConfigPublishRequest {
+            data_id: data_id.into(),
+            group: GROUP.into(),
+            content: content.into(),
+            ..Default::default()
+        };
+        understood::<ConfigPublishResponse<'_>>(&ask(&mut other, &publish).await?)?;
+    }
+    let mut readers = plan.open_many(plan.scaled(200)).await?;
+    let (before, large, is_over) = (plan.usage()?, query("large"), AtomicBool::new(false));
+    let reading = async {
+        let sizes = try_join_all(readers.iter_mut().map(|sdk| sdk.ask_and_count(&large))).await;
+        is_over.store(true, Relaxed);
+        sizes
+    };
+    let watching = async {
+        let (mut longest, mut rss_bytes) = (Duration::ZERO, 0);
+        while !is_over.load(Relaxed) {
+            let begun = Instant::now();
+            understood::<ConfigQueryResponse<'_>>(&ask(&mut other, &query("small")).await?)?;
+            longest = longest.max(begun.elapsed());
+            rss_bytes = rss_bytes.max(plan.usage()?.rss_bytes);
+            sleep(POLL).await;
+        }
+        anyhow::Ok((longest, rss_bytes))
+    };
+    let (sizes, watched) = tokio::join!(reading, watching);
+    let (sizes, (longest, rss_bytes)) = (sizes?, watched?);
+    let answer = ask(&mut other, &large).await?;
+    let read: ConfigQueryResponse<'_> = understood(&answer)?;
+    anyhow::ensure!(
+        read.content.as_deref() == Some(&*content),
+        "the config has another content"
+    );
+    let expected = other.ask_and_count(&large).await?;
+    anyhow::ensure!(
+        sizes.iter().all(|size| *size == expected),
+        "a reader has another answer"
+    );
+    Ok(vec![
+        ("readers", sizes.len() as f64),
+        ("MB sent", sizes.iter().sum::<usize>() as f64 / 1e6),
+        ("MiB of growth", mib(rss_bytes.saturating_sub(before.rss_bytes))),
+        ("ms for a small read at most", longest.as_secs_f64() * 1e3),
+    ])
+}
+
+fn query(data_id: &str) -> ConfigQueryRequest<'_> {
+    ConfigQueryRequest {
+        data_id: data_id.into(),
+        group: GROUP.into(),
+        ..Default::default()
+    }
+}
+
+/// Lines with random values, which can be compressed about as well as real configs.
+fn properties(bytes: usize) -> String {
+    let (mut dice, mut text) = (Dice::new(1), String::new());
+    while text.len() < bytes {
+        let (rule, limit) = (dice.below(100_000), dice.below(1_000_000));
+        text += &format!("gateway.routes.rule-{rule}.requests-per-second={limit}\n");
+    }
+    text.truncate(bytes);
+    text
+}
+
+async fn until(what: &str, is_true: impl Fn() -> bool) -> anyhow::Result<()> {
+    let deadline = Instant::now() + PATIENCE;
+    while !is_true() {
+        anyhow::ensure!(Instant::now() < deadline, "waited in vain: {what}");
+        sleep(POLL).await;
+    }
+    Ok(())
+}

@@ -1,0 +1,90 @@
+//! The subcommand `capacity`.
+
+use std::path::PathBuf;
+
+use anyhow::Context as _;
+use clap::Args;
+use loadtest::capacity::{self, CapacityPlan, Case};
+use loadtest::ports;
+use loadtest::process::Scratch;
+
+use crate::{lone_node, say, serving};
+
+#[derive(Debug, Args)]
+pub(super) struct CapacityArguments {
+    /// Server binary. Each run starts it on a fresh folder.
+    #[arg(long, default_value = "target/release/rnacos")]
+    server: PathBuf,
+    /// Its `RNACOS_MEMORY`.
+    #[arg(long)]
+    memory: Option<String>,
+    /// The cases.
+    #[arg(
+        long,
+        value_enum,
+        value_delimiter = ',',
+        default_value = "listeners,subscriptions,instances,wide,config"
+    )]
+    case: Vec<Case>,
+    /// Parts of the full size; each is a run.
+    #[arg(long, value_delimiter = ',', default_values_t = [0.1, 0.333, 1.0])]
+    scale: Vec<f64>,
+    /// Listeners or subscriptions of a client, or instances of a service, instead of the number of the case.
+    #[arg(long)]
+    each: Option<usize>,
+    /// Each client watches names that no other watches.
+    #[arg(long)]
+    own_names: bool,
+    /// Bytes of metadata of an instance.
+    #[arg(long, default_value_t = 0)]
+    metadata: usize,
+    /// Clients do not offer gzip.
+    #[arg(long)]
+    plain: bool,
+    /// Print the figures as JSON, one object per run and line.
+    #[arg(long)]
+    json: bool,
+}
+
+pub(super) async fn run(arguments: CapacityArguments) -> anyhow::Result<()> {
+    let is_part = |scale: &f64| *scale > 0.0 && *scale <= 1.0;
+    anyhow::ensure!(
+        arguments.scale.iter().all(is_part),
+        "--scale must be above 0, and at most 1"
+    );
+    for case in &arguments.case {
+        for scale in &arguments.scale {
+            run_one(&arguments, *case, *scale).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn run_one(arguments: &CapacityArguments, case: Case, scale: f64) -> anyhow::Result<()> {
+    let (scratch, port) = (Scratch::new(None, "loadtest-capacity")?, ports::pairs(1)?[0]);
+    let mut program = lone_node(&arguments.server, port, &scratch)?;
+    let memory = arguments
+        .memory
+        .clone()
+        .map(|memory| ("RNACOS_MEMORY".to_owned(), memory));
+    program.environment.extend(memory);
+    let address = format!("127.0.0.1:{port}");
+    let server = serving(&program, &address).await?;
+    let plan = CapacityPlan {
+        address: address.parse()?,
+        pids: vec![server.pid()],
+        scale,
+        each: arguments.each,
+        own_names: arguments.own_names,
+        metadata_bytes: arguments.metadata,
+        offers_gzip: !arguments.plain,
+    };
+    let figures = Box::pin(capacity::run(case, &plan)).await;
+    let figures =
+        figures.with_context(|| format!("{case:?} has failed; the server said:\n{}", server.said()))?;
+    Ok(say(&if arguments.json {
+        serde_json::to_string(&figures)?
+    } else {
+        figures.to_string()
+    })?)
+}

@@ -1,0 +1,281 @@
+//! An application: it connects, registers, subscribes and listens, and does all that again at another node when its
+//! connection ends.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use anyhow::Context as _;
+use hdrhistogram::Histogram;
+use proto::nacos::config::{ConfigBatchListenRequest, ConfigChangeBatchListenResponse, ListenContext};
+use proto::nacos::naming::{
+    NotifySubscriberRequest, ServiceInfo, SubscribeServiceRequest, SubscribeServiceResponse,
+};
+use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
+use proto::nacos::{Message, Payload};
+use tokio::sync::{Notify, Semaphore};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::lists::{Known, SERVICE_SIZE};
+use crate::content::Dice;
+use crate::figures::{histogram, record};
+use crate::grpc::{Manner, OnPush, Sdk, beside, understood};
+use crate::naming::fanout::{CHANGE, register};
+use crate::naming::{GROUP, instance_of};
+
+/// Services that an application subscribes to, if there are as many.
+const SUBSCRIPTIONS: usize = 30;
+/// Configs that it listens to: two of the whole company, the others of its service. None of them exists.
+const LISTENERS: usize = 10;
+/// Applications that start or reconnect at the same time.
+const STARTING_MAX: usize = 64;
+/// Pause between two health checks of an idle application, as in SDKs.
+const CHECK_EVERY: Duration = Duration::from_secs(5);
+/// Timeout of a request.
+const PATIENCE: Duration = Duration::from_secs(30);
+/// Pause after a refusal.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// All applications, and what has happened to them.
+pub(super) struct Company {
+    /// gRPC addresses.
+    nodes: Vec<SocketAddr>,
+    /// Position of the node that was killed; beyond the nodes if there is none.
+    lost: AtomicUsize,
+    applications: Vec<Application>,
+    /// Beginning of the names of services and configs. An earlier run on the same server has other names.
+    prefix: String,
+    starting: Semaphore,
+    tally: Mutex<Tally>,
+}
+
+struct Application {
+    /// Version of its instance, from 1, and when it got that.
+    version: Mutex<(u32, Instant)>,
+    /// Tells its task to register the new version.
+    changed: Notify,
+    /// Position of the node at which it has registered, subscribed and listened.
+    settled_at: Mutex<Option<usize>>,
+    /// Its subscriptions, by the number of the service.
+    known: Mutex<BTreeMap<usize, Known>>,
+}
+
+/// What has happened during a phase.
+pub(super) struct Tally {
+    pub(super) lists: u64,
+    pub(super) short_lists: u64,
+    pub(super) delays: Histogram<u64>,
+    pub(super) refusals: u64,
+    pub(super) first_refusal: Option<String>,
+}
+
+impl Default for Tally {
+    fn default() -> Self {
+        Self {
+            lists: 0,
+            short_lists: 0,
+            delays: histogram(),
+            refusals: 0,
+            first_refusal: None,
+        }
+    }
+}
+
+impl Company {
+    /// `http` are the HTTP addresses of the nodes.
+    pub(super) fn new(applications: usize, http: &[SocketAddr]) -> Self {
+        let (services, mut dice) = (applications.div_ceil(SERVICE_SIZE), Dice::new(2));
+        let application = |_| {
+            let mut known = BTreeMap::new();
+            while known.len() < SUBSCRIPTIONS.min(services) {
+                known.insert(dice.below(services), Known::default());
+            }
+            Application {
+                version: Mutex::new((1, Instant::now())),
+                changed: Notify::new(),
+                settled_at: Mutex::default(),
+                known: Mutex::new(known),
+            }
+        };
+        Self {
+            nodes: http.iter().copied().map(beside).collect(),
+            lost: AtomicUsize::new(usize::MAX),
+            applications: (0..applications).map(application).collect(),
+            prefix: format!("company-{}-{applications}-", std::process::id()),
+            starting: Semaphore::new(STARTING_MAX),
+            tally: Mutex::default(),
+        }
+    }
+
+    /// Lets an application change its instance.
+    pub(super) fn change(&self, number: usize) {
+        let application = &self.applications[number];
+        let mut version = locked(&application.version);
+        *version = (version.0 + 1, Instant::now());
+        application.changed.notify_one();
+    }
+
+    /// From now on, failures at this node are no refusals, and applications that are connected to it are not right.
+    pub(super) fn lose(&self, node: usize) {
+        self.lost.store(node, SeqCst);
+    }
+
+    /// The first application from this one on that is not connected, or has a wrong list.
+    pub(super) fn first_wrong(&self, from: usize) -> Option<usize> {
+        let version_of = |number: usize| {
+            self.applications
+                .get(number)
+                .map_or(0, |one| locked(&one.version).0)
+        };
+        (from..self.applications.len()).find(|number| {
+            let application = &self.applications[*number];
+            let is_settled =
+                locked(&application.settled_at).is_some_and(|node| node != self.lost.load(SeqCst));
+            let known = locked(&application.known);
+            !is_settled
+                || !known
+                    .iter()
+                    .all(|(service, known)| known.is_right(*service, version_of))
+        })
+    }
+
+    /// What has happened since the last call.
+    pub(super) fn take_tally(&self) -> Tally {
+        std::mem::take(&mut locked(&self.tally))
+    }
+
+    fn service_name(&self, service: usize) -> String {
+        format!("{}{service}", self.prefix)
+    }
+
+    /// An application has got a list.
+    fn note_list(&self, number: usize, list: &ServiceInfo<'_>) {
+        // Some servers put the group before the name.
+        let service = list
+            .name
+            .rsplit_once(&*self.prefix)
+            .and_then(|(_, service)| service.parse().ok());
+        let hosts = list.hosts.iter().filter_map(|host| {
+            let version = host.metadata.get(CHANGE)?.parse().ok()?;
+            Some((instance_of(&host.ip)? as usize, version))
+        });
+        let news = service.and_then(|service: usize| {
+            let mut known = locked(&self.applications[number].known);
+            Some(known.get_mut(&service)?.take(service, list.last_ref_time, hosts))
+        });
+        let Some(news) = news else { return };
+        let mut tally = locked(&self.tally);
+        tally.lists += 1;
+        tally.short_lists += u64::from(news.is_short);
+        for (changed, seen) in news.changed {
+            // Of an instance that has changed again, only the later time is known.
+            if let Some((version, since)) = self.applications.get(changed).map(|one| *locked(&one.version))
+                && version == seen
+            {
+                record(&mut tally.delays, since.elapsed());
+            }
+        }
+    }
+}
+
+/// Runs an application; never returns.
+pub(super) async fn live(company: Arc<Company>, number: usize) {
+    let count = company.nodes.len();
+    let mut node = number % count;
+    loop {
+        let Err(error) = stay_at(&company, number, node).await;
+        *locked(&company.applications[number].settled_at) = None;
+        if node != company.lost.load(SeqCst) {
+            {
+                let mut tally = locked(&company.tally);
+                tally.refusals += 1;
+                tally.first_refusal.get_or_insert_with(|| format!("{error:#}"));
+            }
+            sleep(RETRY_AFTER).await;
+        }
+        // The applications of a node spread over all others.
+        node = (node + 1 + number / count % (count - 1).max(1)) % count;
+    }
+}
+
+/// Connects to a node and stays there until something fails.
+async fn stay_at(
+    company: &Arc<Company>,
+    number: usize,
+    node: usize,
+) -> anyhow::Result<std::convert::Infallible> {
+    let application = &company.applications[number];
+    let mut sdk = {
+        let _turn = company.starting.acquire().await?;
+        start(company, number, node).await?
+    };
+    *locked(&application.settled_at) = Some(node);
+    loop {
+        tokio::select! {
+            () = sdk.ended() => anyhow::bail!("the node has closed the connection"),
+            () = application.changed.notified() => announce(company, number, &mut sdk).await?,
+            () = sleep(CHECK_EVERY) => {
+                understood::<HealthCheckResponse<'_>>(&ask(&mut sdk, &HealthCheckRequest::default()).await?)?;
+            }
+        }
+    }
+}
+
+async fn start(company: &Arc<Company>, number: usize, node: usize) -> anyhow::Result<Sdk> {
+    let told = Arc::clone(company);
+    let on_push: OnPush = Arc::new(move |push| {
+        if push.type_name() == NotifySubscriberRequest::TYPE
+            && let Ok(push) = push.read::<NotifySubscriberRequest<'_>>()
+        {
+            told.note_list(number, &push.service_info);
+        }
+    });
+    let opened = timeout(PATIENCE, Sdk::open_as(Manner::JAVA, company.nodes[node], on_push));
+    let mut sdk = opened.await.context("connect")??;
+    announce(company, number, &mut sdk).await?;
+    let services: Vec<usize> = locked(&company.applications[number].known)
+        .keys()
+        .copied()
+        .collect();
+    for service in services {
+        let request = SubscribeServiceRequest {
+            service_name: company.service_name(service).into(),
+            group_name: GROUP.into(),
+            subscribe: true,
+            ..Default::default()
+        };
+        let answer = ask(&mut sdk, &request).await?;
+        let list = understood::<SubscribeServiceResponse<'_>>(&answer)?.service_info;
+        company.note_list(number, &list.context("an answer without a service")?);
+    }
+    let own = company.service_name(number / SERVICE_SIZE);
+    let context = |config| ListenContext {
+        data_id: format!("{}-{config}.yaml", if config < 2 { "company" } else { &own }).into(),
+        group: GROUP.into(),
+        ..Default::default()
+    };
+    let listen = ConfigBatchListenRequest {
+        config_listen_contexts: (0..LISTENERS).map(context).collect(),
+        ..Default::default()
+    };
+    understood::<ConfigChangeBatchListenResponse<'_>>(&ask(&mut sdk, &listen).await?)?;
+    Ok(sdk)
+}
+
+/// Registers the instance of an application in its present version.
+async fn announce(company: &Company, number: usize, sdk: &mut Sdk) -> anyhow::Result<()> {
+    let version = locked(&company.applications[number].version).0.to_string();
+    let service = company.service_name(number / SERVICE_SIZE);
+    register(sdk, &service, number as u32, &[(CHANGE, &version)]).await
+}
+
+async fn ask(sdk: &mut Sdk, request: &impl Message) -> anyhow::Result<Payload> {
+    Ok(timeout(PATIENCE, sdk.ask(request)).await.context("no answer")??)
+}
+
+/// A poisoned lock is ignored: a panic ends the run in any case.
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,82 @@
+//! What a subscriber knows of one service. Applications are numbered, and each gives its instance a rising version.
+
+/// Number of applications in a service. Those of service `s` have the numbers from `s * SERVICE_SIZE` on.
+pub(super) const SERVICE_SIZE: usize = 10;
+
+/// The last list of a service that a subscriber has accepted.
+#[derive(Debug, Default)]
+pub(super) struct Known {
+    stamp: i64,
+    /// Version of each instance; 0 if the list lacks it.
+    versions: [u32; SERVICE_SIZE],
+    /// Highest version of each instance in any list so far.
+    highest: [u32; SERVICE_SIZE],
+}
+
+/// What a list has shown.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct News {
+    /// It lacks an instance that an earlier list had.
+    pub(super) is_short: bool,
+    /// Applications whose known instance has a new version, with that version.
+    pub(super) changed: Vec<(usize, u32)>,
+}
+
+impl Known {
+    /// Takes a list of applications and versions. As SDKs do, it ignores a list that is older than the last.
+    pub(super) fn take(
+        &mut self,
+        service: usize,
+        stamp: i64,
+        hosts: impl Iterator<Item = (usize, u32)>,
+    ) -> News {
+        let mut news = News::default();
+        if stamp < self.stamp {
+            return news;
+        }
+        (self.stamp, self.versions) = (stamp, [0; SERVICE_SIZE]);
+        for (application, version) in hosts.filter(|(application, _)| application / SERVICE_SIZE == service) {
+            let place = application % SERVICE_SIZE;
+            if (1..version).contains(&self.highest[place]) {
+                news.changed.push((application, version));
+            }
+            self.versions[place] = version;
+            self.highest[place] = self.highest[place].max(version);
+        }
+        let mut both = self.versions.iter().zip(&self.highest);
+        news.is_short = both.any(|(now, highest)| *now == 0 && *highest > 0);
+        news
+    }
+
+    /// True if the list has each instance in its present version. `version_of` gives 0 if there is no such application.
+    pub(super) fn is_right(&self, service: usize, version_of: impl Fn(usize) -> u32) -> bool {
+        let mut versions = (service * SERVICE_SIZE..).zip(self.versions);
+        versions.all(|(application, version)| version == version_of(application))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changes_and_missing_instances_are_noticed() {
+        let mut known = Known::default();
+        let mut take = |stamp, hosts: &[(usize, u32)]| {
+            let news = known.take(2, stamp, hosts.iter().copied());
+            let version_of = |application| {
+                [(20, 2), (21, 1)]
+                    .iter()
+                    .find(|(of, _)| *of == application)
+                    .map_or(0, |found| found.1)
+            };
+            (news.is_short, news.changed, known.is_right(2, version_of))
+        };
+        assert_eq!(take(1, &[(20, 1)]), (false, vec![], false));
+        assert_eq!(take(2, &[(20, 1), (21, 1)]), (false, vec![], false));
+        assert_eq!(take(4, &[(20, 2), (21, 1)]), (false, vec![(20, 2)], true));
+        assert_eq!(take(3, &[]), (false, vec![], true), "an older list is ignored");
+        assert_eq!(take(5, &[(20, 2), (31, 1)]), (true, vec![], false));
+        assert_eq!(take(6, &[(20, 2), (21, 1)]), (false, vec![], true));
+    }
+}
