@@ -2,23 +2,21 @@
 
 import base64
 import subprocess
-import sys
 import time
 from pathlib import Path
 from typing import Self
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tools"))
-
-import server  # noqa: E402
+from node import certify, server
 
 BASE = "dc=example,dc=com"
 PEOPLE = f"ou=people,{BASE}"
 GROUPS = f"ou=groups,{BASE}"
-ACCOUNT = f"cn=rnacos,{BASE}"
+ACCOUNT = f"cn=rnacos,ou=services,{BASE}"
 SECRET = "secret-of-the-account"
 ADMIN = f"cn=admin,{BASE}"
+URL = f"ldap://{server.HOST}"
 USERS = 10_000
-# Users in the group `shop`.
+# Users in the group `shop-developers`.
 SHOP = range(2, 1000, 7)
 # Names with signs that filters and DNs use, or in Chinese. The server keeps names in lower case.
 ODD = ["a*(b)\\,+c", "#first", 'quoted "x"', "<x>;y=z", "张伟", "o'neil"]
@@ -44,7 +42,7 @@ dbnosync
 index objectClass,uid,member eq
 overlay memberof
 access to attrs=userPassword by anonymous auth by * none
-access to * by dn.exact="{account}" read by * none
+access to * by dn.exact="{account}" read by self read by * none
 """
 
 
@@ -79,10 +77,7 @@ class Slapd(server.Process):
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self.authority = folder / "ca.pem"
-        self.port, tls_port = server.free_port(), server.free_port()
-        self.url, self.tls_url = f"ldap://{server.HOST}:{self.port}", f"ldaps://{server.HOST}:{tls_port}"
-        self.certify()
+        self.authority = certify(folder, "DNS:ldap.example.com,IP:::1")
         conf = folder / "slapd.conf"
         conf.write_text(CONF.format(folder=folder, base=BASE, admin=ADMIN, account=ACCOUNT, secret=SECRET))
         (folder / "entries").mkdir()
@@ -90,28 +85,16 @@ class Slapd(server.Process):
             entry(BASE, "dcObject organization", dc="example", o="Example"),
             entry(PEOPLE, "organizationalUnit", ou="people"),
             entry(GROUPS, "organizationalUnit", ou="groups"),
+            entry(f"ou=services,{BASE}", "organizationalUnit", ou="services"),
             entry(ACCOUNT, "organizationalRole simpleSecurityObject", cn="rnacos", userPassword=SECRET),
             *(person(f"u{number:05}") for number in range(USERS)),
             *(person(user) for user in ODD),
         ]
         subprocess.run(["/usr/sbin/slapadd", "-q", "-f", str(conf)], input="".join(entries), text=True, check=True)
         # 256: connections and requests.
-        command = ["/usr/sbin/slapd", "-d", "256", "-f", str(conf), "-h", f"{self.url}/ {self.tls_url}/"]
+        command = ["/usr/sbin/slapd", "-d", "256", "-f", str(conf), "-h", f"{URL} ldaps://{server.HOST} ldaps://[::1]"]
         super().__init__(command, folder / "slapd.log", {})
         self.add_groups()
-
-    def certify(self) -> None:
-        """Makes an authority and a certificate for this machine."""
-
-        def openssl(*arguments: str) -> None:
-            subprocess.run(["openssl", *arguments], cwd=self.folder, check=True, capture_output=True)
-
-        key = ["-newkey", "rsa:2048", "-nodes", "-keyout"]
-        openssl("req", "-x509", *key, "ca.key", "-out", "ca.pem", "-subj", "/CN=authority", "-days", "2")
-        openssl("req", *key, "tls.key", "-out", "tls.csr", "-subj", "/CN=directory")
-        (self.folder / "names").write_text(f"subjectAltName=IP:{server.HOST}\n")
-        signed = ["-CA", "ca.pem", "-CAkey", "ca.key", "-CAcreateserial", "-extfile", "names", "-days", "2"]
-        openssl("x509", "-req", "-in", "tls.csr", "-out", "tls.pem", *signed)
 
     def add_groups(self) -> None:
         """Adds them while the directory runs, so that it keeps `memberOf`."""
@@ -119,9 +102,9 @@ class Slapd(server.Process):
             group("innermost", [name("u00001")]),
             group("inner", [f"cn=innermost,{GROUPS}"]),
             group("ops", [f"cn=inner,{GROUPS}"]),
-            group("shop", [name(f"u{number:05}") for number in SHOP]),
+            group("shop-developers", [name(f"u{number:05}") for number in SHOP]),
         ]
-        command = ["ldapadd", "-x", "-H", self.url, "-D", ADMIN, "-w", SECRET]
+        command = ["ldapadd", "-x", "-H", URL, "-D", ADMIN, "-w", SECRET]
         deadline = time.monotonic() + 30
         while True:
             self.must_run()

@@ -1,0 +1,203 @@
+"""Logins of people and programs at Keycloak, directly and through tinyproxy."""
+
+import asyncio
+import html
+import http.client
+import json
+import os
+import re
+import shutil
+import ssl
+import subprocess
+import urllib.parse
+from pathlib import Path
+from typing import Any
+
+from node import Node, certify, of_manual, server, until_listening
+
+VERSION = "26.4.7"
+PROVIDER = "https://login.example.com"
+REALM = f"{PROVIDER}/admin/realms/example"
+SECRET = "a+b/c~d= %41"
+PASSWORD = "password of people"
+
+
+def download(built: Path) -> None:
+    if not (built / f"keycloak-{VERSION}").exists():
+        artifact = f"-Dartifact=org.keycloak:keycloak-quarkus-dist:{VERSION}:tar.gz"
+        subprocess.run(["mvn", "-q", "-B", "dependency:copy", artifact, f"-DoutputDirectory={built}"], check=True)
+        subprocess.run(["tar", "xzf", f"keycloak-quarkus-dist-{VERSION}.tar.gz"], cwd=built, check=True)
+
+
+def start(built: Path, folder: Path) -> server.Process:
+    home = built / f"keycloak-{VERSION}"
+    if (home / "data").exists():
+        shutil.rmtree(home / "data")
+    command = [str(home / "bin/kc.sh"), "start-dev", f"--hostname={PROVIDER}", "--https-port=443"]
+    command += [f"--https-certificate-file={folder}/tls.pem", f"--https-certificate-key-file={folder}/tls.key"]
+    settings = {
+        "KC_BOOTSTRAP_ADMIN_USERNAME": "admin",
+        "KC_BOOTSTRAP_ADMIN_PASSWORD": PASSWORD,
+        # For so short a run, the optimizing compiler takes more time than it saves.
+        "JAVA_OPTS_APPEND": "-XX:TieredStopAtLevel=1",
+    }
+    return server.Process(command, folder / "keycloak.log", os.environ | settings)
+
+
+def realm(redirect_url: str) -> dict[str, Any]:
+    """What the tables of the manual say to create."""
+
+    def mapper(kind: str, config: dict[str, str]) -> dict[str, Any]:
+        return {"name": kind, "protocol": "openid-connect", "protocolMapper": kind, "config": config}
+
+    def person(name: str, groups: list[str], roles: list[str]) -> dict[str, Any]:
+        profile = {"username": name, "firstName": name, "lastName": "Lee", "email": f"{name}@example.com"}
+        password = [{"type": "password", "value": PASSWORD}]
+        return profile | {"enabled": True, "credentials": password, "groups": groups, "realmRoles": roles}
+
+    groups = {"claim.name": "groups", "full.path": "true", "id.token.claim": "true"}
+    audience = {"included.custom.audience": "rnacos-api", "access.token.claim": "true"}
+    console = {"redirectUris": [redirect_url], "protocolMappers": [mapper("oidc-group-membership-mapper", groups)]}
+    program = {"serviceAccountsEnabled": True, "directAccessGrantsEnabled": True}
+    program_mappers = {"protocolMappers": [mapper("oidc-audience-mapper", audience)]}
+    return {
+        "realm": "example",
+        "enabled": True,
+        "roles": {"realm": [{"name": "operator"}]},
+        "groups": [{"name": "ops"}, {"name": "shop", "subGroups": [{"name": "dev"}]}],
+        "users": [person("ann", ["/ops"], []), person("bob", ["/shop/dev"], []), person("eve", [], ["operator"])],
+        "clients": [
+            {"clientId": "rnacos", "secret": SECRET} | console,
+            {"clientId": "shop-ci", "secret": SECRET} | program | program_mappers,
+        ],
+    }
+
+
+class Web:
+    """Requests to Keycloak, as a browser and as its administrator."""
+
+    def __init__(self, certificate: Path) -> None:
+        self.tls = ssl.create_default_context(cafile=certificate)
+
+    def ask(self, method: str, url: str, body: str, headers: dict[str, str], port: int = 0) -> tuple[int, Any, str]:
+        """Returns status, headers and body. With `port`, it plays the load balancer in front of that node."""
+        at = urllib.parse.urlsplit(url)
+        if port:
+            connection = http.client.HTTPConnection(server.HOST, port, timeout=60)
+            headers = headers | {"Host": at.netloc, "X-Forwarded-Proto": at.scheme}
+        else:
+            connection = http.client.HTTPSConnection(at.netloc, timeout=120, context=self.tls)
+        try:
+            kind = {"Content-Type": "application/x-www-form-urlencoded"}
+            connection.request(method, at._replace(scheme="", netloc="").geturl(), body or None, kind | headers)
+            answer = connection.getresponse()
+            return answer.status, answer.headers, answer.read().decode()
+        finally:
+            connection.close()
+
+    def token(self, realm_name: str, **form: str) -> str:
+        url = f"{PROVIDER}/realms/{realm_name}/protocol/openid-connect/token"
+        status, _, body = self.ask("POST", url, urllib.parse.urlencode(form), {})
+        assert status == 200, body
+        return str(json.loads(body)["access_token"])
+
+    def administer(self, method: str, url: str, content: Any = None) -> Any:
+        token = self.token("master", grant_type="password", client_id="admin-cli", username="admin", password=PASSWORD)
+        headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
+        status, _, body = self.ask(method, url, json.dumps(content) if content else "", headers)
+        assert status < 300, f"{url}: {status} {body}"
+        return json.loads(body or "null")
+
+    def log_in(self, node: Node, user: str) -> str:
+        """Clicks the button and fills in the form. Returns `in`, or the word that the login page gets."""
+        asyncio.run(node.admin())
+        url, form = "https://nacos.example.com/nacos/v3/auth/oidc/login", ""
+        cookies: dict[str, str] = {}
+        for _ in range(10):
+            cookie = {"Cookie": "; ".join(f"{name}={value}" for name, value in cookies.items())}
+            port = 0 if url.startswith(PROVIDER) else node.port
+            status, headers, body = self.ask("POST" if form else "GET", url, form, cookie, port)
+            cookies |= dict(line.split(";")[0].split("=", 1) for line in headers.get_all("Set-Cookie", []))
+            if status == 200 and (action := re.search(r'<form[^>]* action="([^"]+)"', body)):
+                url, form = html.unescape(action[1]), urllib.parse.urlencode({"username": user, "password": PASSWORD})
+                continue
+            assert status == 302, f"{url}: {status} {body[:500]}"
+            url, form = urllib.parse.urljoin(url, headers["Location"]), ""
+            if "#" in url:
+                return url.partition("login=")[2] or "in"
+        raise AssertionError(f"the login does not end: {url}")
+
+    def roles_after_login(self, node: Node, user: str) -> list[str]:
+        assert self.log_in(node, user) == "in", node.log.read_text()
+        return list(asyncio.run(node.user(user))["mappedRoles"])
+
+
+def programs(web: Web, node: Node) -> None:
+    """The client's own token has its role. That of a person who uses the client does not."""
+    admin = asyncio.run(node.admin())
+    rule = {"role": "shop", "resource": "public:*:config/*", "action": "rw"}
+    assert asyncio.run(node.ask("POST", f"/nacos/v1/auth/permissions?accessToken={admin}", rule))[0] == 200
+    of_person = {"grant_type": "password", "username": "eve", "password": PASSWORD}
+    for grant, expected in (({"grant_type": "client_credentials"}, 200), (of_person, 403)):
+        token = web.token("example", client_id="shop-ci", client_secret=SECRET, **grant)
+        config = {"dataId": "a", "group": "g", "content": "1"}
+        status, told = asyncio.run(node.ask("POST", f"/nacos/v1/cs/configs?accessToken={token}", config))
+        assert status == expected, f"{grant}: {status} {told}"
+
+
+def through_proxy(web: Web, binary: Path, folder: Path, manual: dict[str, str]) -> None:
+    port, conf = server.free_port(), folder / "tinyproxy.conf"
+    conf.write_text(f"Listen {server.HOST}\nPort {port}\nBasicAuth rnacos proxy-secret\nLogLevel Connect\n")
+    proxied = manual | {"RNACOS_HTTP_PROXY": f"http://rnacos:proxy%2Dsecret@{server.HOST}:{port}"}
+    strict = proxied | {"RNACOS_NO_PROXY": "corp.example.com"}
+    with server.Process(["/usr/bin/tinyproxy", "-d", "-c", str(conf)], folder / "proxy.log", {}) as proxy:
+        until_listening(proxy, port)
+        with Node(binary, folder, strict) as node:
+            assert web.roles_after_login(node, "ann") == ["ROLE_ADMIN"]
+            programs(web, node)
+            node.hides(SECRET, "proxy%2Dsecret", "proxy-secret")
+    assert "CONNECT login.example.com:443" in proxy.log.read_text()
+    # The proxy has ended.
+    for settings, expected in (
+        (strict, "silent"),
+        (proxied, "in"),
+        (proxied | {"RNACOS_NO_PROXY": "example.com"}, "in"),
+    ):
+        with Node(binary, folder, settings) as node:
+            assert web.log_in(node, "ann") == expected, node.log.read_text()
+
+
+def add_realm_roles_to_id_tokens(web: Web) -> None:
+    [scope] = [scope for scope in web.administer("GET", f"{REALM}/client-scopes") if scope["name"] == "roles"]
+    [mapper] = [mapper for mapper in scope["protocolMappers"] if mapper["name"] == "realm roles"]
+    mapper["config"]["id.token.claim"] = "true"
+    web.administer("PUT", f"{REALM}/client-scopes/{scope['id']}/protocol-mappers/models/{mapper['id']}", mapper)
+
+
+def run(binary: Path, folder: Path, built: Path) -> None:
+    certificate = certify(folder, "DNS:login.example.com", is_self_signed=True)
+    manual = of_manual("Identity provider", folder, SECRET) | {"SSL_CERT_FILE": str(certificate)}
+    with_programs = manual | of_manual("Programs", folder, SECRET)
+    web = Web(certificate)
+    with start(built, folder) as keycloak:
+        until_listening(keycloak, 443)
+        web.administer("POST", f"{PROVIDER}/admin/realms", realm(manual["RNACOS_OIDC_REDIRECT_URL"]))
+        with Node(binary, folder, manual) as node:
+            for user, roles in (("ann", ["ROLE_ADMIN"]), ("bob", ["shop"]), ("eve", [])):
+                assert web.roles_after_login(node, user) == roles, user
+            (folder / "secret").write_text("a wrong one")
+            assert web.log_in(node, "ann") == "silent"
+            node.until_logged("refuses the client id or the secret")
+            (folder / "secret").write_text(SECRET)
+            node.hides(SECRET, "a wrong one")
+        print(f"Keycloak {VERSION}, as in the manual: people log in, and the log names a wrong secret")
+        with Node(binary, folder, with_programs) as node:
+            programs(web, node)
+        print("Keycloak: a program has the roles of its client, a person does not")
+        through_proxy(web, binary, folder, with_programs)
+        print("Keycloak: people and programs log in through a proxy, and directly where the settings allow it")
+        add_realm_roles_to_id_tokens(web)
+        by_roles = {"RNACOS_OIDC_GROUPS_CLAIM": "realm_access.roles", "RNACOS_OIDC_ROLES": "shop=operator"}
+        with Node(binary, folder, manual | by_roles) as node:
+            assert web.roles_after_login(node, "eve") == ["shop"]
+        print("Keycloak: realm roles count in place of groups")

@@ -1,0 +1,118 @@
+"""Logins through OpenLDAP, of people and of a fleet of applications."""
+
+import asyncio
+import json
+import subprocess
+from pathlib import Path
+
+import directory
+from node import Node, of_manual, server
+
+FLEET = 500
+ROUNDS = 10
+# Binds and searches for an account whose groups have no groups.
+QUESTIONS = 6
+# Others' reads may take this much longer while a fleet logs in with an account of the directory, not with a local one.
+SLOWER = 2.0
+
+
+async def people(node: Node) -> None:
+    """Everybody comes in with the right password, under the own name, with the roles of the groups."""
+    await node.admin()
+    for person in directory.ODD:
+        status, told = await node.login(person, directory.password(person))
+        assert status == 200, f"{person}: {status} {told}"
+        for wrong in ("", "wrong", directory.password("u00007")):
+            status, told = await node.login(person, wrong)
+            assert status == 403, f"{person} with {wrong!r}: {status} {told}"
+    for sly in ("*", "u0000*", "u00007)(uid=*", "nobody"):
+        status, told = await node.login(sly, directory.password("u00007"))
+        assert status == 403, f"{sly}: {status} {told}"
+    for user, roles in (("u00001", ["ROLE_ADMIN"]), ("u00002", ["shop"]), ("u09999", [])):
+        assert await node.roles_after_login(user, directory.password(user)) == roles, user
+        assert (await node.user(user))["source"] == "ldap"
+
+
+async def fleets(node: Node, slapd: directory.Slapd, loadtest: Path) -> None:
+    """500 applications log in at once, with an account of the directory and with a local one in turn."""
+    admin = await node.admin()
+    there = [f"u{number:05}" for number in directory.SHOP[-ROUNDS:]]
+    here = [f"local{number}" for number in range(ROUNDS)]
+    rule = {"role": "shop", "resource": "public:*:config/*", "action": "r"}
+    forms = [("permissions", rule)]
+    for user in here:
+        forms += [
+            ("users", {"username": user, "password": directory.password(user)}),
+            ("roles", {"username": user, "role": "shop"}),
+        ]
+    for what, form in forms:
+        status, told = await node.ask("POST", f"/nacos/v1/auth/{what}?accessToken={admin}", form)
+        assert status == 200, f"{what} {form}: {status} {told}"
+    command = [str(loadtest), "fleet", "--address", f"{server.HOST}:{node.port}", "--password", server.PASSWORD]
+    command += ["--clients", str(FLEET), "--json"]
+    for kind, users in (("directory", there), ("local", here)):
+        file = slapd.folder / f"{kind}.accounts"
+        file.write_text("".join(f"{user}\t{directory.password(user)}\n" for user in users))
+        command += ["--accounts", f"{kind}={file}"]
+    before = slapd.questions()
+    run = subprocess.run(command, capture_output=True, text=True)
+    assert run.returncode == 0, run.stderr
+    questions = (slapd.questions() - before) / ROUNDS
+    found = {figures["kind"]: figures for figures in map(json.loads, run.stdout.splitlines())}
+    print(f"{FLEET} applications log in at once, {ROUNDS} times: {questions:g} questions for each account")
+    for kind, figures in found.items():
+        p99 = figures["reads_us"]["p99"] / 1000
+        print(f"  {kind} accounts: all are in after {figures['all_ms']} ms; p99 of others' reads {p99:.1f} ms")
+    assert questions <= QUESTIONS, questions
+    slower = found["directory"]["reads_us"]["p99"] / found["local"]["reads_us"]["p99"]
+    assert slower <= SLOWER, f"others' reads take {slower:.1f} times as long as beside local accounts"
+
+
+async def away(node: Node, slapd: directory.Slapd) -> None:
+    """The directory stops: whoever it knew a moment ago comes in, and local users do."""
+    slapd.stop()
+    status, _ = await node.login("u00001", directory.password("u00001"))
+    assert status == 200
+    status, told = await node.login("u00003", directory.password("u00003"))
+    assert status == 503, f"{status} {told}"
+    await node.admin()
+
+
+def run(binary: Path, folder: Path, loadtest: Path | None) -> None:
+    with directory.Slapd(folder) as slapd:
+        manual = of_manual("LDAP directory", folder, directory.SECRET) | {"SSL_CERT_FILE": str(slapd.authority)}
+        ways = {
+            "StartTLS, groups by their members": {
+                "RNACOS_LDAP_URL": "ldap://ldap.example.com",
+                "RNACOS_LDAP_STARTTLS": "true",
+                "RNACOS_LDAP_CA_FILE": str(slapd.authority),
+                "RNACOS_LDAP_GROUP_FILTER": "(member=%s)",
+            },
+            "ldaps to an IPv6 address": {"RNACOS_LDAP_URL": "ldaps://[::1]"},
+        }
+        for way, settings in ways.items():
+            with Node(binary, folder, manual | settings) as node:
+                asyncio.run(people(node))
+                node.hides(directory.SECRET, "password of")
+            print(f"OpenLDAP, {way}: people log in")
+        of_r_nacos = {
+            "RNACOS_LDAP_ENABLE": "true",
+            "RNACOS_LDAP_URL": "ldap://ldap.example.com",
+            "RNACOS_LDAP_USER_BASE_DN": directory.PEOPLE,
+            "RNACOS_LDAP_USER_FILTER": "(&(objectClass=person)(uid=%s))",
+            "RNACOS_LDAP_USER_DEFAULT_ROLE": "VISITOR",
+        }
+        with Node(binary, folder, of_r_nacos) as node:
+            assert asyncio.run(node.roles_after_login("u00001", directory.password("u00001"))) == ["visitor"]
+        with Node(binary, folder, manual | {"RNACOS_LDAP_GROUP_BASE_DN": f"ou=teams,{directory.BASE}"}) as node:
+            assert asyncio.run(node.roles_after_login("u00001", directory.password("u00001"))) == []
+            node.until_logged("RNACOS_LDAP_GROUP_BASE_DN is ou=teams")
+        print("OpenLDAP: the variables of r-nacos work, and the log names a wrong base")
+        with Node(binary, folder, manual) as node:
+            asyncio.run(people(node))
+            print("OpenLDAP, as in the manual: people log in")
+            if loadtest:
+                asyncio.run(fleets(node, slapd, loadtest))
+            asyncio.run(away(node, slapd))
+            node.hides(directory.SECRET, "password of")
+        print("without the directory: known accounts and local users log in")

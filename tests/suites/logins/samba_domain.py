@@ -1,0 +1,133 @@
+"""Logins through Debian's Samba as a domain controller of Active Directory."""
+
+import asyncio
+import base64
+import os
+import socket
+import ssl
+import subprocess
+import threading
+from pathlib import Path
+
+from node import Node, certify, of_manual, server, until_listening
+
+DOMAIN = "DC=corp,DC=example,DC=com"
+GROUPS = f"OU=Groups,{DOMAIN}"
+SECRET = "Pass-of-all-7"
+# Values of userAccountControl.
+NORMAL, DISABLED = 512, 514
+LEVELS = 8
+MANY = 200
+
+
+def record(dn: str, kind: str, *values: tuple[str, str | bytes]) -> str:
+    """An entry as LDIF."""
+    lines = [("dn", dn), ("objectClass", kind), *values]
+    raw = ((name, value.encode() if isinstance(value, str) else value) for name, value in lines)
+    return "".join(f"{name}:: {base64.b64encode(value).decode()}\n" for name, value in raw) + "\n"
+
+
+def user(dn: str, name: str, control: int = NORMAL) -> str:
+    password = ("unicodePwd", f'"{SECRET}"'.encode("utf-16-le"))
+    return record(dn, "user", ("sAMAccountName", name), ("userAccountControl", str(control)), password)
+
+
+def group(dn: str, *members: str) -> str:
+    return record(dn, "group", *(("member", member) for member in members))
+
+
+def entries() -> str:
+    ann, bob = f"CN=Lee\\, Ann (李),CN=Users,{DOMAIN}", f"CN=bob,CN=Users,{DOMAIN}"
+    chain = [ann, *(f"CN=level{level},{GROUPS}" for level in range(LEVELS)), f"CN=Ops,{GROUPS}"]
+    return "".join(
+        [
+            *(record(f"OU={unit},{DOMAIN}", "organizationalUnit") for unit in ("Groups", "Services", "Teams")),
+            user(f"CN=rnacos,OU=Services,{DOMAIN}", "rnacos"),
+            user(ann, "Ann"),
+            user(bob, "bob"),
+            user(f"CN=alone,CN=Users,{DOMAIN}", "alone"),
+            user(f"CN=gone,CN=Users,{DOMAIN}", "gone", DISABLED),
+            *(group(outer, inner) for inner, outer in zip(chain, chain[1:], strict=False)),
+            *(group(f"CN=many{number},{GROUPS}", bob) for number in range(MANY)),
+            group(f"CN=Shop\\, 商店 (dev),OU=Teams,{DOMAIN}", chain[1], f"CN=many7,{GROUPS}"),
+        ]
+    )
+
+
+def controller(folder: Path) -> server.Process:
+    """Makes a domain, and starts a controller that serves only LDAP."""
+    options = {
+        "interfaces": server.HOST,
+        "bind interfaces only": "yes",
+        "server services": "ldap",
+        # Keeps the access lists in a file, so that any file system will do.
+        "vfs objects": "dfs_samba4 acl_xattr xattr_tdb",
+        "log file": folder / "samba.log",
+        "pid directory": folder,
+        "ncalrpc dir": folder / "rpc",
+        "tls cafile": folder / "ca.pem",
+        "tls certfile": folder / "tls.pem",
+        "tls keyfile": folder / "tls.key",
+    }
+    flags = [f"--option={name}={value}" for name, value in options.items()]
+    # Otherwise the tool reads the settings of this machine.
+    (folder / "empty.conf").touch()
+    provision = ["samba-tool", "domain", "provision", f"--configfile={folder}/empty.conf", f"--targetdir={folder}/dc"]
+    provision += ["--realm=CORP.EXAMPLE.COM", "--domain=CORP", "--host-name=dc2", f"--adminpass={SECRET}", *flags]
+    made = subprocess.run(provision, capture_output=True, text=True)
+    assert made.returncode == 0, made.stderr
+    # With --interactive, Samba would end as soon as its input does.
+    command = ["/usr/sbin/samba", "--foreground", "--no-process-group", "--model=single", "--debug-stdout"]
+    return server.Process([*command, f"--configfile={folder}/dc/etc/smb.conf", *flags], folder / "out.log", {})
+
+
+def hang(listener: socket.socket, folder: Path) -> None:
+    """The first controller of the manual: it finishes the TLS handshake, and then says nothing."""
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(folder / "tls.pem", folder / "tls.key")
+    with tls.wrap_socket(listener.accept()[0], server_side=True) as connection:
+        while connection.recv(4096):
+            pass
+
+
+async def people(node: Node, roles: dict[str, list[str]]) -> None:
+    for name, expected in roles.items():
+        found = await node.roles_after_login(name, SECRET)
+        assert found == expected, f"{name}: {found}"
+    for name, password in (("bob", "wrong"), ("bob", ""), ("gone", SECRET), ("nobody", SECRET), ("*", SECRET)):
+        status, told = await node.login(name, password)
+        assert status == 403, f"{name}: {status} {told}"
+    node.hides(SECRET)
+
+
+def run(binary: Path, folder: Path) -> None:
+    authority = certify(folder, f"DNS:dc1.corp.example.com,DNS:dc2.corp.example.com,IP:{server.HOST}")
+    with controller(folder) as samba, socket.create_server(("dc1.corp.example.com", 636)) as first:
+        until_listening(samba, 636)
+        add = ["ldapadd", "-x", "-H", f"ldaps://{server.HOST}", "-D", "Administrator@corp.example.com", "-w", SECRET]
+        environment = os.environ | {"LDAPTLS_CACERT": str(authority)}
+        subprocess.run(add, input=entries(), text=True, env=environment, stdout=subprocess.DEVNULL, check=True)
+        threading.Thread(target=hang, args=(first, folder), daemon=True).start()
+
+        manual = of_manual("Active Directory", folder, SECRET) | {"SSL_CERT_FILE": str(authority)}
+        with Node(binary, folder, manual) as node:
+            asyncio.run(people(node, {"ANN": ["ROLE_ADMIN"], "bob": [], "alone": []}))
+        print(f"Samba, as in the manual: people log in while the first controller hangs; {LEVELS} levels of groups")
+
+        named = [
+            "ROLE_ADMIN=ops",
+            "shop=cn=shop\\2C 商店 (dev), ou=Teams, dc=corp, dc=example, dc=com",
+            f"primary=CN=Domain Users,CN=Users,{DOMAIN}",
+            *(f"missing=missing{number}" for number in range(3)),
+        ]
+        second = manual | {"RNACOS_LDAP_URL": "ldap://dc2.corp.example.com", "RNACOS_LDAP_STARTTLS": "true"}
+        more = {"RNACOS_LDAP_GROUP_BASE_DN": GROUPS, "RNACOS_LDAP_ROLES": ";".join(named)}
+        with Node(binary, folder, second | more) as node:
+            asyncio.run(people(node, {"ann": ["ROLE_ADMIN", "shop"], "bob": ["shop"], "alone": []}))
+        print(f"Samba, StartTLS: groups by their names, outside the base, and among {MANY} others")
+
+        with Node(binary, folder, second | {"RNACOS_LDAP_USER_BASE_DN": f"OU=People,{DOMAIN}"}) as node:
+            asyncio.run(node.admin())
+            assert asyncio.run(node.login("ann", SECRET))[0] == 503
+            node.until_logged("RNACOS_LDAP_USER_BASE_DN is OU=People")
+        print("Samba: the log names a wrong base")
