@@ -1,7 +1,6 @@
 //! Asks clients which configs they hold (`ClientConfigMetricRequest`).
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +9,7 @@ use serde_json::Value;
 
 use super::connection::{Client, Connections};
 use crate::service::clients::Metered;
+use domain::model::address;
 
 /// Time limit for the client's answer. It must be shorter than the time limit of the node that asks this one.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
@@ -25,10 +25,8 @@ impl Client {
     /// Returns whether the question applies to this client. SDKs also have connections for naming, which they label as
     /// such.
     fn is_metered(&self, ip: &str) -> bool {
-        let is_there = *self.setup.client_ip == *ip
-            || ip
-                .parse::<IpAddr>()
-                .is_ok_and(|ip| ip.to_canonical() == self.remote.ip().to_canonical());
+        let is_there = address::same_host(&self.setup.client_ip, ip)
+            || address::ip(ip) == Some(self.remote.ip().to_canonical());
         is_there && self.setup.label("module").is_none_or(|module| module != "naming")
     }
 

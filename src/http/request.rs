@@ -131,7 +131,7 @@ impl Request {
     pub(super) fn reachable_at(&self, claimed: &str) -> IpAddr {
         match self.proxying {
             Proxying::Forwarded(address) => address,
-            Proxying::Translated => claimed.trim().parse().unwrap_or(self.peer.ip()),
+            Proxying::Translated => domain::model::address::ip(claimed.trim()).unwrap_or(self.peer.ip()),
             Proxying::Unchecked | Proxying::Direct => self.peer.ip(),
         }
     }

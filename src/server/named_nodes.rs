@@ -10,6 +10,7 @@ use raft::Configuration;
 use storage::ClusterId;
 
 use super::peers::Peers;
+use domain::model::address;
 use engine::cluster::{ClusterToken, Credentials, Identity, Kind, PeerClient, Target};
 use engine::consensus::Handle;
 use engine::settings::Cluster;
@@ -74,7 +75,7 @@ fn is_member(configuration: &Configuration, address: &str) -> bool {
     configuration
         .members
         .values()
-        .any(|member| member.address == address)
+        .any(|member| address::same(&member.address, address))
 }
 
 /// The cluster of the node at this address; `None` if it does not answer or has none yet.

@@ -14,6 +14,7 @@ use super::naming::subscribers::Subscriber;
 use super::questions::{LinksWanted, Question};
 use super::services::Services;
 use domain::access::{Resource, Visible};
+use domain::model::address;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 use domain::naming::{Publisher, Tally};
 
@@ -154,7 +155,9 @@ impl Services {
             for (endpoint, publisher, _) in registry.publishers(service).take(ASKED_MAX) {
                 match publisher {
                     Publisher::Connection(id) => own.connections.insert(id.to_string()),
-                    Publisher::Beats | Publisher::Persistent => own.addresses.insert(endpoint.ip.to_string()),
+                    Publisher::Beats | Publisher::Persistent => {
+                        own.addresses.insert(address::usual(&endpoint.ip))
+                    }
                 };
             }
         });
@@ -173,8 +176,11 @@ impl Services {
                 .map(|client| client.client_ip),
         );
         addresses.extend(wanted.connections.iter().filter_map(|id| address_in(id)));
-        let clients = self.clients.some(&|_, ip| addresses.contains(ip));
-        let watched = self.configs.push.watched_from(|ip| addresses.contains(ip));
+        let is_wanted = |ip: &str| {
+            addresses.contains(ip) || (ip.contains(':') && addresses.contains(&address::usual(ip)))
+        };
+        let clients = self.clients.some(&|_, ip| is_wanted(ip));
+        let watched = self.configs.push.watched_from(is_wanted);
         let mut configs: HashMap<String, Vec<ConfigKey>> = HashMap::new();
         for (watcher, keys) in watched {
             configs.entry(watcher.id().to_owned()).or_default().extend(keys);
@@ -280,7 +286,7 @@ impl Services {
         let mut called = BTreeSet::new();
         found.is_certain = own.addresses.is_empty();
         for process in processes {
-            if !is_connected(process) && !own.addresses.contains(&process.ip) {
+            if !is_connected(process) && !own.addresses.contains(&address::usual(&process.ip)) {
                 continue;
             }
             found.is_certain &= process.count == 1;

@@ -4,6 +4,7 @@
 //! whole process needs a program of its own in Cargo.toml.
 
 mod access;
+mod addresses;
 mod ai;
 mod ai_permissions;
 mod ai_releases;

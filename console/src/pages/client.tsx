@@ -2,6 +2,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
 import { type ConfigName, get } from '../api';
+import { withPort } from '../lib/address';
 import { type Process, labelsOf, moduleOf } from '../lib/processes';
 import { punct } from '../lib/punctuation';
 import { type Registered, useListened, useRegistered } from '../lib/registered';
@@ -109,7 +110,7 @@ function Services({ all, none }: { all: Registered[] | undefined; none: string }
           <Link to={servicePath(one.namespaceId, one.groupName, one.serviceName)}>{one.serviceName}</Link>{' '}
           {one.publisherInfo && (
             <code>
-              {one.publisherInfo.ip}:{one.publisherInfo.port}
+              {withPort(one.publisherInfo)}
             </code>
           )}
           <span className="under">

@@ -3,6 +3,7 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type MachineInstance, get } from '../api';
+import { withPort } from '../lib/address';
 import { enable, idOf } from '../lib/instances';
 import { punct } from '../lib/punctuation';
 import { useRefresh, useRights } from '../session';
@@ -91,7 +92,7 @@ export function Machines() {
                         </span>
                       </th>
                       <td className="mono">
-                        <Colons text={`${one.ip}:${one.port}`} />
+                        <Colons text={withPort(one)} />
                       </td>
                       <td>
                         <State one={one} />

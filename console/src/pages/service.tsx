@@ -3,6 +3,7 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
 import { type Instance, type Page, Refusal, get } from '../api';
+import { withPort } from '../lib/address';
 import { type ServiceName, change, enable, idOf, named } from '../lib/instances';
 import { useRefresh, useRights } from '../session';
 import { useAttempt } from '../ui/attempt';
@@ -91,7 +92,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
   const [taking, setTaking] = useState<Instance[] | null>(null);
   const canWrite = useCanWrite(service);
   const holds = (one: Instance): boolean =>
-    `${one.ip}:${one.port} ${Object.entries(one.metadata).map(([name, value]) => `${name}=${value}`).join(' ')}`.includes(typed.trim());
+    `${withPort(one)} ${Object.entries(one.metadata).map(([name, value]) => `${name}=${value}`).join(' ')}`.includes(typed.trim());
   const shown = all.filter(holds);
   const weights = all.filter(takesTraffic).reduce((sum, one) => sum + one.weight, 0);
   /** Callers choose by weight. */
@@ -131,12 +132,12 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
                 <tr key={id(one)}>
                   <td style={{ width: 1 }}>
                     {canWrite && (
-                      <input type="checkbox" checked={chosen.has(id(one))} onChange={() => toggle(one)} aria-label={t('Select {{name}}', { name: `${one.ip}:${one.port}` })} />
+                      <input type="checkbox" checked={chosen.has(id(one))} onChange={() => toggle(one)} aria-label={t('Select {{name}}', { name: withPort(one) })} />
                     )}
                   </td>
                   <th scope="row" className="mono">
                     <Link to={`/machines?address=${encodeURIComponent(one.ip)}`}>
-                      <Colons text={`${one.ip}:${one.port}`} />
+                      <Colons text={withPort(one)} />
                     </Link>
                   </th>
                   <td>
@@ -199,7 +200,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
           }}
         >
           <p>
-            <code>{named(taking.map(one => `${one.ip}:${one.port}`))}</code>
+            <code>{named(taking.map(one => withPort(one)))}</code>
           </p>
           <TimeOut />
           <p>
@@ -224,7 +225,7 @@ function EditInstance({ service, instance, now, onClose }: { service: ServiceNam
   const refresh = useRefresh();
   return (
     <FormDialog
-      title={`${instance.ip}:${instance.port}`}
+      title={withPort(instance)}
       action={t('Save')}
       onClose={onClose}
       onDo={async form => {
@@ -259,9 +260,9 @@ function Subscribers({ service }: { service: ServiceName }) {
             <Columns names={[t('Client'), t('Application'), ['SDK', 'no-phone']]} />
             <tbody>
               {found.pageItems.map(one => (
-                <tr key={`${one.ip}:${one.port}`}>
+                <tr key={withPort(one)}>
                   <th scope="row" className="mono">
-                    <Colons text={`${one.ip}:${one.port}`} />
+                    <Colons text={withPort(one)} />
                   </th>
                   <td>{one.appName === 'unknown' ? '–' : one.appName || '–'}</td>
                   <td className="no-phone second">{one.agent}</td>

@@ -6,6 +6,7 @@ use crate::arguments::server::Server;
 use crate::confirm::{Confirmer, confirm};
 use crate::{Failure, profile, users};
 use client::{Client, Login, TlsFiles, Transport};
+use domain::model::address;
 use engine::settings::{self, Settings};
 use engine::terminal::complain;
 
@@ -62,7 +63,7 @@ impl Context {
             } else {
                 host.to_string()
             };
-            format!("http://{host}:{}", settings.network.http_port)
+            format!("http://{}", address::join(&host, settings.network.http_port))
         };
         let url = url.unwrap_or_else(own);
         let file = |given: &Option<PathBuf>, name: &str| {

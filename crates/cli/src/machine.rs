@@ -60,15 +60,41 @@ async fn set(
     is_enabled: bool,
     time: Option<Duration>,
 ) -> CommandResult {
-    // With a new duration, machines that are already disabled are included, to change their end time.
-    let differ = |it: &&Placed| it.is_enabled != is_enabled || time.is_some();
+    if found.is_empty() {
+        return Ok(
+            Output::done(context.json, format!("{address}: no instance has this address")).no_if(true),
+        );
+    }
+    // With a new duration, instances that are taken out already are included, to change their end time.
+    let differ = |it: &&Placed| it.is_taken_out == is_enabled || time.is_some();
     let chosen: Vec<_> = found.iter().filter(differ).collect();
-    let count = context.client.enable(&chosen, is_enabled, time).await?;
+    let mut count = context.client.enable(&chosen, is_enabled, time).await?;
+    let mut others = String::new();
+    if is_enabled {
+        for it in context
+            .client
+            .instances_at(address)
+            .await?
+            .iter()
+            .filter(|it| !it.is_enabled)
+        {
+            let is_chosen = chosen
+                .iter()
+                .any(|one| one.service == it.service && one.address == it.address);
+            count = count.saturating_sub(is_chosen.into());
+            others.push_str(&format!(
+                "\n{} of {} stays out: its application has disabled it",
+                it.address, it.service
+            ));
+        }
+    }
     let what = match (is_enabled, time) {
         (true, _) => "called again".to_owned(),
         (false, None) => "not called any more".to_owned(),
         (false, Some(time)) => format!("not called for {} minutes", time.as_secs() / 60),
     };
-    let output = Output::done(context.json, format!("{address}: {count} instances are {what}"));
-    Ok(output.no_if(found.is_empty()))
+    Ok(Output::done(
+        context.json,
+        format!("{address}: {count} instances are {what}{others}"),
+    ))
 }

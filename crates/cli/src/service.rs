@@ -5,8 +5,10 @@ use serde_json::{Map, Value};
 use crate::arguments::naming::{ServiceCommand, ServiceName};
 use crate::arguments::server::Server;
 use crate::{CommandResult, Context, Failure, Output, callers, watch};
-use client::{Address, Instance};
+use client::{Address, ClientError, Instance};
+use domain::model::address;
 use engine::settings::Settings;
+use engine::terminal::complain;
 
 pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> CommandResult {
     let open = |server: &Server| Context::open(server, settings);
@@ -45,14 +47,41 @@ pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> Comman
             name,
             address,
             server,
-        } => {
-            let mut context = open(server)?;
-            context.confirm_write(&format!("deregister {address} from {}", name.service))?;
-            context.client.deregister(key(name), split(address)).await?;
-            let done = format!("deregistered {address} from {}", name.service);
-            Ok(Output::done(context.json, done))
-        }
+        } => deregister(open(server)?, name, address).await,
     }
+}
+
+/// The server answers "ok" whether or not there is such a persistent instance, so this looks first.
+async fn deregister(mut context: Context, name: &ServiceName, address: &str) -> CommandResult {
+    let (service, wanted) = (&name.service, split(address));
+    match context.client.instances(key(name)).await {
+        Ok(mut there) => {
+            there.retain(|it| address::same(&address::join(&it.ip, &it.port), address));
+            if there.is_empty() {
+                return Err(Failure::NotDone(format!(
+                    "the service {service} has no instance {address}: `rnacos service get` lists its instances"
+                )));
+            }
+            if there.iter().all(|it| it.ephemeral == "true") {
+                return Err(Failure::NotDone(format!(
+                    "an application has registered {address}, and only it can deregister it: `rnacos machine take-out \
+                     {address}` stops the calls to it"
+                )));
+            }
+        }
+        Err(ClientError::NotAllowed(_)) => {
+            complain(
+                "warning: without the permission to read the service, it is unknown whether it has this instance",
+            );
+        }
+        Err(error) => return Err(error.into()),
+    }
+    context.confirm_write(&format!("deregister {address} from {service}"))?;
+    context.client.deregister(key(name), wanted).await?;
+    Ok(Output::done(
+        context.json,
+        format!("deregistered {address} from {service}"),
+    ))
 }
 
 async fn list(mut context: Context, namespace: &str, pattern: &str) -> CommandResult {
@@ -89,7 +118,7 @@ fn row(it: &Instance) -> [String; 5] {
         (_, "false") => "unhealthy",
         _ => "healthy",
     };
-    let address = format!("{}:{}", it.ip, it.port);
+    let address = address::join(&it.ip, &it.port);
     let metadata = it.metadata.to_string();
     [
         address,

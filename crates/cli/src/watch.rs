@@ -9,6 +9,7 @@ use crate::config::difference;
 use crate::output::one_line;
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Client, ClientError, Instance, Key, Listening, Module, News};
+use domain::model::address;
 use domain::model::{Md5, date_time};
 use engine::{clock, terminal};
 
@@ -192,7 +193,7 @@ impl WatchTarget for Target<'_, Vec<Instance>> {
 fn lines(before: &[Instance], after: &[Instance]) -> Vec<String> {
     let by_place = |all: &[Instance]| -> BTreeMap<(String, String), Instance> {
         let all = all.iter().cloned();
-        all.map(|it| ((format!("{}:{}", it.ip, it.port), it.cluster.clone()), it))
+        all.map(|it| ((address::join(&it.ip, &it.port), it.cluster.clone()), it))
             .collect()
     };
     let (mut before, after) = (by_place(before), by_place(after));

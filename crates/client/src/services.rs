@@ -7,6 +7,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::{Client, ClientError, Key, Result, rows, text};
+use domain::model::address;
 
 /// Maximum number of instances changed with one request.
 const CHANGED_AT_ONCE: usize = 500;
@@ -72,6 +73,8 @@ pub struct Placed {
     pub address: String,
     /// Whether clients get it.
     pub is_enabled: bool,
+    /// Whether an operator has disabled it, as opposed to its application.
+    pub is_taken_out: bool,
     /// Whether it is healthy.
     pub is_healthy: bool,
     /// Number of other instances of the service that get traffic.
@@ -248,16 +251,19 @@ impl Client {
     /// A refusal, or no answer.
     pub async fn deregister(&mut self, key: Key<'_>, Address { ip, port }: Address<'_>) -> Result<()> {
         let there = self.instances(key).await.unwrap_or_default();
-        let there = there.into_iter().filter(|it| it.ip == ip && it.port == port);
-        let mut clusters: Vec<_> = there.map(|it| it.cluster).collect();
-        if clusters.is_empty() {
-            clusters.push("DEFAULT".to_owned());
+        let there = there
+            .iter()
+            .filter(|it| address::same_host(&it.ip, ip) && it.port == port);
+        // Nacos knows an address only in the spelling in which it was registered.
+        let mut places: Vec<_> = there.map(|it| (it.ip.as_str(), it.cluster.as_str())).collect();
+        if places.is_empty() {
+            places.push((ip, "DEFAULT"));
         }
-        for cluster in &clusters {
+        for (ip, cluster) in places {
             let instance = [
                 ("ip", ip),
                 ("port", port),
-                ("clusterName", cluster.as_str()),
+                ("clusterName", cluster),
                 ("ephemeral", "false"),
             ];
             self.change_instance(Method::DELETE, &[params(key), instance.to_vec()].concat())
@@ -294,8 +300,10 @@ impl Client {
                 text(row, &["groupName"]),
                 text(row, &["serviceName"])
             ),
-            address: format!("{}:{}", text(row, &["ip"]), text(row, &["port"])),
+            address: address::join(&text(row, &["ip"]), text(row, &["port"])),
             is_enabled: is(row, "enabled"),
+            // Version 0.3 does not tell.
+            is_taken_out: row["takenOut"].as_bool().unwrap_or(!is(row, "enabled")),
             is_healthy: is(row, "healthy"),
             others: row.get("others").and_then(Value::as_u64).unwrap_or_default(),
             row: row.clone(),

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::notice::Topic;
 use client::{Attributes, ClusterSettings, Key, ServiceSettings};
 use domain::ai::copy::VersionCopy;
+use domain::model::address;
 
 /// Something that a registry holds.
 ///
@@ -321,7 +322,7 @@ impl Item {
             Item::Role(it) => format!("role {} of {}", it.role, it.user),
             Item::Permission(it) => format!("permission {} {} {}", it.role, it.resource, it.action),
             Item::Service(it) => format!("service {}", it.name),
-            Item::Instance(it) => format!("instance {}:{} of {}", it.ip, it.port, it.name),
+            Item::Instance(it) => format!("instance {} of {}", address::join(&it.ip, it.port), it.name),
             Item::Resource(it) => it.to_string(),
         }
     }

@@ -12,6 +12,7 @@ use crate::http::reply::{self, JSON, Reply, coded};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
 use crate::service::cluster::nodes::Node;
+use domain::model::address;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -67,7 +68,10 @@ fn state_name(node: &Node) -> &'static str {
 /// All nodes, and this one.
 async fn all_and_this(services: &Services) -> Result<(Vec<Node>, Node)> {
     let (nodes, address) = (services.cluster.nodes().await, services.node.address());
-    let own = nodes.iter().find(|node| node.address == address).cloned();
+    let own = nodes
+        .iter()
+        .find(|node| address::same(&node.address, &address))
+        .cloned();
     let own = own.ok_or_else(|| Error::Internal(format!("the node {address} does not know itself")))?;
     Ok((nodes, own))
 }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use flate2::read::GzDecoder;
 use http::header::{
     ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_SECURITY_POLICY, ETAG, HeaderValue,
-    IF_NONE_MATCH, REFERRER_POLICY, VARY, X_CONTENT_TYPE_OPTIONS, X_FRAME_OPTIONS,
+    IF_NONE_MATCH, LOCATION, REFERRER_POLICY, VARY, X_CONTENT_TYPE_OPTIONS, X_FRAME_OPTIONS,
 };
 use http::{HeaderMap, StatusCode};
 
@@ -42,6 +42,16 @@ pub(super) struct File {
 }
 
 fn index(call: Call<'_>) -> Result<Answer> {
+    // The page names its files relative to itself. From `/nacos` they would lack the prefix by which a proxy forwards.
+    if call.request.uri.path() == "/nacos" {
+        let query = call.request.uri.query().map(|query| format!("?{query}"));
+        let target = HeaderValue::try_from(format!("nacos/{}", query.unwrap_or_default()));
+        let mut reply = reply::reply(StatusCode::FOUND, None, "");
+        reply
+            .headers_mut()
+            .insert(LOCATION, target.unwrap_or(HeaderValue::from_static("nacos/")));
+        return Ok(Answer::Ready(reply));
+    }
     served("index.html", &call.request.headers, "no-cache")
 }
 

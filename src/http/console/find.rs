@@ -256,5 +256,6 @@ fn instance(found: &OfMachine, site: Option<&str>) -> Value {
         "metadata": metadata,
         "others": found.others,
         "untilMs": found.until_ms,
+        "takenOut": found.is_taken_out,
     })
 }

@@ -9,6 +9,7 @@ use crate::http::answer::Answer;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::naming::lost::{End, Loss, LostService};
 use domain::access::{Kind, Resource, Visible};
+use domain::model::address;
 use engine::error::Result;
 
 #[rustfmt::skip]
@@ -49,10 +50,7 @@ fn lost_json(lost: &LostService, configs: &Visible) -> Value {
         .iter()
         .filter(|key| configs.shows(&Resource::config(key)));
     let read = read.map(|key| json!({"namespaceId": key.public_namespace(), "groupName": key.group(), "dataId": key.data_id()}));
-    let address = match lost.last.ip.contains(':') && !lost.last.ip.starts_with('[') {
-        true => format!("[{}]:{}", lost.last.ip, lost.last.port),
-        false => format!("{}:{}", lost.last.ip, lost.last.port),
-    };
+    let address = address::join(&lost.last.ip, lost.last.port);
     json!({
         "namespaceId": lost.service.namespace_id().as_public_str(),
         "groupName": lost.service.group(),

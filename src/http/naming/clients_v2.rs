@@ -11,6 +11,7 @@ use crate::service::Services;
 use crate::service::naming::client::Who;
 use crate::service::naming::clients::NamingClientView;
 use domain::model::ServiceKey;
+use domain::model::address;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -103,7 +104,7 @@ fn subscribed(call: Call<'_>) -> Result<Answer> {
 }
 
 fn subscriber(who: &Who) -> Value {
-    json!({"app": who.app, "agent": who.agent, "addr": format!("{}:{}", who.ip, who.port)})
+    json!({"app": who.app, "agent": who.agent, "addr": address::join(&who.ip, who.port)})
 }
 
 fn of_service(service: &ServiceKey, name: &str, value: Value) -> Value {

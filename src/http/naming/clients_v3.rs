@@ -7,6 +7,7 @@ use crate::http::answer::Answer;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::naming::clients::NamingClientView;
 use domain::model::ServiceKey;
+use domain::model::address;
 use engine::error::Result;
 
 #[rustfmt::skip]
@@ -66,7 +67,7 @@ fn subscribed(call: Call<'_>) -> Result<Answer> {
     of_one(&call, |services, id| {
         let subscribed = services.naming.subscribers.subscribed_by(id)?;
         let shown = subscribed.iter().map(|(service, who)| {
-            let address = format!("{}:{}", who.ip, who.port);
+            let address = address::join(&who.ip, who.port);
             let subscriber = json!({
                 "clientId": null, "address": address, "agent": &*who.agent, "appName": &*who.app,
             });
@@ -111,7 +112,7 @@ fn subscribers(call: Call<'_>) -> Result<Answer> {
         .subscribers
         .subscribers_at(&service, call.params.get("ip"), port);
     let shown = found.iter().map(|one| {
-        let address = format!("{}:{}", one.ip, one.port);
+        let address = address::join(&one.ip, one.port);
         json!({"clientId": one.id, "address": address, "agent": one.agent, "appName": one.app})
     });
     call.reply(shown.collect::<Vec<_>>())

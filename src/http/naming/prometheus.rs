@@ -11,6 +11,7 @@ use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
 use crate::service::naming::lists::Window;
 use domain::access::{Action, Kind, Resource};
+use domain::model::address;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::Metadata;
 use engine::error::{Error, Result};
@@ -112,11 +113,7 @@ struct Target {
 
 impl Target {
     fn of(place: &Endpoint, metadata: &Metadata) -> Target {
-        let is_v6 = place.ip.contains(':') && !place.ip.starts_with('[');
-        let target = match is_v6 {
-            true => format!("[{}]:{}", place.ip, place.port),
-            false => format!("{}:{}", place.ip, place.port),
-        };
+        let target = address::join(&place.ip, place.port);
         let labels = metadata
             .iter()
             .map(|(name, value)| (label(name), value.to_owned()));

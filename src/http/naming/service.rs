@@ -19,6 +19,7 @@ use crate::service::naming::lists::{Described, Window};
 use crate::service::naming::subscribers::Subscriber;
 use domain::access::Kind;
 use domain::model::ServiceKey;
+use domain::model::address;
 use domain::naming::ServiceMetadata;
 use engine::error::Result;
 
@@ -249,7 +250,7 @@ struct SubscriberJson<'a> {
 impl<'a> SubscriberJson<'a> {
     fn of(service: &'a ServiceKey, one: &'a Subscriber) -> SubscriberJson<'a> {
         SubscriberJson {
-            addr_str: format!("{}:{}", one.ip, one.port),
+            addr_str: address::join(&one.ip, one.port),
             agent: &one.agent,
             app: &one.app,
             ip: &one.ip,

@@ -12,6 +12,7 @@ use crate::service::naming::{Leaving, NewInstance};
 use domain::access::{Action, Resource};
 use domain::ai::mcp::INSTANCE_VERSION;
 use domain::model::NamespaceId;
+use domain::model::address;
 use domain::naming::{Kind, preserved};
 use engine::error::{AiRefusal, Error, Result};
 
@@ -111,7 +112,7 @@ impl McpServers {
         for place in self.programs.places(&self.store.registry, client) {
             let is_it = *place.server == *registration.server
                 && place.service.namespace_id() == registration.namespace
-                && *place.endpoint.ip == *registration.address
+                && address::same_host(&place.endpoint.ip, &registration.address)
                 && place.endpoint.port == registration.port;
             if is_it {
                 self.store.allow_service(caller, &place.service, Action::Write)?;

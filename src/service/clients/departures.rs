@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Clients;
 use crate::service::questions::{NamedService, Question};
+use domain::model::address;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 use engine::clock;
 
@@ -80,7 +81,7 @@ impl Departures {
             .filter(|one| one.at_ms.abs_diff(at_ms) <= LOST_WITHIN_MS);
         let wanted = near.filter(|one| match service {
             Some(service) => one.services.contains(service),
-            None => *one.ip == *ip && !one.configs.is_empty(),
+            None => address::same_host(&one.ip, ip) && !one.configs.is_empty(),
         });
         let name = |key: &ConfigKey| {
             [key.namespace(), key.group(), key.data_id()]

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::Cluster;
 use crate::service::clients::is_address;
 use crate::service::questions::Question;
+use domain::model::address;
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -125,8 +126,9 @@ impl Cluster {
     pub async fn hand_leadership_to(&self, address: &str) -> Result<()> {
         let status = self.log.consensus().status();
         let members = &status.raft.configuration.members;
-        let is_meant =
-            |member: &&Member| member.address == address || usual_address(&member.address) == address;
+        let is_meant = |member: &&Member| {
+            address::same(&member.address, address) || address::same(&usual_address(&member.address), address)
+        };
         let member = members.values().find(is_meant).ok_or_else(|| {
             let addresses: Vec<_> = members.values().map(|member| member.address.as_str()).collect();
             Error::Invalid(format!(

@@ -17,6 +17,7 @@ use super::{Edit, Follow, Followed, Phase, Task, claim};
 use crate::service::caller::Caller;
 use client::{Client, FullInstance};
 use domain::follow::{Comparison, FollowRefusal, Target};
+use domain::model::address;
 use domain::model::{NamespaceId, ServiceKey};
 use domain::naming::Sides;
 use engine::error::Error;
@@ -164,7 +165,7 @@ async fn add_registered(
             users.insert(User {
                 service: named(&service),
                 kind: "instance",
-                who: format!("{}:{}", one.ip, one.port),
+                who: address::join(&one.ip, one.port),
             });
         }
         kinds.insert(service, is_ephemeral);

@@ -317,7 +317,7 @@ impl ServiceRegistry {
             ..OverridePatch::default()
         };
         let place = self.place_of(&service, &endpoint);
-        self.put_overrides(&service, vec![place], patch, caller).await
+        self.put_override(&service, place, patch, caller).await
     }
 
     /// Overrides some of the client's values of an instance.
@@ -338,7 +338,30 @@ impl ServiceRegistry {
         if !known {
             return Err(Error::NotFound("no matched ip found!".to_owned()));
         }
-        self.put_overrides(&service, vec![endpoint], patch, caller).await
+        self.put_override(&service, endpoint, patch, caller).await
+    }
+
+    /// Changes an instance so that readers see the values of `patch`. Enabling one that was taken out only ends that. If its
+    /// application has disabled it too, a second change overrides the application.
+    async fn put_override(
+        &self,
+        service: &ServiceKey,
+        place: Endpoint,
+        patch: OverridePatch,
+        caller: &Caller,
+    ) -> Result<()> {
+        let enables = patch.enabled == Some(true);
+        self.put_overrides(service, vec![place.clone()], patch.clone(), caller)
+            .await?;
+        let is_disabled = |registry: &Registry, _| {
+            registry
+                .instance(service, &place)
+                .is_some_and(|seen| !seen.instance.enabled)
+        };
+        if enables && self.discovery.with_registry(is_disabled) {
+            return self.put_overrides(service, vec![place], patch, caller).await;
+        }
+        Ok(())
     }
 
     /// Changes the metadata of several instances. Returns those that exist, with their kind.

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::subscribers::{ANSWER_BYTES_MAX, Subscriber, Subscribers};
 use crate::service::questions::Question;
+use domain::model::address;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{Publisher, Stamp};
 use engine::clock;
@@ -190,7 +191,8 @@ impl Subscribers {
         let found: BTreeSet<_> = self.registry.discovery.with_registry(|registry, _| {
             let all = registry.publishers(service);
             let meant = all.filter(|(endpoint, ..)| {
-                ip.is_none_or(|ip| *endpoint.ip == *ip) && port.is_none_or(|port| endpoint.port == port)
+                ip.is_none_or(|ip| address::same_host(&endpoint.ip, ip))
+                    && port.is_none_or(|port| endpoint.port == port)
             });
             meant
                 .map(|(endpoint, publisher, _)| (id_of(endpoint, &publisher), endpoint.clone()))
@@ -207,7 +209,9 @@ impl Subscribers {
         port: Option<u16>,
     ) -> Vec<Subscriber> {
         let mut all = self.of(service);
-        all.retain(|one| ip.is_none_or(|ip| one.ip == ip) && port.is_none_or(|port| one.port == port));
+        all.retain(|one| {
+            ip.is_none_or(|ip| address::same_host(&one.ip, ip)) && port.is_none_or(|port| one.port == port)
+        });
         all
     }
 
@@ -263,7 +267,7 @@ fn is_called(endpoint: &Endpoint, publisher: &Publisher, id: &str) -> bool {
         Publisher::Persistent => "#false",
     };
     let place = id.strip_suffix(end).and_then(|place| place.rsplit_once(':'));
-    place.is_some_and(|(ip, port)| *ip == *endpoint.ip && port.parse() == Ok(endpoint.port))
+    place.is_some_and(|(ip, port)| address::same_host(ip, &endpoint.ip) && port.parse() == Ok(endpoint.port))
 }
 
 #[cfg(test)]

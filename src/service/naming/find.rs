@@ -1,11 +1,10 @@
 //! Searches for services and machines in one namespace or in all.
 
 use std::fmt::Write as _;
-use std::net::{IpAddr, SocketAddr};
 
 use super::ServiceRegistry;
 use domain::access::{Resource, Visible};
-use domain::model::{Endpoint, NamespaceId, ServiceKey};
+use domain::model::{Endpoint, NamespaceId, ServiceKey, address};
 use domain::naming::{InstanceView, Registry};
 use engine::error::{Error, Result};
 
@@ -27,6 +26,8 @@ pub struct OfMachine {
     pub others: usize,
     /// Time at which the instance is enabled again automatically, ms since 1970.
     pub until_ms: Option<i64>,
+    /// Whether an operator has disabled it, as opposed to its application.
+    pub is_taken_out: bool,
 }
 
 /// The services that a search finds.
@@ -67,7 +68,7 @@ impl<'a> Machines<'a> {
     /// As [`Machines::whole`] if the text is an IP address, with or without a port. Otherwise all whose `address:port`
     /// contains the text.
     pub fn searched(text: &'a str) -> Machines<'a> {
-        let is_whole = text.parse::<IpAddr>().is_ok() || text.parse::<SocketAddr>().is_ok();
+        let is_whole = address::ip(address::split(text).0).is_some();
         Machines {
             text,
             is_whole,
@@ -84,19 +85,17 @@ impl<'a> Machines<'a> {
     }
 
     fn include(&self, endpoint: &Endpoint, buffer: &mut String) -> bool {
-        let is_any = !self.is_whole && self.text.is_empty();
-        if is_any || (self.is_whole && endpoint.ip.eq_ignore_ascii_case(self.text)) {
+        if self.is_whole {
+            let (host, port) = address::split(self.text);
+            return port.is_none_or(|port| port == endpoint.port) && address::same_host(&endpoint.ip, host);
+        }
+        if self.text.is_empty() {
             return true;
         }
         buffer.clear();
         let is_written = write!(buffer, "{}:{}", endpoint.ip, endpoint.port).is_ok();
-        is_written
-            && if self.is_whole {
-                buffer.eq_ignore_ascii_case(self.text)
-            } else {
-                buffer.make_ascii_lowercase();
-                buffer.contains(&self.text.to_ascii_lowercase())
-            }
+        buffer.make_ascii_lowercase();
+        is_written && buffer.contains(&self.text.to_ascii_lowercase())
     }
 }
 
@@ -163,6 +162,7 @@ impl ServiceRegistry {
                     let set = set.and_then(|set| set.instances.get(endpoint));
                     found.push(OfMachine {
                         until_ms: set.and_then(|set| set.until_ms),
+                        is_taken_out: set.is_some_and(|set| set.enabled == Some(false)),
                         service: service.clone(),
                         endpoint: endpoint.clone(),
                         others,

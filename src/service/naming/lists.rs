@@ -13,6 +13,7 @@ use regex::{Regex, RegexBuilder};
 use super::ServiceRegistry;
 use crate::service::bugs;
 use domain::access::{Resource, Visible};
+use domain::model::address;
 use domain::model::{Endpoint, NamespaceId, Page, PageRequest, ServiceKey};
 use domain::naming::{ClusterMetadata, InstanceView, Registry, ServiceMetadata, Tally};
 use engine::error::{Error, NamingRefusal, Result};
@@ -350,7 +351,11 @@ fn holds(registry: &Registry, service: &ServiceKey, wanted: &ServiceFilter, part
     if wanted.instance.is_empty() {
         return !wanted.with_instances || instances.next().is_some();
     }
-    instances.any(|(place, _)| part.contains(&format!("{}:{}", place.ip, place.port)))
+    let (host, port) = address::split(&wanted.instance);
+    instances.any(|(place, _)| {
+        part.contains(&format!("{}:{}", place.ip, place.port))
+            || (port.is_none_or(|port| port == place.port) && address::same_host(&place.ip, host))
+    })
 }
 
 fn listed(registry: &Registry, service: &ServiceKey) -> Listed {

@@ -24,7 +24,14 @@ impl ServiceRegistry {
     /// There is no such instance.
     pub fn instance(&self, service: &ServiceKey, endpoint: &Endpoint) -> Result<InstanceView> {
         let found = self.discovery.with_registry(|registry, _| {
-            registry.instance(service, endpoint).ok_or_else(|| {
+            // The address may be spelled in another way.
+            let place = registry.place_of(service, endpoint);
+            let place = if place.cluster == endpoint.cluster {
+                &place
+            } else {
+                endpoint
+            };
+            registry.instance(service, place).ok_or_else(|| {
                 let filter = Filter {
                     clusters: (&*endpoint.cluster).into(),
                     with_disabled: true,

@@ -2,6 +2,7 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { get } from '../../api';
+import { withPort } from '../../lib/address';
 import { type Process, idOf, labelsOf } from '../../lib/processes';
 import { inList, punct } from '../../lib/punctuation';
 import { type Registered, useRegistered } from '../../lib/registered';
@@ -69,7 +70,7 @@ function Processes({ shown, total }: { shown: Process[]; total: number }) {
         <tbody>
           {shown.map((one, at) => {
             const namespaces = [...new Set([...(registered[at] ?? []).map(found => found.namespaceId), ...one.connections.map(({ client }) => client.namespace).filter(Boolean)])];
-            const places = registered[at]?.flatMap(found => (found.publisherInfo ? [`${found.publisherInfo.ip}:${found.publisherInfo.port}`] : [])) ?? [];
+            const places = registered[at]?.flatMap(found => (found.publisherInfo ? [withPort(found.publisherInfo)] : [])) ?? [];
             return (
               <tr key={idOf(one)}>
                 <th scope="row">

@@ -3,6 +3,7 @@
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { ConfigName, Instance } from '../../api';
+import { withPort } from '../../lib/address';
 import type { ServiceName } from '../../lib/instances';
 import { type Callers, type Neighbours, callerName, useNeighbours } from '../../lib/neighbours';
 import { configPath, servicePath } from '../../lib/paths';
@@ -107,9 +108,9 @@ function Own({ instances }: { instances: Instance[] }) {
       </p>
       <ul className="stack">
         {[...bad, ...out, ...fine].slice(0, INSTANCES_MAX).map(one => (
-          <li key={`${one.ip}:${one.port} ${one.clusterName}`}>
+          <li key={`${withPort(one)} ${one.clusterName}`}>
             <Link to={`/machines?address=${encodeURIComponent(one.ip)}`} className="mono">
-              {one.ip}:{one.port}
+              {withPort(one)}
             </Link>{' '}
             <State one={one} />
           </li>

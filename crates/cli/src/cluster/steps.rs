@@ -5,6 +5,7 @@ use raft::{Change, Member, NodeId, Refusal, RoleKind};
 use super::Failure;
 use super::ask::{Led, Operator, leader_of};
 use super::report::lost_majority;
+use domain::model::address;
 use engine::cluster::{Call, CallRefused, StatusReport, Target, WhyRefused};
 
 /// Changes the address of member `id` after checking that the member answers at `address`. For an id that is not a
@@ -18,7 +19,7 @@ pub(super) async fn add(operator: &Operator, id: u64, address: &str) -> Result<S
             how_to_join(operator, &leader, id, address).await,
         ));
     };
-    if known.address == address {
+    if address::same(&known.address, address) {
         return Ok(format!("node {id} is a member at {address} already"));
     }
     let target = Target {

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::{Address, Client, ClientError, Instance as Listed};
+use domain::model::address;
 use migration::item::{Instance, Item};
 use migration::report::{Imported, Outcome, Report};
 use migration::running::Kind;
@@ -129,7 +130,7 @@ fn label(it: Instance) -> String {
 }
 
 fn is_at(there: &Listed, it: &Instance) -> bool {
-    there.ip == it.ip && there.port == it.port.to_string()
+    address::same_host(&there.ip, &it.ip) && there.port == it.port.to_string()
 }
 
 fn is_same(there: &Listed, it: &Instance) -> bool {

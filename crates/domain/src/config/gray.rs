@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::{ConfigId, label_terms};
+use crate::model::address;
 use crate::model::{Attributes, ConfigKey, HttpDate, Md5, Md5Hex};
 
 // The results of commands depend on the following limits, so they are part of the log format and can only change with a
@@ -208,7 +209,10 @@ impl GrayRule {
                 label_terms::holds(&self.version, &self.expression, |name| client.label(name))
             }
             _ if !is_known => false,
-            RuleKind::Beta => self.expression.split(',').any(|ip| ip.trim() == client.ip),
+            RuleKind::Beta => self
+                .expression
+                .split(',')
+                .any(|ip| address::same_host(ip.trim(), client.ip)),
             RuleKind::Tag => client.tag.is_some_and(|tag| self.expression.trim() == tag),
             RuleKind::Label => self.expression.split(',').all(|pair| {
                 let pair = pair.split_once('=');
@@ -221,7 +225,9 @@ impl GrayRule {
 
 /// SDKs can be told to send the name of their host instead of its IP address.
 fn is_address(text: &str) -> bool {
-    let (address, _zone) = text.split_once('%').unwrap_or((text, ""));
+    let (address, _zone) = address::bare(text)
+        .split_once('%')
+        .unwrap_or((address::bare(text), ""));
     let is_in_name = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     let is_name = || text.bytes().all(is_in_name) && text.bytes().any(|byte| byte.is_ascii_alphabetic());
     address.parse::<IpAddr>().is_ok() || is_name()

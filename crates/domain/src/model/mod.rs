@@ -4,6 +4,7 @@
 //! server ([`validate`]) and are passed on as types. The types themselves accept any text, so that a lookup of an
 //! invalid name finds nothing instead of failing.
 
+pub mod address;
 mod ascii;
 mod attributes;
 mod config_key;
@@ -33,5 +34,5 @@ pub use operation_id::OperationId;
 pub use page::{Page, PageRequest};
 pub use service_key::ServiceKey;
 pub use subnet::{Subnet, WrongSubnet};
-pub use time::{date_time, iso_time};
+pub use time::{date_time, iso_ms, iso_time};
 pub use url_login::without_login;

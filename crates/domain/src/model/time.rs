@@ -23,6 +23,11 @@ pub fn iso_time(ms: i64) -> String {
     format!("{:.3}+00:00", in_utc(ms))
 }
 
+/// Reads a time of RFC 3339, such as `2026-01-31T12:00:00Z`, as ms since the epoch.
+pub fn iso_ms(text: &str) -> Option<i64> {
+    text.parse().ok().map(jiff::Timestamp::as_millisecond)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -5,7 +5,7 @@
 //! "Data"). Here the cluster is a part of the instance's key, because a gRPC connection may register the same address
 //! in several clusters. The functions below apply the rule of Nacos to HTTP clients.
 
-use crate::model::{Endpoint, ServiceKey};
+use crate::model::{Endpoint, ServiceKey, address};
 
 use super::record::{Owner, Record};
 use super::registry::{BEAT_HELD_OFF_MS, Kind, Registry, RegistryEvent};
@@ -120,7 +120,8 @@ impl Registry {
     }
 
     /// Entries with the same address in other clusters. The cost depends on their number and not on the size of the
-    /// service, since endpoints are sorted by address first.
+    /// service, since endpoints are sorted by address first. Only for an IPv6 address all entries are visited: its other
+    /// spellings count too, and can be anywhere.
     fn in_other_clusters<'a>(
         &'a self,
         service: &ServiceKey,
@@ -133,7 +134,11 @@ impl Registry {
             let below = entries.range::<Endpoint, _>((Unbounded, Excluded(here)));
             let above = entries.range::<Endpoint, _>((Excluded(here), Unbounded));
             let below = below.rev().take_while(same);
-            below.chain(above.take_while(same))
+            let all = here.ip.contains(':').then_some(entries).into_iter().flatten();
+            let spelled = all.filter(|(place, _)| {
+                place.port == here.port && place.ip != here.ip && address::same_host(&place.ip, &here.ip)
+            });
+            below.chain(above.take_while(same)).chain(spelled)
         })
     }
 }

@@ -16,6 +16,7 @@ use crate::capacity::Capacity;
 use crate::clock;
 use crate::metrics::Push;
 use domain::config::{ClientLabels, GrayRule, HeldVersion, Versions};
+use domain::model::address;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::state::Event;
 
@@ -305,7 +306,7 @@ impl ConfigPush {
         let watchers = shared
             .listeners
             .owners()
-            .filter(|(_, watcher)| watcher.ip() == ip);
+            .filter(|(_, watcher)| address::same_host(watcher.ip(), ip));
         watchers
             .flat_map(|(id, _)| shared.listeners.of_watcher(id))
             .map(|(key, seen)| (key.clone(), *seen))

@@ -7,6 +7,7 @@ use super::messages::{Config, Instance, Namespace, User, Version};
 use crate::item::{self, Found, Item, Left, Name, Operation, PastChange};
 use crate::source::{Each, Result, SourceError};
 use client::Attributes;
+use domain::model::address;
 
 /// Tables with data that only r-nacos itself needs: counters, logins and caches.
 const INTERNAL: &[&str] = &["T_SEQUENCE", "T_CACHE", "T_DIRECT_CACHE", ""];
@@ -163,7 +164,7 @@ fn changes(versions: Vec<Version>, attributes: &Attributes) -> Vec<PastChange> {
 
 fn instance(row: Instance) -> Found {
     let name = Name::new(&row.namespace, &row.group, &row.service);
-    let shown = format!("instance {}:{} of {name}", row.ip, row.port);
+    let shown = format!("instance {} of {name}", address::join(&row.ip, row.port));
     let Ok(port) = u16::try_from(row.port) else {
         return Left::because(shown, "its port is not possible");
     };

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use client::{ClientError, Instance, ServiceSettings};
+use domain::model::address;
 use serde_json::Value;
 
 use super::{Kind, Reader};
@@ -61,7 +62,11 @@ impl Reader<'_> {
             if **first == it.cluster {
                 self.hand(persistent_instance(name, it)).await?;
             } else {
-                let what = format!("instance {}:{} of {name} in {}", it.ip, it.port, it.cluster);
+                let what = format!(
+                    "instance {} of {name} in {}",
+                    address::join(&it.ip, &it.port),
+                    it.cluster
+                );
                 self.hand(Left::because(what, "an address can be in one cluster only"))
                     .await?;
             }
@@ -92,7 +97,7 @@ fn persistent_instance(name: &Name, it: &Instance) -> Found {
     let numbers = it.port.parse().ok().zip(it.weight.parse().ok());
     let Some((port, weight)) = numbers else {
         return Left::because(
-            format!("instance {}:{} of {name}", it.ip, it.port),
+            format!("instance {} of {name}", address::join(&it.ip, &it.port)),
             "its port or weight cannot be read",
         );
     };

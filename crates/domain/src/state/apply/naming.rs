@@ -15,6 +15,7 @@ use crate::model::{Endpoint, Md5, ServiceKey};
 use crate::naming::{
     ClusterMetadata, InstanceOverride, OverridePatch, Persistent, Replicated, ServiceMetadata, ServiceRefusal,
 };
+use crate::state::command::LEVEL_4;
 use crate::state::command::NamingCommand;
 use crate::state::digest::Digest;
 use crate::state::event::Event;
@@ -322,7 +323,11 @@ impl State {
             if patch.over_ms.is_some_and(|now_ms| !is_over(now_ms)) {
                 continue;
             }
-            let after = before.patched(patch);
+            let mut after = before.patched(patch);
+            // An instance that is put back is as its application registers it, which can then disable it again.
+            if self.level >= LEVEL_4 && before.enabled == Some(false) && after.enabled == Some(true) {
+                after.enabled = None;
+            }
             if after.text_bytes() > OVERRIDE_TEXT_MAX {
                 return Ok(Outcome::NamingRefused(ServiceRefusal::TooLarge));
             }

@@ -1,0 +1,103 @@
+//! Addresses of machines as clients write them.
+//!
+//! One IPv6 address has many spellings: Java writes all groups, Go the short form, and Spring Cloud Alibaba adds
+//! brackets. An address is stored and returned as it was given. These functions compare it, and join it with a port.
+
+use std::fmt::Display;
+use std::net::IpAddr;
+
+/// The IP address in any spelling, without its zone; `None` for a host name.
+pub fn ip(host: &str) -> Option<IpAddr> {
+    let (ip, _zone) = parts(host);
+    ip.parse().ok().map(|ip: IpAddr| ip.to_canonical())
+}
+
+/// Address and zone, without brackets.
+fn parts(host: &str) -> (&str, Option<&str>) {
+    let bare = bare(host);
+    bare.split_once('%')
+        .map_or((bare, None), |(ip, zone)| (ip, Some(zone)))
+}
+
+/// A host without the brackets of an IPv6 address.
+pub fn bare(host: &str) -> &str {
+    let inside = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+    inside.unwrap_or(host)
+}
+
+/// Whether two texts name the same IP address or host name. An address without a zone equals that with any zone.
+pub fn same_host(one: &str, other: &str) -> bool {
+    if one.eq_ignore_ascii_case(other) {
+        return true;
+    }
+    if !one.contains(':') && !other.contains(':') {
+        return false;
+    }
+    let zones = parts(one).1.zip(parts(other).1);
+    ip(one).is_some_and(|one| Some(one) == ip(other)) && zones.is_none_or(|(one, other)| one == other)
+}
+
+/// The usual spelling of an IP address; a host name stays as it is.
+pub fn usual(host: &str) -> String {
+    ip(host).map_or_else(|| host.to_owned(), |ip| ip.to_string())
+}
+
+/// As [`same_host`], for two texts `host:port`.
+pub fn same(one: &str, other: &str) -> bool {
+    let ((one, port), (other, other_port)) = (split(one), split(other));
+    port == other_port && same_host(one, other)
+}
+
+/// `host:port`, with brackets around an IPv6 address.
+pub fn join(host: &str, port: impl Display) -> String {
+    if host.contains(':') && !host.starts_with('[') {
+        return format!("[{host}]:{port}");
+    }
+    format!("{host}:{port}")
+}
+
+/// The host without brackets, and the port if there is one. An IPv6 address has a port only after brackets.
+pub fn split(text: &str) -> (&str, Option<u16>) {
+    let found = text.rsplit_once(':');
+    let found = found.filter(|(host, _)| !host.contains(':') || host.ends_with(']'));
+    match found.and_then(|(host, port)| Some((host, port.parse().ok()?))) {
+        Some((host, port)) => (bare(host), Some(port)),
+        None => (bare(text), None),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_spellings_of_an_address_are_the_same() {
+        for (one, other) in [
+            ("fd00::a", "[fd00:0:0:0:0:0:0:A]"),
+            ("fd00::a", "fd00:0000:0000:0000:0000:0000:0000:000a%2"),
+            ("::ffff:10.0.0.1", "10.0.0.1"),
+            ("Shop.example", "shop.example"),
+        ] {
+            assert!(same_host(one, other) && same_host(other, one), "{one} {other}");
+            assert!(same(&join(one, 80), &join(other, 80)), "{one} {other}");
+            assert!(!same(&join(one, 80), &join(other, 81)), "{one} {other}");
+        }
+        for (one, other) in [
+            ("fd00::a", "fd00::a:0"),
+            ("fe80::1%eth0", "fe80::1%eth1"),
+            ("10.0.0.1", "10.0.0.12"),
+            ("a:b", "c:d"),
+        ] {
+            assert!(!same_host(one, other), "{one} {other}");
+        }
+    }
+
+    #[test]
+    fn a_port_follows_brackets() {
+        assert_eq!([join("::1", 80), join("[::1]", 80)], ["[::1]:80"; 2]);
+        assert_eq!(split("[::1]:80"), ("::1", Some(80)));
+        assert_eq!(split("fd00::8:80"), ("fd00::8:80", None));
+        assert_eq!(split("[fd00::8]"), ("fd00::8", None));
+        assert_eq!(split("shop:80"), ("shop", Some(80)));
+    }
+}

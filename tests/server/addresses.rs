@@ -1,0 +1,77 @@
+//! Routes that take the address of an instance or a client know it in every spelling. Addresses that the server makes keep
+//! the prefix by which a proxy forwards.
+
+use serde_json::Value;
+use support::door::Door;
+
+const LONG: &str = "%5Bfd00:0:0:0:0:0:0:A%5D";
+
+/// Routes with the parameter `ip` that do not look for an instance. They ask for listeners, or for the node of a client.
+const OF_OTHERS: [&str; 4] = ["/cs/", "/distro", "/publisher/list", "/core/"];
+
+#[tokio::test]
+async fn routes_find_an_instance_by_any_spelling_of_its_address() {
+    let door = Door::open(&[]).await;
+    let api: Value = serde_json::from_str(&door.get("/openapi.json").await.body).expect("JSON");
+    let ask = async |verb: &str, target: &str| {
+        let request = format!(
+            "{} {target} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n",
+            verb.to_uppercase()
+        );
+        door.raw(request).await
+    };
+    let mut count = 0;
+    for (path, verbs) in api["paths"].as_object().expect("paths") {
+        for (verb, route) in verbs.as_object().expect("methods") {
+            let takes_ip = route["parameters"]
+                .as_array()
+                .expect("a list")
+                .iter()
+                .any(|it| it["name"] == "ip");
+            if !takes_ip || OF_OTHERS.iter().any(|part| path.contains(part)) {
+                continue;
+            }
+            for ephemeral in [true, false] {
+                count += 1;
+                let instance = format!("serviceName=s{count}&port=80&ephemeral={ephemeral}");
+                ask("POST", &format!("/v1/ns/instance?{instance}&ip={LONG}")).await;
+                let answer = ask(verb, &format!("{path}?{instance}&ip=fd00::a")).await;
+                assert_eq!(answer.status, 200, "{verb} {path}: {answer:?}");
+                let left = door.get(&format!("/v1/ns/instance/list?{instance}")).await.body;
+                assert_eq!(left.contains("fd00"), verb != "delete", "{verb} {path}: {left}");
+            }
+        }
+    }
+    assert!(count >= 14, "{count}");
+    door.close().await;
+}
+
+#[tokio::test]
+async fn a_beta_variant_reaches_its_client_in_any_spelling() {
+    let door = Door::open(&[]).await;
+    let config = "/v1/cs/configs?dataId=a&group=g";
+    door.post(config, "content=formal").await;
+    for ips in ["fd00:0:0:0:0:0:0:a", "[FD00::A]"] {
+        let publish = format!(
+            "POST {config}&content=beta HTTP/1.1\r\nhost: x\r\nbetaIps: {ips}\r\ncontent-length: 0\r\n\r\n"
+        );
+        assert_eq!(door.raw(publish).await.body, "true");
+        for (ip, content) in [("fd00::a", "beta"), ("fd00::b", "formal")] {
+            let read = format!("GET {config} HTTP/1.1\r\nhost: x\r\nx-real-ip: {ip}\r\n\r\n");
+            assert_eq!(door.raw(read).await.body, content, "{ips} {ip}");
+        }
+    }
+    door.close().await;
+}
+
+#[tokio::test]
+async fn the_console_stays_below_its_prefix() {
+    let door = Door::open(&[]).await;
+    let answer = door.get("/nacos?a=1").await;
+    assert_eq!(
+        (answer.status, answer.header("location")),
+        (302, Some("nacos/?a=1"))
+    );
+    assert_eq!(door.get("/nacos/").await.status, 200);
+    door.close().await;
+}
