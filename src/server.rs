@@ -105,24 +105,23 @@ impl Server {
         let company = company::open(&settings.access.company, settings.operation.proxy()).await?;
         let (ports, listener) = Ports::open(&mut settings).await?;
         let token = ClusterToken::of_node(&settings.cluster, ports.certificates.own());
-        let (folder, listener) = folder::form(&settings, &token, listener, tuning.feature_level).await?;
-        let (opened, state, reader) = folder::load(folder, &settings, tuning.feature_level).await?;
+        let level = tuning.feature_level;
+        let forming = folder::form(&settings, &token, listener, level, &ports.startup);
+        let (folder, listener) = ports.during(Box::pin(forming)).await?;
+        let (opened, state, reader) = ports.during(folder::load(folder, &settings, level)).await?;
         let (identity, committed) = (opened.identity, opened.recovered.hard_state.commit);
 
         let (clients, node, network) = (Shutdown::new(), Shutdown::new(), Shutdown::new());
         let connections = PeerConnections::new(&settings, token, &opened, &tuning, &network)?;
-        let observers = Observers::open(identity.id, &settings, &reader, &ports.capacity).await?;
+        let observers = Observers::open(identity.id, &settings, &reader, &ports.capacity);
+        let observers = ports.during(observers).await?;
         let door = connections.connect(&observers.discovery);
 
         let core = core_parts(opened, state, &connections, &observers, &tuning, &node);
         let (core, handle, inbox) = Node::start(core)?;
         let writer = core.log_metrics();
-        connections.peers.attach(
-            handle.clone(),
-            inbox,
-            Arc::clone(&reader),
-            connections.has_token(),
-        );
+        let (peers, has_token) = (&connections.peers, connections.has_token());
+        peers.attach(handle.clone(), inbox, Arc::clone(&reader), has_token);
         drop(node.spawn(core.run()));
         let removed = upkeep::start(&settings, &connections, &handle, &reader, &node);
         observers.start(&handle, &reader, &settings.naming, &node);
@@ -145,7 +144,8 @@ impl Server {
         let counters = Arc::clone(&services.operation.metrics.grpc);
         ports.certificates.follow(&clients);
         listener.serve(Some(door), gateway, counters, &clients, &network);
-        let is_repair_due = parts::start(&services, &foundation, committed).await?;
+        let starting = parts::start(&services, &foundation, committed);
+        let is_repair_due = ports.during(starting).await?;
         let (http_address, grpc_address) = (ports.http_address, ports.grpc_address);
         ports.serve_http(&services, &clients);
         tracing::info!(http = %http_address, grpc = %grpc_address, node = identity.id.0, boot = identity.boot.0, "serving");

@@ -3,7 +3,7 @@
 mod health;
 mod loader;
 mod nodes;
-mod operation;
+pub(super) mod operation;
 mod server_list;
 mod upkeep;
 

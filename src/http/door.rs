@@ -6,12 +6,14 @@
 
 mod body;
 mod connection;
+mod entrance;
 mod limits;
 mod listener;
 pub(super) mod proxying;
 mod upload;
 mod wire;
 
+pub use entrance::{Entrance, Startup};
 pub use listener::serve;
 
 use super::routes::{Access, Route};

@@ -31,7 +31,7 @@ mod console;
 mod namespace;
 mod naming;
 
-pub use door::{Port, serve};
+pub use door::{Entrance, Port, Startup, serve};
 
 /// Counters for all routes.
 pub fn counters() -> engine::metrics::Http {

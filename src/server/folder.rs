@@ -9,6 +9,7 @@ use storage::{Folder, Opened, Verdict};
 use super::formation::{self, FOUNDER_LISTENS, FormationPlan};
 use super::gathering::{self, Anteroom, Gathered};
 use super::{aside, blocking};
+use crate::http::Startup;
 use domain::state::{Reader, State};
 use engine::clock;
 use engine::cluster::ClusterToken;
@@ -25,10 +26,15 @@ pub(super) async fn form(
     token: &ClusterToken,
     mut grpc: Listener,
     feature_level: u32,
+    startup: &Startup,
 ) -> anyhow::Result<(Folder, Listener)> {
     let dir = settings.storage.dir.clone();
     let mut folder = blocking(move || Folder::open(dir)).await??;
-    match formation::plan(&folder, &settings.cluster)? {
+    let plan = formation::plan(&folder, &settings.cluster)?;
+    if plan != FormationPlan::Open {
+        formation::warn_of_ipv6(settings).await;
+    }
+    match plan {
         FormationPlan::Open => {}
         FormationPlan::Found {
             incarnation,
@@ -36,6 +42,9 @@ pub(super) async fn form(
             begun,
         } => {
             if token.is_set() {
+                startup.set(
+                    "this node has an empty folder, and listens for an existing cluster before it founds one",
+                );
                 grpc = listen_as_founder(settings, token, grpc, feature_level).await?;
             }
             formation::found(&mut folder, &settings.cluster, incarnation, cluster_id, begun)?;
@@ -47,11 +56,12 @@ pub(super) async fn form(
                 through: None,
                 feature_level,
             };
-            formation::join(&mut folder, &settings.cluster, token, joining).await?;
+            formation::join(&mut folder, &settings.cluster, token, joining, startup).await?;
         }
         FormationPlan::Gather { incarnation, begun } => {
             let anteroom = Anteroom::open(&settings.cluster, token, grpc, feature_level);
-            let gathered = gathering::gather(&settings.cluster, token, &anteroom.peers, !begun).await;
+            let gathered =
+                gathering::gather(&settings.cluster, token, &anteroom.peers, !begun, startup).await;
             grpc = anteroom.close().await?;
             let cluster = &settings.cluster;
             match gathered? {
@@ -65,7 +75,7 @@ pub(super) async fn form(
                         through: Some(address),
                         feature_level,
                     };
-                    formation::join(&mut folder, cluster, token, joining).await?;
+                    formation::join(&mut folder, cluster, token, joining, startup).await?;
                 }
             }
         }

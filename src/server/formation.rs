@@ -1,6 +1,7 @@
 //! Prepares the data folder at the start. This node founds a cluster, joins one, completes an interrupted preparation,
 //! or reports why it can do none of these (docs/raft.md, "Forming a cluster").
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::bail;
@@ -9,6 +10,7 @@ use storage::{ClusterId, Folder, Stage};
 
 use super::gathering;
 use super::peers::Conflict;
+use crate::http::Startup;
 use engine::clock;
 use engine::cluster::{
     Call, CallReply, ClusterToken, Credentials, DialError, HandshakeError, Identity, Kind, PeerClient,
@@ -33,6 +35,9 @@ const LOG_EVERY: Duration = Duration::from_secs(5);
 /// Maximum number of times that a joining node follows a reference to the leader without a pause. Otherwise two nodes
 /// that each take the other for the leader would keep it busy.
 const HINTS_MAX: u32 = 3;
+
+/// Time limit for resolving a name only to give advice.
+const RESOLVE_WITHIN: Duration = Duration::from_secs(1);
 
 /// Pause between two attempts.
 const ATTEMPT_PAUSE: Duration = Duration::from_millis(300);
@@ -191,6 +196,7 @@ pub(super) async fn join(
     settings: &settings::Cluster,
     token: &ClusterToken,
     joining: Joining,
+    startup: &Startup,
 ) -> anyhow::Result<()> {
     let Joining {
         incarnation,
@@ -211,6 +217,13 @@ pub(super) async fn join(
              address of a member, or RNACOS_DATA_DIR to an empty folder"
         ),
     };
+    startup.set(&format!("this node joins its cluster through {join_address}"));
+    if through.is_none() && is_own(join_address, &settings.node_address).await {
+        bail!(
+            "RNACOS_RAFT_JOIN_ADDR={join_address} is this node's own address: name a member of the cluster there, or give \
+             all nodes the same RNACOS_RAFT_MEMBERS instead"
+        );
+    }
     if !begun {
         // The incarnation is written and synced before any node gets it. So if the join is repeated after a crash, it
         // is the same member and not another one with the same id.
@@ -219,10 +232,35 @@ pub(super) async fn join(
     if through.is_some() {
         gathering::replace_former(&member, join_address, settings, token).await?;
     }
-    let cluster_id = ask_to_join(join_address, token, member, feature_level).await?;
+    let cluster_id = ask_to_join(join_address, token, member, feature_level, startup).await?;
     folder.finish(cluster_id, None)?;
     tracing::info!(cluster = %cluster_id, node = id.0, "joined the cluster as a learner");
     Ok(())
+}
+
+/// The addresses of `host:port`; none if the name is not known yet, as that of a pod which is not ready.
+async fn resolved(address: &str) -> Vec<SocketAddr> {
+    let found = tokio::time::timeout(RESOLVE_WITHIN, tokio::net::lookup_host(address)).await;
+    found.into_iter().flatten().flatten().collect()
+}
+
+/// Whether an address leads only to this node.
+async fn is_own(address: &str, own: &str) -> bool {
+    let (found, own_found) = tokio::join!(resolved(address), resolved(own));
+    domain::model::address::same(address, own)
+        || (!found.is_empty() && found.iter().all(|one| own_found.contains(one)))
+}
+
+/// Warns if other nodes would call this one by IPv6, on which it does not listen. A proxy between them can make that work.
+pub(super) async fn warn_of_ipv6(settings: &settings::Settings) {
+    let (own, host) = (&settings.cluster.node_address, settings.network.host);
+    let found = resolved(own).await;
+    if host.is_ipv4() && !found.is_empty() && found.iter().all(SocketAddr::is_ipv6) {
+        tracing::warn!(
+            "RNACOS_RAFT_NODE_ADDR={own} is an IPv6 address, but this node listens only on {host}: other nodes cannot \
+             connect to it until you set RNACOS_SDK_HOST=::"
+        );
+    }
 }
 
 /// Repeats the request until the leader has added `member`. Returns the cluster id.
@@ -231,6 +269,7 @@ async fn ask_to_join(
     token: &ClusterToken,
     member: Member,
     feature_level: u32,
+    startup: &Startup,
 ) -> anyhow::Result<ClusterId> {
     let identity = Identity {
         cluster_id: None,
@@ -262,6 +301,9 @@ async fn ask_to_join(
             }
             Attempt::NotNow(obstacle) => obstacle,
         };
+        startup.set(&format!(
+            "this node has not joined its cluster through {join_address} yet: {obstacle}"
+        ));
         if clock::now() >= deadline {
             bail!(
                 "node {} could not join through {join_address} within {} s: {obstacle}. Check that a member runs there, \

@@ -13,6 +13,8 @@ use tokio::time::Instant;
 
 use super::formation::{FOUNDER_LISTENS, is_final};
 use super::peers::Peers;
+use crate::http::Startup;
+use domain::model::address;
 use engine::clock;
 use engine::cluster::{
     Call, CallReply, ClusterToken, Credentials, DialError, Door, HandshakeError, Identity, Kind, Local,
@@ -104,6 +106,7 @@ pub(super) async fn gather(
     token: &ClusterToken,
     peers: &Peers,
     may_found: bool,
+    startup: &Startup,
 ) -> anyhow::Result<Gathered> {
     let others = settings
         .members
@@ -114,6 +117,7 @@ pub(super) async fn gather(
     let conflicts = peers.conflicts();
     let begun = clock::now();
     let mut next_log = begun;
+    startup.set("this node has an empty folder, and asks the nodes of RNACOS_RAFT_MEMBERS for their cluster");
     loop {
         let mut waits_for = Vec::new();
         for address in &others {
@@ -133,6 +137,15 @@ pub(super) async fn gather(
         if waits_for.is_empty() && is_first && may_found && has_listened {
             return Ok(Gathered::Founder);
         }
+        startup.set(&match waits_for.is_empty() {
+            true => {
+                "this node waits until the first node of RNACOS_RAFT_MEMBERS founds the cluster".to_owned()
+            }
+            false => format!(
+                "this node waits for the nodes of RNACOS_RAFT_MEMBERS: {}",
+                waits_for.join(", ")
+            ),
+        });
         log_state(&mut next_log, &waits_for, is_first);
         tokio::time::sleep(PAUSE).await;
     }
@@ -240,8 +253,9 @@ async fn remove_former(
         CallReply::Presence(presence) => presence.configuration.members.get(&member.id).cloned(),
         other => return Err(format!("an unexpected answer: {other:?}")),
     };
-    let is_former =
-        known.is_some_and(|known| known.incarnation != member.incarnation && known.address == member.address);
+    let is_former = known.is_some_and(|known| {
+        known.incarnation != member.incarnation && address::same(&known.address, &member.address)
+    });
     if !is_former {
         return Ok(Step::Done);
     }

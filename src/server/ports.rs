@@ -9,7 +9,7 @@ use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 
 use super::certificates::Certificates;
-use crate::http::Port;
+use crate::http::{Entrance, Port, Startup};
 use crate::service::Services;
 use engine::capacity::Capacity;
 use engine::listener::{Limits, Listener};
@@ -20,9 +20,11 @@ use engine::shutdown::Shutdown;
 /// The HTTP ports, and what the ports have in common.
 #[derive(Debug)]
 pub(super) struct Ports {
-    http: TcpListener,
+    http: Entrance,
     /// The separate port of the console.
-    console: Option<TcpListener>,
+    console: Option<Entrance>,
+    /// What probes are told until the server has started.
+    pub(super) startup: Startup,
     pub(super) http_address: SocketAddr,
     pub(super) grpc_address: SocketAddr,
     pub(super) certificates: Certificates,
@@ -58,8 +60,9 @@ impl Ports {
             settings.cluster.node_address = format!("{host}:{}", grpc_address.port());
         }
         let ports = Ports {
-            http,
-            console,
+            http: Entrance::new(http, Port::Main),
+            console: console.map(|console| Entrance::new(console, Port::Console)),
+            startup: Startup::default(),
             http_address,
             grpc_address,
             certificates,
@@ -69,13 +72,31 @@ impl Ports {
         Ok((ports, listener))
     }
 
+    /// Carries out a step of the start, and answers probes meanwhile. The step may tell them what it waits for.
+    pub(super) async fn during<T>(&self, step: impl Future<Output = T>) -> T {
+        self.startup
+            .set("this node is starting, and reads its data folder");
+        let (startup, tls) = (&self.startup, self.certificates.http.as_ref());
+        let console = async {
+            match &self.console {
+                Some(console) => console.answer_probes(startup, tls).await,
+                None => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            biased;
+            done = step => done,
+            never = self.http.answer_probes(startup, tls) => match never {},
+            never = console => match never {},
+        }
+    }
+
     /// Answers HTTP requests until `stopping` begins.
     pub(super) fn serve_http(self, services: &Arc<Services>, stopping: &Shutdown) {
-        let console = self.console.map(|console| (console, Port::Console));
-        for (listener, port) in console.into_iter().chain([(self.http, Port::Main)]) {
+        self.startup.finish();
+        for entrance in self.console.into_iter().chain([self.http]) {
             let serving = crate::http::serve(
-                listener,
-                port,
+                entrance,
                 self.certificates.http.clone(),
                 Arc::clone(&self.files),
                 Arc::clone(services),

@@ -1,5 +1,5 @@
 //! Nodes that have the addresses of all others in their settings. They form one cluster, and a node that has lost its
-//! disk joins it again.
+//! disk joins it again. So do nodes that all have the address of the first one.
 
 use std::fs;
 use std::path::Path;
@@ -8,7 +8,7 @@ use std::process::Command;
 use tempfile::TempDir;
 
 use support::ports;
-use support::process::Node;
+use support::process::{Node, output};
 use support::wait::until_blocking;
 
 /// Writes the settings of three nodes, each in its own folder. Returns their HTTP ports.
@@ -74,6 +74,25 @@ fn listed_nodes_found_one_cluster_and_take_a_lost_one_back() {
         });
         node
     });
+    for (path, status, part) in [
+        ("/nacos/v1/console/health/liveness", 200, "OK"),
+        ("/nacos/v2/console/health/liveness", 200, "ok"),
+        ("/nacos/actuator/health/liveness", 200, "UP"),
+        ("/nacos/actuator/health/readiness", 503, "DOWN"),
+        ("/nacos/v3/admin/core/state/readiness", 500, "waits for the nodes"),
+        (
+            "/health",
+            503,
+            "waits for the nodes of RNACOS_RAFT_MEMBERS: 127.0.0.1:",
+        ),
+    ] {
+        let answer = others[0].ask("GET", path);
+        assert!(
+            answer.status == status && answer.body.contains(part),
+            "{path}: {}",
+            answer.body
+        );
+    }
     let is_formed = |number: usize| place(number).join("db/FORMAT").exists();
     assert!(!is_formed(1) && !is_formed(2), "a cluster without its founder");
     let first = start(0);
@@ -96,6 +115,50 @@ fn listed_nodes_found_one_cluster_and_take_a_lost_one_back() {
         "1"
     );
     for node in others.into_iter().chain([again]) {
+        node.stop();
+    }
+}
+
+/// The Helm chart of r-nacos gives every pod the address of the first one. Here the nodes listen on IPv6 only, and the
+/// address is spelled in two ways.
+#[test]
+fn nodes_that_all_join_the_first_one_form_a_cluster_on_ipv6() {
+    let folder = TempDir::new().expect("a folder");
+    let ports = [(); 3].map(|()| (ports::free(), ports::free()));
+    let program = |id: usize, (http, grpc): (u16, u16), join: u16| {
+        let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
+        let settings = format!(
+            "--sdk-host ::1 --http-console-port 0 --http-port {http} --grpc-port {grpc} --data-dir db{id} --raft-node-id {id} \
+             --raft-node-addr [::1]:{grpc} --raft-join-addr [0:0:0:0:0:0:0:1]:{join}"
+        );
+        program
+            .env_clear()
+            .current_dir(folder.path())
+            .args(settings.split(' '));
+        program
+    };
+    let of = |id: usize| program(id, ports[id - 1], ports[0].1);
+    let refused = output(&mut program(2, ports[1], ports[1].1));
+    let said = String::from_utf8_lossy(&refused.stderr);
+    assert!(
+        said.contains("own address") && said.contains("RNACOS_RAFT_MEMBERS"),
+        "{said}"
+    );
+
+    let nodes =
+        [3, 2, 1].map(|id| Node::run(of(id), ports[id - 1].0, &folder.path().join(format!("log{id}"))));
+    let run = |id: usize, line: &str| {
+        until_blocking(line, || {
+            let done = output(of(id).args(line.split(' ')));
+            let printed = String::from_utf8_lossy(&done.stdout).into_owned();
+            done.status.success().then_some(printed).ok_or(done)
+        })
+    };
+    fs::write(folder.path().join("text"), "shared").expect("a file");
+    run(2, "config put a text");
+    assert_eq!(run(3, "config get a"), "shared");
+    assert_eq!(run(1, "cluster status").matches("[::1]:").count(), 3);
+    for node in nodes {
         node.stop();
     }
 }

@@ -5,8 +5,9 @@ use http::header::HeaderValue;
 
 use crate::api_code::quoted;
 use crate::http::answer::Answer;
-use crate::http::reply::{self, JSON, TEXT, coded};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::dialect::Dialect;
+use crate::http::reply::{self, JSON, Reply, TEXT, coded};
+use crate::http::routes::{Access, Call, Route, rows};
 use engine::error::{Error, Result};
 
 use super::health::is_ready;
@@ -24,6 +25,8 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v1/raft/metrics"                Operator Nothing Plain    raft_metrics;
     Get "/openapi.json"                   Open     Nothing Plain    openapi;
     Get "/actuator/health"                Open     Nothing Plain    actuator_health;
+    Get "/actuator/health/liveness"       Open     Nothing Plain    actuator_liveness;
+    Get "/actuator/health/readiness"      Open     Nothing Plain    actuator_readiness;
     Get "/actuator/prometheus"            Open     Nothing Plain    metrics;
     Get "/health"                         Open     Nothing Plain    health;
     Get "/metrics"                        Open     Nothing Plain    metrics;
@@ -35,12 +38,16 @@ pub(super) static ROWS: &[Route] = rows! {
 fn health(Call { services, .. }: Call<'_>) -> Result<Answer> {
     Ok(Answer::Ready(match services.cluster.health() {
         Ok(()) => reply::text("success"),
-        Err(reason) => reply::reply(
-            StatusCode::SERVICE_UNAVAILABLE,
-            Some(TEXT),
-            format!("error: {reason}"),
-        ),
+        Err(reason) => unhealthy(&reason),
     }))
+}
+
+fn unhealthy(reason: &str) -> Reply {
+    reply::reply(
+        StatusCode::SERVICE_UNAVAILABLE,
+        Some(TEXT),
+        format!("error: {reason}"),
+    )
 }
 
 /// `/v1/console/health/liveness`: succeeds if the process answers.
@@ -66,15 +73,44 @@ fn config_health(Call { services, .. }: Call<'_>) -> Result<Answer> {
 
 /// `/actuator/health`: for probes that expect a Spring application.
 fn actuator_health(Call { services, .. }: Call<'_>) -> Result<Answer> {
-    let (status, text) = match services.cluster.health() {
-        Ok(()) => (StatusCode::OK, "UP"),
-        Err(_) => (StatusCode::SERVICE_UNAVAILABLE, "DOWN"),
+    Ok(Answer::Ready(actuator(services.cluster.health().is_ok())))
+}
+
+fn actuator_liveness(_call: Call<'_>) -> Result<Answer> {
+    Ok(Answer::Ready(actuator(true)))
+}
+
+fn actuator_readiness(call: Call<'_>) -> Result<Answer> {
+    Ok(Answer::Ready(actuator(is_ready(&call).is_ok())))
+}
+
+fn actuator(is_up: bool) -> Reply {
+    let (status, text) = match is_up {
+        true => (StatusCode::OK, "UP"),
+        false => (StatusCode::SERVICE_UNAVAILABLE, "DOWN"),
     };
-    Ok(Answer::Ready(reply::json_with(
-        status,
-        JSON,
-        &serde_json::json!({ "status": text }),
-    )))
+    reply::json_with(status, JSON, &serde_json::json!({ "status": text }))
+}
+
+/// What a probe gets from a node that has not started yet, for this reason; `None` if the route is not a probe.
+pub(in crate::http) fn probe_while_starting(route: &Route, reason: &str) -> Option<Reply> {
+    let failed = StatusCode::INTERNAL_SERVER_ERROR;
+    let last = route
+        .path
+        .rsplit('/')
+        .next()
+        .filter(|_| route.access == Access::Open)?;
+    Some(match (last, route.dialect) {
+        ("liveness", Dialect::Plain) => actuator(true),
+        ("liveness", Dialect::V1) => reply::text("OK"),
+        ("liveness", dialect) => dialect.reply("ok"),
+        ("readiness" | "health", _) if route.path.starts_with("/actuator/") => actuator(false),
+        ("readiness", Dialect::V1) => reply::reply(failed, Some(TEXT), reason.to_owned()),
+        ("readiness", _) => coded(failed, 30_000, "server error", reason),
+        ("health", Dialect::Plain) => unhealthy(reason),
+        ("health", _) => reply::text(format!("DOWN:{reason}")),
+        _ => return None,
+    })
 }
 
 /// `/openapi.json`: a description of every route, for tools that generate clients and forms.

@@ -7,12 +7,12 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::time::Instant;
 use tokio_rustls::server::TlsStream;
 
 use super::limits::HEAD_WAIT;
-use super::{Port, connection};
+use super::{Entrance, Port, connection};
 use crate::service::Services;
 use engine::clock;
 use engine::metrics::process;
@@ -21,7 +21,7 @@ use engine::shutdown::Shutdown;
 use engine::tls::{HANDSHAKE, Tls};
 
 /// Pause after a failed accept. The usual cause is a lack of file descriptors.
-const ACCEPT_RETRY: Duration = Duration::from_millis(50);
+pub(super) const ACCEPT_RETRY: Duration = Duration::from_millis(50);
 /// Minimum interval between two log lines about refused connections.
 const COMPLAINT_EVERY: Duration = Duration::from_secs(60);
 /// Answer to connections beyond the maximum number.
@@ -42,14 +42,14 @@ const UNREAD_WITHIN: Duration = Duration::from_secs(2);
 /// # Cancel safety
 /// If the future is dropped, no more connections are accepted; open ones continue.
 pub async fn serve(
-    listener: TcpListener,
-    port: Port,
+    mut listener: Entrance,
     tls: Option<Arc<Tls>>,
     files: Arc<OpenFiles>,
     services: Arc<Services>,
     shutdown: Shutdown,
 ) {
     let (mut failures, mut refusals) = (Complaints::default(), Complaints::default());
+    let port = listener.port;
     let mut stop = std::pin::pin!(shutdown.begun());
     loop {
         let accepted = tokio::select! {

@@ -574,6 +574,8 @@ pub(crate) fn rows() -> Vec<Row> {
         "/serverlist",
         "/openapi.json",
         "/actuator/health",
+        "/actuator/health/liveness",
+        "/actuator/health/readiness",
         "/actuator/prometheus",
         "/health",
         "/metrics",

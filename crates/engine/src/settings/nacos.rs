@@ -175,6 +175,18 @@ const VARIABLES: &[Variable] = &[
         advice: "set RNACOS_HTTP_PORT",
     },
     Variable {
+        names: &[
+            "SERVER_SERVLET_CONTEXTPATH",
+            "SERVER_SERVLET_CONTEXT_PATH",
+            "NACOS_SERVER_CONTEXTPATH",
+        ],
+        asks: |text| !matches!(text.trim_matches('/'), "" | "nacos"),
+        instead: &[],
+        effect: Effect::Warned,
+        advice: "all routes are served below /nacos and below /. Set the context path of clients to one of these, or let a \
+                 proxy replace the prefix",
+    },
+    Variable {
         names: &["NACOS_CONSOLE_PORT"],
         asks: is_set,
         instead: &["RNACOS_HTTP_CONSOLE_PORT"],
@@ -357,6 +369,18 @@ mod tests {
             ("RNACOS_ENABLE_OPEN_API_AUTH", "false"),
         ];
         assert_eq!(of(&answered), Carried::default());
+    }
+
+    #[test]
+    fn another_context_path_is_named() {
+        assert_eq!(
+            of(&[("SERVER_SERVLET_CONTEXTPATH", "/registry")]).warnings.len(),
+            1
+        );
+        assert_eq!(
+            of(&[("SERVER_SERVLET_CONTEXTPATH", "/nacos")]),
+            Carried::default()
+        );
     }
 
     #[test]

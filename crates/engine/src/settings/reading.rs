@@ -1,6 +1,6 @@
 //! Reads each group of settings from their sources, and checks that they fit together.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -10,6 +10,7 @@ use super::{
 };
 use crate::capacity;
 use crate::tls::peer::PeerTls;
+use domain::model::address;
 use domain::model::validate::METADATA_MAX;
 
 /// Upper limit in characters for the configurable size of metadata. A page of 256 records must fit into one message
@@ -108,7 +109,12 @@ fn network(sources: &mut Sources, memory_bytes: usize) -> Network {
         );
     }
     let cores = || std::thread::available_parallelism().map_or(2, std::num::NonZero::get);
-    let host = sources.take("RNACOS_SDK_HOST", value::ip, || IpAddr::from([0, 0, 0, 0]));
+    let own = sources.value("RNACOS_RAFT_NODE_ADDR");
+    let everywhere = match own.and_then(|own| address::ip(address::split(own.trim()).0)) {
+        Some(IpAddr::V6(_)) => Ipv6Addr::UNSPECIFIED.into(),
+        _ => IpAddr::from([0, 0, 0, 0]),
+    };
+    let host = sources.take("RNACOS_SDK_HOST", value::ip, || everywhere);
     let default = if http_port == 0 {
         None
     } else {
@@ -194,12 +200,28 @@ fn backups(sources: &mut Sources) -> Option<Backups> {
 fn cluster(sources: &mut Sources, network: &Network) -> Cluster {
     let grpc = network.grpc_address();
     let node_id = sources.take("RNACOS_RAFT_NODE_ID", value::node_id, || 1);
-    let join_address = sources.take_optional("RNACOS_RAFT_JOIN_ADDR", value::host_port);
-    let members = sources.take_optional("RNACOS_RAFT_MEMBERS", value::addresses);
-    let members = members.unwrap_or_default();
-    let auto_init = sources.take("RNACOS_RAFT_AUTO_INIT", value::boolean, || {
-        node_id == 1 && join_address.is_none() && members.is_empty()
+    let node_address = sources.take("RNACOS_RAFT_NODE_ADDR", value::host_port, || {
+        // An unspecified address can be used for listening but not for connecting.
+        let host = if grpc.ip().is_unspecified() {
+            IpAddr::from([127, 0, 0, 1])
+        } else {
+            grpc.ip()
+        };
+        SocketAddr::new(host, grpc.port()).to_string()
     });
+    let is_own = |other: &str| address::same(other, &node_address);
+    let join_address = sources.take_optional("RNACOS_RAFT_JOIN_ADDR", value::host_port);
+    // The Helm chart of r-nacos gives every pod the address of the first one, which founds the cluster.
+    let is_founder = node_id == 1 && join_address.as_deref().is_none_or(is_own);
+    let members = sources.take_optional("RNACOS_RAFT_MEMBERS", value::addresses);
+    let members = members.into_iter().flatten();
+    let members: Vec<_> = members
+        .map(|one| if is_own(&one) { node_address.clone() } else { one })
+        .collect();
+    let auto_init = sources.take("RNACOS_RAFT_AUTO_INIT", value::boolean, || {
+        is_founder && members.is_empty()
+    });
+    let join_address = join_address.filter(|address| !(auto_init && is_own(address)));
     if !members.is_empty() && (auto_init || join_address.is_some()) {
         sources.mistake(
             "RNACOS_RAFT_MEMBERS",
@@ -212,15 +234,6 @@ fn cluster(sources: &mut Sources, network: &Network) -> Cluster {
             "a node either founds a cluster (RNACOS_RAFT_AUTO_INIT=true) or joins one (RNACOS_RAFT_JOIN_ADDR), not both",
         );
     }
-    let node_address = sources.take("RNACOS_RAFT_NODE_ADDR", value::host_port, || {
-        // An unspecified address can be used for listening but not for connecting.
-        let host = if grpc.ip().is_unspecified() {
-            IpAddr::from([127, 0, 0, 1])
-        } else {
-            grpc.ip()
-        };
-        SocketAddr::new(host, grpc.port()).to_string()
-    });
     let token = sources.take_secret("RNACOS_CLUSTER_TOKEN", value::secret);
     let mode = |text: &str| match text.to_ascii_lowercase().as_str() {
         "off" => Ok(None),

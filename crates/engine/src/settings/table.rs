@@ -106,7 +106,7 @@ pub const SETTINGS: &[Setting] = &[
         "sdk-host",
         "IP",
         "0.0.0.0",
-        "Address that the HTTP port and the gRPC port listen on. With 127.0.0.1, only this machine can connect. IPv6 needs `::` or an IPv6 address.",
+        "Address that the HTTP port and the gRPC port listen on. With 127.0.0.1, only this machine can connect. `::` listens on IPv6 too, and is the default if RNACOS_RAFT_NODE_ADDR is an IPv6 address.",
     ),
     row(
         NETWORK,
@@ -324,7 +324,7 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_RAFT_AUTO_INIT",
         "raft-auto-init",
         "BOOL",
-        "true if the node id is 1 and neither RNACOS_RAFT_JOIN_ADDR nor RNACOS_RAFT_MEMBERS is given, else false",
+        "true if the node id is 1, RNACOS_RAFT_JOIN_ADDR names no other node, and RNACOS_RAFT_MEMBERS is not given",
         "Found a new cluster if the data folder is empty. Used only at the first start. Set it to false on the founder once a second node has joined.",
     ),
     row(

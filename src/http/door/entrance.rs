@@ -1,0 +1,197 @@
+//! An HTTP port from the moment at which it is open.
+//!
+//! A node can wait for its cluster for any time. Until it has started, probes are answered here: it lives, and it is not
+//! ready for a reason that they are told. Other requests wait for the start, which usually takes a moment. If it takes
+//! longer, they get 503 with the reason.
+
+use std::convert::Infallible;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::{Method, StatusCode};
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::TokioIo;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::time::timeout;
+
+use super::Port;
+use super::listener::ACCEPT_RETRY;
+use crate::http::cluster::operation::probe_while_starting;
+use crate::http::reply::{self, Reply, TEXT};
+use crate::http::router::{self, RouteMatch};
+use engine::error::Error;
+use engine::shutdown::Shutdown;
+use engine::tls::{HANDSHAKE, Tls};
+
+/// Maximum number of connections during the start. Further ones wait in the queue of the system.
+const CONNECTIONS_MAX: usize = 512;
+/// Maximum number of them that wait for the start. Further ones get 503 at once, so that probes find room.
+const WAITING_MAX: usize = 256;
+/// Time for which a request waits for the start. A founder with a cluster token listens for 5 s.
+const START_WITHIN: Duration = Duration::from_secs(10);
+/// The same with TLS, which hides whether the request is a probe. Probes of Kubernetes wait for 1 s.
+const START_WITHIN_FOR_TLS: Duration = Duration::from_millis(500);
+/// Time limit for a client to send its request, and again to take the answer.
+const CLIENT_WITHIN: Duration = Duration::from_secs(5);
+
+/// The start of a node as its HTTP ports see it.
+#[derive(Debug)]
+pub struct Startup {
+    /// Why the node does not serve yet, as a sentence for operators; `None` once it does.
+    reason: watch::Sender<Option<String>>,
+    /// Connections that have arrived early. Each ends within its time limits.
+    tasks: Shutdown,
+}
+
+impl Default for Startup {
+    fn default() -> Startup {
+        Startup {
+            reason: watch::Sender::new(Some(String::new())),
+            tasks: Shutdown::new(),
+        }
+    }
+}
+
+impl Startup {
+    /// Notes what the node does or waits for now.
+    pub fn set(&self, reason: &str) {
+        self.reason.send_replace(Some(reason.to_owned()));
+    }
+
+    /// Lets the waiting requests in.
+    pub fn finish(&self) {
+        self.reason.send_replace(None);
+    }
+}
+
+type Accepted = (TcpStream, SocketAddr);
+
+/// A listener, with the connections that have waited for the start.
+#[derive(Debug)]
+pub struct Entrance {
+    listener: TcpListener,
+    pub(super) port: Port,
+    connections: Arc<Semaphore>,
+    admit: mpsc::Sender<Accepted>,
+    admitted: mpsc::Receiver<Accepted>,
+}
+
+impl Entrance {
+    /// Takes an open port.
+    pub fn new(listener: TcpListener, port: Port) -> Entrance {
+        let (admit, admitted) = mpsc::channel(CONNECTIONS_MAX);
+        Entrance {
+            listener,
+            port,
+            connections: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
+            admit,
+            admitted,
+        }
+    }
+
+    /// The next connection of a node that has started. Cancel safe.
+    pub(super) async fn accept(&mut self) -> io::Result<Accepted> {
+        tokio::select! {
+            biased;
+            Some(accepted) = self.admitted.recv() => Ok(accepted),
+            accepted = self.listener.accept() => accepted,
+        }
+    }
+
+    /// Takes the connections of a node that has not started yet.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, accepted connections are still answered or admitted.
+    pub async fn answer_probes(&self, startup: &Startup, tls: Option<&Arc<Tls>>) -> Infallible {
+        loop {
+            let permit = Arc::clone(&self.connections).acquire_owned().await;
+            let Ok(accepted) = self.listener.accept().await else {
+                tokio::time::sleep(ACCEPT_RETRY).await;
+                continue;
+            };
+            let early = Early {
+                reason: startup.reason.subscribe(),
+                tls: tls.cloned(),
+                admit: self.admit.clone(),
+                may_wait: CONNECTIONS_MAX - self.connections.available_permits() <= WAITING_MAX,
+            };
+            drop(startup.tasks.spawn(async move {
+                if let Err(error) = early.serve(accepted).await {
+                    tracing::debug!(%error, "a connection during the start has failed");
+                }
+                drop(permit);
+            }));
+        }
+    }
+}
+
+/// A connection that has arrived before the start.
+struct Early {
+    reason: watch::Receiver<Option<String>>,
+    tls: Option<Arc<Tls>>,
+    admit: mpsc::Sender<Accepted>,
+    may_wait: bool,
+}
+
+impl Early {
+    async fn serve(mut self, (socket, peer): Accepted) -> io::Result<()> {
+        let mut head = [0; 128];
+        // A client may open a connection long before it sends a request.
+        let peeked = timeout(CLIENT_WITHIN, socket.peek(&mut head)).await;
+        let head = head.get(..peeked.unwrap_or(Ok(0))?).unwrap_or_default();
+        let tls = self.tls.filter(|_| head.first() == Some(&HANDSHAKE));
+        if self.may_wait && !is_probe(head) {
+            let within = if tls.is_some() {
+                START_WITHIN_FOR_TLS
+            } else {
+                START_WITHIN
+            };
+            // Whether the node has started, has failed or still waits is read below.
+            let _ended = timeout(within, self.reason.wait_for(Option::is_none)).await;
+        }
+        let reason = self.reason.borrow().clone();
+        let Some(reason) = reason else {
+            let sent = self.admit.send((socket, peer)).await;
+            return sent.map_err(|_stopped| io::ErrorKind::ConnectionAborted.into());
+        };
+        match tls {
+            Some(tls) => answer(timeout(CLIENT_WITHIN, tls.accept(socket)).await??, &reason).await,
+            None => answer(socket, &reason).await,
+        }
+    }
+}
+
+/// Whether these first bytes of a request are those of a probe.
+fn is_probe(head: &[u8]) -> bool {
+    let head = String::from_utf8_lossy(head);
+    let path = head.split([' ', '?']).nth(1).unwrap_or_default();
+    matches!(router::find(&Method::GET, path), RouteMatch::Route(_, route, _) if probe_while_starting(route, "").is_some())
+}
+
+/// Answers one request, and closes the connection.
+async fn answer(stream: impl AsyncRead + AsyncWrite + Unpin, reason: &str) -> io::Result<()> {
+    let service = service_fn(|request: http::Request<hyper::body::Incoming>| {
+        let reply = reply_to(request.method(), request.uri().path(), reason);
+        std::future::ready(Ok::<_, Infallible>(reply))
+    });
+    let mut builder = http1::Builder::new();
+    let connection = builder
+        .keep_alive(false)
+        .serve_connection(TokioIo::new(stream), service);
+    timeout(CLIENT_WITHIN, connection)
+        .await?
+        .map_err(io::Error::other)
+}
+
+fn reply_to(method: &Method, path: &str, reason: &str) -> Reply {
+    match router::find(method, path) {
+        RouteMatch::Route(_, route, _) => probe_while_starting(route, reason)
+            .unwrap_or_else(|| route.dialect.render(&Error::Unavailable(reason.to_owned()))),
+        _ => reply::reply(StatusCode::SERVICE_UNAVAILABLE, Some(TEXT), reason.to_owned()),
+    }
+}
