@@ -1,6 +1,7 @@
 //! Commands for configs and backups, run against real servers.
 
 mod ai;
+mod ai_files;
 mod copies;
 #[cfg(feature = "mysql")]
 mod database;

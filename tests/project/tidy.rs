@@ -220,7 +220,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ),
     ("cluster", &["capacity", "tls", "clock", "shutdown", "settings"]),
     ("syntax", &["config", "model"]),
-    ("ai", &["model"]),
+    ("ai", &["archive", "model"]),
     ("proposal", &["ai", "config", "access", "syntax", "model"]),
     ("archive", &["model"]),
     ("config", &["access", "model"]),

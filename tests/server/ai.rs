@@ -302,6 +302,47 @@ async fn skills_are_uploaded_published_and_installed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_skill_has_the_description_of_the_version_that_clients_get() {
+    let door = Door::open(&[]).await;
+    let add = async |description: &str, query: &str| {
+        let main = format!("---\nname: a\ndescription: {description}\n---\n");
+        let file = zip(&[("a/SKILL.md", main.as_bytes()), ("README.md", b"x")]);
+        send_file(&door, &format!("{SKILLS}/upload?{query}"), &file).await
+    };
+    let change = async |verb: &str, end: &str, version: &str| {
+        data(
+            &send(
+                &door,
+                verb,
+                &format!("{SKILLS}/{end}"),
+                &[("skillName", "a"), ("version", version)],
+            )
+            .await,
+        );
+    };
+    let found = async || {
+        let answer = door.get("/nacos/registry/public/api/search?q=a").await;
+        serde_json::from_str::<Value>(&answer.body).expect("JSON")["skills"][0].take()
+    };
+    let first = add("first", "publish=true").await;
+    assert!(
+        first
+            .header("x-rnacos-warning")
+            .is_some_and(|text| text.contains("README.md")),
+        "{first:?}"
+    );
+    assert_eq!(add("second", "targetVersion=1.2.0.1").await.status, 400);
+    data(&add("second", "").await);
+    assert_eq!(found().await["description"], "first");
+    change("POST", "submit", "0.0.2").await;
+    assert_eq!(found().await["description"], "second");
+    change("POST", "offline", "0.0.2").await;
+    assert_eq!(found().await["description"], "first");
+    assert_eq!(found().await["source"], "http://x/nacos/registry/public");
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn hostile_uploads_are_refused_quickly() {
     let door = Door::open(&[]).await;
     let main = ("a/SKILL.md", SKILL);

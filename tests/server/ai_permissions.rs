@@ -106,7 +106,6 @@ async fn a_release_needs_the_permission_for_each_service_that_it_refers_to() {
         (&back, None),
         (&front, Some(&address)),
         (&local, None),
-        (&other_group, Some(&address)),
     ] {
         let refused = site.release(&site.dana, server, endpoint).await;
         assert_eq!(refused.status, 403, "{server}: {refused:?}");
@@ -115,6 +114,14 @@ async fn a_release_needs_the_permission_for_each_service_that_it_refers_to() {
         let refused = sdk.ask_with(&request, &[("accessToken", &site.dana)]).await;
         assert_eq!(refused.body["errorCode"], 403, "{server}: {refused:?}");
     }
+    // A name cannot lead into another group, because it is encoded in the name of its service.
+    ok(&site.release(&site.dana, &other_group, Some(&address)).await);
+    assert!(
+        !site
+            .instances("DEFAULT_GROUP@@payment::1")
+            .await
+            .contains("10.6.6.6")
+    );
     assert!(
         !site
             .instances("mcp-endpoints@@mine::1")

@@ -1,23 +1,26 @@
 //! `rnacos mcp …`, `rnacos agent …`, `rnacos prompt …` and `rnacos skill …`
 
+mod documents;
 mod folder;
+mod mcp_file;
 pub(crate) mod promotion;
 mod publishing;
+mod skills;
 
 use std::path::Path;
 
 use http::Method;
 use serde_json::Value;
 
-use self::publishing::{Change, NewVersion, sentence};
+use self::publishing::{Change, NewVersion, Published, sentence};
 use crate::arguments::ai::{Deleted, DocumentCommand, Place, PromptCommand, SkillCommand, Way};
 use crate::config::text_file::read_text;
 use crate::output::field;
 use crate::{CommandResult, Context, Failure, Output, release};
-use client::{Released, Route};
-use domain::ai::{Object, mcp, skill, text};
-use domain::model::NamespaceId;
+use client::{ClientError, Route};
+use domain::ai::version::{self, Version};
 use engine::settings::Settings;
+use engine::terminal::complain;
 
 /// Kind of entry in the AI registry that a command reads or changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,14 +61,19 @@ impl Kind {
         }
     }
 
-    /// Field of a row with its latest version.
-    fn latest(self, row: &Value) -> String {
+    /// The name in a row of a list.
+    fn name(self, row: &Value) -> String {
+        field(row, if self == Kind::Prompt { "promptKey" } else { "name" })
+    }
+
+    /// The latest version in a row of a list.
+    fn latest(self, row: &Value) -> Option<String> {
         let found = match self {
             Kind::Mcp | Kind::Agent => row.get("latestPublishedVersion"),
             Kind::Prompt => row.get("latestVersion"),
             Kind::Skill => row.pointer("/labels/latest"),
         };
-        found.and_then(Value::as_str).unwrap_or("-").to_owned()
+        found.and_then(Value::as_str).map(str::to_owned)
     }
 }
 
@@ -81,13 +89,16 @@ async fn list(kind: Kind, pattern: &str, place: &Place, settings: &Settings) -> 
         .own_list(&format!("/v3/admin/ai{}/list", kind.path()), &params)
         .await?;
     let rows = found.iter().map(|row| {
-        let name = if kind == Kind::Prompt { "promptKey" } else { "name" };
         let description = field(row, "description")
             .lines()
             .next()
             .unwrap_or_default()
             .to_owned();
-        [field(row, name), kind.latest(row), description]
+        [
+            kind.name(row),
+            kind.latest(row).unwrap_or_else(|| "-".to_owned()),
+            description,
+        ]
     });
     let rows: Vec<_> = rows.collect();
     Ok(Output::table(
@@ -96,6 +107,60 @@ async fn list(kind: Kind, pattern: &str, place: &Place, settings: &Settings) -> 
         ["NAME", "LATEST", "DESCRIPTION"],
         &rows,
     ))
+}
+
+/// The version for clients that name none; `None` if there is none, or the user may only write.
+async fn latest(
+    context: &mut Context,
+    kind: Kind,
+    name: &str,
+    place: &Place,
+) -> Result<Option<String>, Failure> {
+    let params = [
+        ("namespaceId", place.namespace.as_str()),
+        ("search", "accurate"),
+        (kind.parameter(), name),
+    ];
+    let path = format!("/v3/admin/ai{}/list", kind.path());
+    match context.client.own_list(&path, &params).await {
+        Ok(rows) => Ok(rows
+            .iter()
+            .find(|row| kind.name(row) == name)
+            .and_then(|row| kind.latest(row))),
+        Err(ClientError::NotAllowed(_)) => Ok(None),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// The end of a sentence about a version that has not become the latest.
+fn served(latest: &str) -> String {
+    format!("; clients that name no version still get {latest}, which stays the latest")
+}
+
+/// What the server says if it has no such entry or version.
+async fn missing(
+    context: &mut Context,
+    kind: Kind,
+    name: &str,
+    version: Option<&str>,
+    place: &Place,
+) -> Result<Option<String>, ClientError> {
+    let mut params = vec![
+        ("namespaceId", place.namespace.as_str()),
+        (kind.parameter(), name),
+    ];
+    params.extend(version.map(|version| ("version", version)));
+    let end = match (kind, version) {
+        (Kind::Prompt, _) => "/governance",
+        (Kind::Agent, None) => "/version/list",
+        _ => "",
+    };
+    let path = format!("/v3/admin/ai{}{end}", kind.path());
+    match context.client.own(Method::GET, &path, &params).await {
+        Ok(_) => Ok(None),
+        Err(ClientError::NotFound(why)) => Ok(Some(why)),
+        Err(error) => Err(error),
+    }
 }
 
 /// Asks before a change of a protected server.
@@ -128,6 +193,12 @@ async fn remove(
         (None, Some(kept)) => (format!("old versions of {whole}"), Some(("keep", kept.as_str()))),
         (None, None) => (whole, None),
     };
+    // Except for MCP servers, the answer is "ok" even if there is nothing. An entry that cannot be read can still be deleted.
+    if kind != Kind::Mcp
+        && let Ok(Some(why)) = missing(&mut context, kind, name, deleted.release.as_deref(), place).await
+    {
+        return Err(Failure::NotDone(why));
+    }
     confirm(&context, "delete", &what, &route)?;
     let mut params = vec![
         ("namespaceId", place.namespace.as_str()),
@@ -171,7 +242,12 @@ pub(super) async fn document(kind: Kind, command: &DocumentCommand, settings: &S
             let found = context.client.own(Method::GET, &path, &params).await?;
             Ok(Output::json(&found))
         }
-        DocumentCommand::Put { file, way, place } => put(kind, file, way, place, settings).await,
+        DocumentCommand::Put {
+            file,
+            latest,
+            way,
+            place,
+        } => documents::put(kind, file, *latest, way, place, settings).await,
         DocumentCommand::Rm {
             name,
             release,
@@ -185,104 +261,6 @@ pub(super) async fn document(kind: Kind, command: &DocumentCommand, settings: &S
             remove(kind, name, &deleted, way, place, settings).await
         }
     }
-}
-
-async fn put(kind: Kind, file: &Path, way: &Way, place: &Place, settings: &Settings) -> CommandResult {
-    let given: Object = serde_json::from_str(&read_text(file)?.text)
-        .map_err(|error| Failure::NotDone(format!("{}: no JSON object: {error}", file.display())))?;
-    let mut context = Context::open(&place.server, settings)?;
-    let mut fields = vec![("namespaceId".to_owned(), place.namespace.clone())];
-    let document = if kind == Kind::Agent {
-        fields.push(("agentCard".to_owned(), Value::Object(given.clone()).to_string()));
-        given
-    } else {
-        let parts = parts_of(given, &NamespaceId::new(&place.namespace));
-        let server = parts.iter().find(|(name, _)| name == "serverSpecification");
-        let server = server
-            .and_then(|(_, part)| part.as_object())
-            .cloned()
-            .unwrap_or_default();
-        fields.extend(parts.into_iter().map(|(name, part)| (name, part.to_string())));
-        server
-    };
-    let name = text(&document, "name").unwrap_or_default().to_owned();
-    let version = mcp::version_of(&document).unwrap_or_default().to_owned();
-    let (what, route) = (
-        format!("version {version} of the {} {name}", kind.noun()),
-        way.route.route(),
-    );
-    confirm(&context, "release", &what, &route)?;
-    let mut params: Vec<_> = fields
-        .iter()
-        .map(|(name, text)| (name.as_str(), text.as_str()))
-        .collect();
-    let (verb, path) = match kind {
-        Kind::Agent if exists(&mut context, &name, place).await? => {
-            params.push(("setAsLatest", "true"));
-            (Method::PUT, kind.path())
-        }
-        Kind::Agent => (Method::POST, kind.path()),
-        _ => (Method::POST, "/mcp/version"),
-    };
-    let released = if kind == Kind::Mcp && route == Route::default() {
-        // Nacos adds a version to a known server only by the route of clients.
-        params.push(("reason", &way.message));
-        context.client.own(verb, "/v3/client/ai/mcp", &params).await?;
-        Released::default()
-    } else {
-        let change = Change {
-            verb,
-            path,
-            params: &params,
-            file: None,
-        };
-        change.send(&mut context, &way.message, &route).await?.1
-    };
-    Ok(release::output(
-        &context,
-        sentence(["release", "released"], &what, &released, &route),
-        &released,
-    ))
-}
-
-async fn exists(context: &mut Context, agent: &str, place: &Place) -> Result<bool, Failure> {
-    let params = [("namespaceId", place.namespace.as_str()), ("agentName", agent)];
-    let found = context.client.own(Method::GET, "/v3/admin/ai/a2a", &params).await;
-    match found {
-        Ok(_) => Ok(true),
-        Err(client::ClientError::NotFound(_)) => Ok(false),
-        Err(error) => Err(error.into()),
-    }
-}
-
-/// The specifications of an MCP server: as given, or from what `get` prints.
-fn parts_of(mut given: Object, namespace: &NamespaceId) -> Vec<(String, Value)> {
-    if given.contains_key("serverSpecification") {
-        return given.into_iter().collect();
-    }
-    let parts = [
-        ("toolSpec", "toolSpecification"),
-        ("resourceSpec", "resourceSpecification"),
-    ];
-    let parts = parts.map(|(shown, sent)| given.remove(shown).map(|part| (sent.to_owned(), part)));
-    let mut parts: Vec<_> = parts.into_iter().flatten().collect();
-    if let Some(detail) = given.get_mut("versionDetail").and_then(Value::as_object_mut) {
-        detail.insert("is_latest".to_owned(), true.into());
-    }
-    if given.contains_key("namespaceId") {
-        mcp::move_to(&mut given, None, namespace);
-    }
-    for computed in [
-        "id",
-        "namespaceId",
-        "allVersions",
-        "backendEndpoints",
-        "frontendEndpoints",
-    ] {
-        given.remove(computed);
-    }
-    parts.push(("serverSpecification".to_owned(), given.into()));
-    parts
 }
 
 pub(super) async fn prompt(command: &PromptCommand, settings: &Settings) -> CommandResult {
@@ -321,28 +299,98 @@ pub(super) async fn prompt(command: &PromptCommand, settings: &Settings) -> Comm
             release,
             way,
             place,
-        } => {
-            let template = read_text(file)?.text;
-            let mut params = vec![("template", template.as_str())];
-            params.extend(release.as_deref().map(|version| ("targetVersion", version)));
-            publish(name, params, None, way, place, settings).await
+        } => put_prompt(name, file, release.as_deref(), way, place, settings).await,
+    }
+}
+
+async fn put_prompt(
+    name: &str,
+    file: &Path,
+    number: Option<&str>,
+    way: &Way,
+    place: &Place,
+    settings: &Settings,
+) -> CommandResult {
+    let template = read_text(file)?.text;
+    if template.trim().is_empty() {
+        let why = format!("{}: it is empty, and a prompt cannot be", file.display());
+        return Err(Failure::NotDone(why));
+    }
+    let mut context = Context::open(&place.server, settings)?;
+    let variables = match variables(&mut context, name, &template, place).await {
+        Ok(variables) => variables,
+        Err(ClientError::NotFound(_)) => None,
+        Err(ClientError::NotAllowed(_)) => {
+            complain("warning: without the permission to read the prompt, its variables cannot be kept");
+            None
+        }
+        Err(error) => return Err(error.into()),
+    };
+    let mut params = vec![("template", template.as_str())];
+    params.extend(variables.as_deref().map(|variables| ("variables", variables)));
+    params.extend(number.map(|version| ("targetVersion", version)));
+    let before = match number {
+        Some(_) => latest(&mut context, Kind::Prompt, name, place).await?,
+        None => None,
+    };
+    let mut made = publish(&mut context, name, params, None, way, place).await?;
+    let is_greater = |before: &String| Version::parse_short(before) > Version::parse_short(&made.version);
+    made.said
+        .extend(before.filter(is_greater).map(|before| served(&before)));
+    Ok(release::output(&context, made.said, &made.released))
+}
+
+/// The variables for a new template as JSON: those of the latest version. If the newest version is offline and has this
+/// template, they are its variables, so that it is not published again.
+async fn variables(
+    context: &mut Context,
+    name: &str,
+    template: &str,
+    place: &Place,
+) -> Result<Option<String>, ClientError> {
+    let (client, named) = (
+        &mut context.client,
+        [("namespaceId", place.namespace.as_str()), ("promptKey", name)],
+    );
+    let about = client
+        .own(Method::GET, "/v3/admin/ai/prompt/governance", &named)
+        .await?;
+    let published = about["versionDetails"].as_array().into_iter().flatten();
+    let published = published.filter(|it| it["status"] == "online" || it["status"] == "offline");
+    let newest = published
+        .filter_map(|it| it["version"].as_str())
+        .max_by(|one, other| version::compare(one, other));
+    let latest = about["latestVersion"].as_str().or(newest);
+    for version in [newest, latest].into_iter().flatten() {
+        let params = [&named[..], &[("version", version)]].concat();
+        let found = client
+            .own(Method::GET, "/v3/admin/ai/prompt/version", &params)
+            .await?;
+        if found["template"] == template || Some(version) == latest {
+            return Ok(found
+                .get("variables")
+                .filter(|it| it.is_array())
+                .map(Value::to_string));
         }
     }
+    Ok(None)
 }
 
 /// Publishes a version of a prompt, or with a file of a skill.
 async fn publish(
+    context: &mut Context,
     name: &str,
     params: Vec<(&str, &str)>,
     file: Option<&[u8]>,
     way: &Way,
     place: &Place,
-    settings: &Settings,
-) -> CommandResult {
-    let (mut context, route) = (Context::open(&place.server, settings)?, way.route.route());
-    let noun = file.map_or(Kind::Prompt, |_| Kind::Skill).noun();
+) -> Result<Published, Failure> {
+    let (route, noun) = (
+        way.route.route(),
+        file.map_or(Kind::Prompt, |_| Kind::Skill).noun(),
+    );
     confirm(
-        &context,
+        context,
         "publish",
         &format!("a version of the {noun} {name}"),
         &route,
@@ -354,8 +402,7 @@ async fn publish(
         params,
         file,
     };
-    let (sentence, released) = new.publish(&mut context, &route).await?;
-    Ok(release::output(&context, sentence, &released))
+    new.publish(context, &route).await
 }
 
 pub(super) async fn skill(command: &SkillCommand, settings: &Settings) -> CommandResult {
@@ -375,34 +422,11 @@ pub(super) async fn skill(command: &SkillCommand, settings: &Settings) -> Comman
             label,
             place,
         } => {
-            let mut context = Context::open(&place.server, settings)?;
-            let mut params = vec![("namespaceId", place.namespace.as_str()), ("name", name)];
-            params.extend(release.as_deref().map(|version| ("version", version)));
-            params.extend(label.as_deref().map(|label| ("label", label)));
-            let packed = context.client.skill_file("/v3/client/ai/skills", &params).await?;
-            let files = skill::unpack(&packed).map_err(|error| Failure::NotDone(error.to_string()))?;
-            let count = folder::write(dir, &files)?;
-            let place = dir.join(name);
-            Ok(Output::done(
-                context.json,
-                format!("wrote {count} files to {}", place.display()),
-            ))
+            let mut chosen = Vec::new();
+            chosen.extend(release.as_deref().map(|version| ("version", version)));
+            chosen.extend(label.as_deref().map(|label| ("label", label)));
+            skills::get(Context::open(&place.server, settings)?, name, &chosen, dir, place).await
         }
-        SkillCommand::Push {
-            dir,
-            way,
-            public,
-            place,
-        } => push(dir, way, *public, place, settings).await,
+        SkillCommand::Push(pushed) => skills::push(pushed, settings).await,
     }
-}
-
-async fn push(dir: &Path, way: &Way, public: bool, place: &Place, settings: &Settings) -> CommandResult {
-    let refused = |error: skill::BadSkill| Failure::NotDone(format!("{}: {error}", dir.display()));
-    let files = folder::read(dir)?;
-    let found = skill::Skill::of_files(files.clone()).map_err(refused)?;
-    let packed = skill::pack_files(&files, "").map_err(refused)?;
-    let mut params = vec![("overwrite", "true")];
-    params.extend(public.then_some(("scope", "PUBLIC")));
-    publish(&found.name, params, Some(&packed), way, place, settings).await
 }

@@ -175,7 +175,13 @@ impl Client {
         if copy.kind == Kind::Skill {
             let [namespace, _] = named(copy.kind, &copy.namespace, "");
             let overwrite = ("overwrite", if replaces { "true" } else { "false" });
-            let params = [namespace, version[0], version[1], overwrite];
+            let params = [
+                namespace,
+                version[0],
+                version[1],
+                overwrite,
+                ("version", &copy.version),
+            ];
             return self
                 .own_file(&path(copy.kind, "/upload"), &params, &copy.content)
                 .await

@@ -4,7 +4,7 @@
 //!   and the memory stays near the limit for all files together.
 //! * A skill that is stored comes back with the same files, and packing it again gives the same bytes.
 
-use domain::ai::skill::{self, FILES_MAX, Files, MAIN, Skill, UNPACKED_MAX};
+use domain::ai::skill::{self, FILES_MAX, File, Files, MAIN, Skill, UNPACKED_MAX};
 
 use crate::alloc::bounded;
 use crate::damage::Damage;
@@ -20,18 +20,10 @@ pub fn check(data: &[u8]) {
     let files = files(&mut input);
     let mut packed = skill::pack_files(&files, "tidy/").expect("a few small files");
     if let Some(found) = unpack(&packed).and_then(|files| Skill::of_files(files).ok()) {
-        let stored = found.pack("1.2.3").expect("a few small files");
-        assert_eq!(found.pack("1.2.3").as_ref(), Ok(&stored), "packed again");
+        let stored = found.pack().expect("a few small files");
+        assert_eq!(found.pack().as_ref(), Ok(&stored), "packed again");
         let again = Skill::of_files(unpack(&stored).expect("files")).expect("a skill");
-        assert_eq!(again.name, found.name);
-        assert_eq!(again.version.as_deref(), Some("1.2.3"));
-        let others = |skill: &Skill| {
-            let others = skill.files.iter().filter(|(path, _)| *path != MAIN);
-            others
-                .map(|(path, content)| (path.clone(), content.clone()))
-                .collect::<Files>()
-        };
-        assert_eq!(others(&again), others(&found), "the other files");
+        assert_eq!(again, found);
     }
     if let Some(damage) = Damage::choose(&mut input, packed.len()) {
         damage.apply(&mut packed);
@@ -45,7 +37,7 @@ fn unpack(packed: &[u8]) -> Option<Files> {
     });
     let files = unpacked.ok()?;
     assert!(files.len() <= FILES_MAX);
-    assert!(files.values().map(Vec::len).sum::<usize>() <= UNPACKED_MAX);
+    assert!(files.values().map(|file| file.content.len()).sum::<usize>() <= UNPACKED_MAX);
     for path in files.keys() {
         let is_name = |part: &str| !matches!(part, "" | "." | "..") && !part.contains(['\\', ':', '\0']);
         assert!(path.split('/').all(is_name), "{path:?}");
@@ -58,9 +50,9 @@ fn files(input: &mut Input<'_>) -> Files {
     let mut files = Files::new();
     let head = input.text();
     let main = format!("---\nname: tidy\ndescription: {head}\n---\n{}", input.text());
-    files.insert(MAIN.to_owned(), main.into_bytes());
+    files.insert(MAIN.to_owned(), File::plain(main));
     for _ in 0..input.below(4) {
-        files.insert(input.text(), input.short_bytes().to_vec());
+        files.insert(input.text(), File::plain(input.short_bytes()));
     }
     files
 }

@@ -22,7 +22,7 @@ use domain::access::Visible;
 use domain::ai::resource::{Kind, Resource, Stored};
 use domain::ai::{Object, list, skill, text};
 use domain::config::Pattern;
-use domain::model::NamespaceId;
+use domain::model::{NamespaceId, address, iso_ms};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -137,11 +137,53 @@ impl Cursor {
     }
 }
 
-/// The latest version of each server, by name.
+/// The filters of the list of servers.
+struct Wanted {
+    /// What names must contain, in small letters.
+    search: String,
+    /// `None` for the latest version.
+    version: Option<String>,
+    /// Only versions that were released since then, ms since the epoch.
+    since_ms: Option<i64>,
+}
+
+impl Wanted {
+    fn of(call: &Call<'_>, cursor: &Cursor) -> Result<Wanted> {
+        // The `+` of an offset becomes a blank if the client does not escape it.
+        let since = given(&call.params, "updated_since").map(|text| {
+            iso_ms(&text.trim().replace(' ', "+")).ok_or_else(|| {
+                Error::Invalid("updated_since must be a time such as 2026-01-31T12:00:00Z".to_owned())
+            })
+        });
+        let version = given(&call.params, "version").filter(|version| *version != "latest");
+        Ok(Wanted {
+            search: cursor.search.to_lowercase(),
+            version: version.map(str::to_owned),
+            since_ms: since.transpose()?,
+        })
+    }
+
+    /// Whether a server of the list passes the filters.
+    fn includes(&self, server: &Object) -> bool {
+        let detail = match &self.version {
+            Some(version) => list(server, "versionDetails")
+                .iter()
+                .find(|it| it["version"] == **version),
+            None => server.get("versionDetail"),
+        };
+        let released_ms = detail.and_then(|detail| iso_ms(detail["release_date"].as_str()?));
+        // Times of releases have whole seconds.
+        let is_recent = |since_ms: i64| released_ms.is_none_or(|ms| ms > since_ms - 1_000);
+        let name = text(server, "name").unwrap_or_default().to_lowercase();
+        name.contains(&self.search) && detail.is_some() && self.since_ms.is_none_or(is_recent)
+    }
+}
+
+/// One version of each server, by name.
 fn servers(call: Call<'_>) -> Result<Answer> {
     let namespace = namespace(&call)?;
     let (cursor, limit) = (Cursor::of(&call)?, limit(&call)?);
-    let pattern = Pattern::contains(&cursor.search);
+    let (wanted, pattern) = (Wanted::of(&call, &cursor)?, Pattern::contains(""));
     answer_blocking(&call, move |reader| {
         let whole = domain::model::PageRequest {
             number: 1,
@@ -155,6 +197,7 @@ fn servers(call: Call<'_>) -> Result<Answer> {
         let mut rest = all.items.iter().filter(|server| {
             let name = text(server, "name").unwrap_or_default();
             name > cursor.last.as_str()
+                && wanted.includes(server)
                 && reader
                     .services
                     .ai
@@ -165,7 +208,7 @@ fn servers(call: Call<'_>) -> Result<Answer> {
         for server in rest.by_ref().take(limit) {
             let name = text(server, "name").unwrap_or_default();
             // One that was deleted meanwhile, or edited so that it is not readable, does not hide the others.
-            shown.extend(reader.server(&namespace, name, None).ok());
+            shown.extend(reader.server(&namespace, name, wanted.version.as_deref()).ok());
             last = Some(name);
         }
         let next = last.filter(|_| rest.next().is_some());
@@ -190,7 +233,10 @@ fn versions(call: Call<'_>) -> Result<Answer> {
         .summary(&namespace, &name, Audience::Registry, &reader.caller)?;
     let versions = summary.versions();
     let versions = versions.map(|version| reader.server(&namespace, &name, Some(version)));
-    let versions = versions.collect::<Result<Vec<_>>>()?;
+    // A version that cannot be read does not hide the others.
+    let (read, failed): (Vec<_>, Vec<_>) = versions.partition(Result::is_ok);
+    let versions = if read.is_empty() { failed } else { read };
+    let versions = versions.into_iter().collect::<Result<Vec<_>>>()?;
     answer(&json!({"servers": versions, "metadata": {"count": versions.len()}}))
 }
 
@@ -208,7 +254,10 @@ fn version(call: Call<'_>) -> Result<Answer> {
 fn registered(server: &Object) -> Value {
     let mut shown = Object::new();
     for name in [
+        "$schema",
+        "_meta",
         "name",
+        "title",
         "description",
         "version",
         "repository",
@@ -242,8 +291,11 @@ fn registered(server: &Object) -> Value {
     })
 }
 
-/// Addresses at which clients reach the server: those of a gateway, or else its own.
+/// Addresses at which clients reach the server: those that its `server.json` names, those of a gateway, or else its own.
 fn remotes(server: &Object) -> Vec<Value> {
+    if let named @ [_, ..] = list(server, "remotes") {
+        return named.to_vec();
+    }
     let front = list(server, "frontendEndpoints");
     let protocol = text(server, "frontProtocol").or_else(|| text(server, "protocol"));
     let kind = match protocol {
@@ -261,14 +313,14 @@ fn remotes(server: &Object) -> Vec<Value> {
         let scheme = text(endpoint, "protocol")
             .filter(|scheme| *scheme == "https")
             .unwrap_or("http");
-        let (address, port) = (text(endpoint, "address")?, endpoint.get("port")?);
+        let address = address::join(text(endpoint, "address")?, endpoint.get("port")?);
         let path = text(endpoint, "path").unwrap_or_default();
         let slash = if path.is_empty() || path.starts_with('/') {
             ""
         } else {
             "/"
         };
-        let mut remote = json!({"type": kind, "url": format!("{scheme}://{address}:{port}{slash}{path}")});
+        let mut remote = json!({"type": kind, "url": format!("{scheme}://{address}{slash}{path}")});
         if let Some(headers) = endpoint.get("headers") {
             remote["headers"] = headers.clone();
         }
@@ -308,8 +360,14 @@ fn skills(call: Call<'_>) -> Result<Answer> {
     answer_blocking(&call, move |reader| {
         let mut shown = Vec::new();
         for (name, resource, latest) in reader.skills(&namespace) {
-            let key = key(Kind::Skill, &namespace, &name)?;
-            let digest = reader.services.ai.resources.skill_digest(&key, &latest)?;
+            let key = key(Kind::Skill, &namespace, &name);
+            let digest = match key.and_then(|key| reader.services.ai.resources.skill_digest(&key, &latest)) {
+                Ok(digest) => digest,
+                Err(error) => {
+                    tracing::warn!(%error, "the index of skills lacks {name}: publish a new version of it");
+                    continue;
+                }
+            };
             let description: String = resource.description.chars().take(1_024).collect();
             shown.push(json!({
                 "name": name,
@@ -334,8 +392,15 @@ fn search_skills(call: Call<'_>) -> Result<Answer> {
     let limit = limit(&call)?;
     let header = |name| call.request.header(name).map(str::to_owned);
     let scheme = header("x-forwarded-proto").filter(|scheme| scheme == "https");
+    // A proxy may forward only what begins with `/nacos`.
+    let (prefix, _) = call
+        .request
+        .uri
+        .path()
+        .split_once("/registry/")
+        .unwrap_or_default();
     let source = format!(
-        "{}://{}/registry/{}",
+        "{}://{}{prefix}/registry/{}",
         scheme.as_deref().unwrap_or("http"),
         header("host").unwrap_or_default(),
         namespace.as_public_str()
@@ -401,7 +466,7 @@ fn skill_text(call: Call<'_>) -> Result<Answer> {
         let main = files(reader, &namespace, &name)?
             .remove(skill::MAIN)
             .unwrap_or_default();
-        let mut reply = reply::text(main);
+        let mut reply = reply::text(main.content);
         let markdown = HeaderValue::from_static("text/markdown;charset=UTF-8");
         reply.headers_mut().insert(CONTENT_TYPE, markdown);
         Ok(reply)

@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use crate::http::answer::Answer;
 use crate::http::form::Params;
+use crate::http::reply;
 use crate::http::routes::Call;
 use crate::service::caller::Caller;
 use crate::service::release::Released;
@@ -96,10 +97,13 @@ where
     let changed = Box::pin(change(Arc::clone(call.services), caller));
     Ok(Answer::later(async move {
         let (result, released) = changed.await?;
-        Ok(if is_plain {
-            dialect.reply(result)
-        } else {
-            dialect.reply(WithRelease { released, result })
-        })
+        if !is_plain {
+            return Ok(dialect.reply(WithRelease { released, result }));
+        }
+        let mut answer = dialect.reply(result);
+        if !released.warnings.is_empty() {
+            reply::warn(answer.headers_mut(), &released.warnings.join("; "));
+        }
+        Ok(answer)
     }))
 }

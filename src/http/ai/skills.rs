@@ -18,7 +18,7 @@ use crate::service::ai::skills::{Body, NewVersion, key};
 use crate::service::release::Released;
 use domain::access;
 use domain::ai::resource::{Kind, Resource};
-use domain::ai::skill::Skill;
+use domain::ai::skill::{self, Skill};
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
@@ -120,18 +120,31 @@ fn new_version(call: &Call<'_>) -> Result<NewVersion> {
     })
 }
 
-/// Makes a draft from a zip file with one skill, and answers with its name.
+/// Makes a draft from a zip file with one skill, and answers with its name. `targetVersion` counts only if the files name
+/// no version, as in Nacos. `version` always counts.
 fn upload(call: Call<'_>) -> Result<Answer> {
-    let (namespace, file, new) = (namespace(&call)?, file(&call)?, new_version(&call)?);
+    let (namespace, file, mut new) = (namespace(&call)?, file(&call)?, new_version(&call)?);
+    let version = given(&call.params, "version").map(str::to_owned);
     change(&call, |services, caller| async move {
         let resources = &services.ai.resources;
-        let skill = Skill::of_files(resources.unpack_skill(file).await?);
-        let skill = skill.map_err(|error| Error::Invalid(error.to_string()))?;
+        let files = resources.unpack_skill(file).await?;
+        let outside = skill::outside(&files);
+        let mut skill = Skill::of_files(files).map_err(|error| Error::Invalid(error.to_string()))?;
+        if version.is_some() {
+            (skill.version, new.version) = (Ok(None), version);
+        }
         let (key, body) = (
             key(Kind::Skill, &namespace, &skill.name)?,
             Body::Skill(Arc::new(skill)),
         );
-        let (made, released) = resources.add_version(&key, &body, &new, &caller).await?;
+        let (made, mut released) = resources.add_version(&key, &body, &new, &caller).await?;
+        if !outside.is_empty() {
+            let sentence = format!(
+                "left out, because it lies outside of the skill's folder: {}",
+                skill::listed(outside)
+            );
+            released.warnings.push(sentence);
+        }
         Ok((
             if new.publishes {
                 published(&made)
@@ -143,7 +156,7 @@ fn upload(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// As [`upload`], for a file with a folder for each skill. Good ones are stored, whatever the others are like.
+/// As [`upload`], for a file with any number of skills. Good ones are stored, and everything else is named.
 fn upload_all(call: Call<'_>) -> Result<Answer> {
     let (namespace, file, new) = (namespace(&call)?, file(&call)?, new_version(&call)?);
     change(&call, |services, caller| async move {

@@ -212,8 +212,11 @@ impl McpServers {
         name: &str,
         caller: &Caller,
     ) -> Result<Vec<mcp::Address>> {
-        let service = key_of(service)?;
-        let is_own = service.namespace_id() == *namespace && mcp::owner_of(&service) == Some(name);
+        // A name that no service can have refers to nothing. Edited configs and those of rnacos 0.3 can have one.
+        let Ok(service) = key_of(service) else {
+            return Ok(Vec::new());
+        };
+        let is_own = service.namespace_id() == *namespace && mcp::owner_of(&service).as_deref() == Some(name);
         if !is_own && self.store.allow_service(caller, &service, Action::Read).is_err() {
             return Ok(Vec::new());
         }

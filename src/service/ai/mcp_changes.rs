@@ -188,8 +188,13 @@ impl McpServers {
 
     fn allow_references(&self, namespace: &NamespaceId, server: &Object, caller: &Caller) -> Result<()> {
         let allow = |service: &_, action| self.store.allow_service(caller, service, action);
-        // A name that no service can have refers to nothing.
-        for service in mcp::references(server).iter().flat_map(key_of) {
+        for reference in mcp::references(server) {
+            let service = key_of(&reference).map_err(|why| {
+                let (group, name) = (&reference.group, &reference.service);
+                Error::Invalid(format!(
+                    "the MCP server would take its addresses from {group}@@{name}, which no service can be called: {why}"
+                ))
+            })?;
             // A program that only registers itself may lack the permission to read.
             allow(&service, Action::Read)
                 .or_else(|denied| allow(&service, Action::Write).map_err(|_| denied))?;

@@ -232,8 +232,8 @@ impl McpServers {
 /// The service that the registry makes for a version.
 fn own_service(namespace: &NamespaceId, name: &str, version: &str) -> Result<ServiceKey> {
     let service = key_of(&mcp::made_service(namespace, name, version))?;
-    // Blanks or `@@` in the name of a server, or colons in its version, can spell the service of another one.
-    if mcp::owner_of(&service) != Some(name) {
+    // Colons in a version, or blanks in a name while names are not checked, can spell the service of another one.
+    if mcp::owner_of(&service).as_deref() != Some(name) {
         return Err(Error::Invalid(format!(
             "version {version} of the MCP server {name} can have no direct address: {service} is the service of another"
         )));

@@ -13,6 +13,7 @@ use crate::service::release::{Release, Released};
 use domain::ai::resource::{
     Contents, Key, Kind, Put, Resource, ResourceRefusal, Stored, TEXT_MAX, check_tags,
 };
+use domain::ai::skill::Skill;
 use domain::model::NamespaceId;
 use domain::state::{Event, LEVEL_3, ReadError, Reader};
 use engine::error::{Error, Result};
@@ -89,6 +90,31 @@ impl AppliedResources {
         let all = all.take_while(|(key, _)| key.kind == kind && key.namespace == *namespace);
         all.map(|(key, resource)| (key.name.clone(), Arc::clone(resource)))
             .collect()
+    }
+
+    /// See [`Resources::content`].
+    fn content(&self, key: &Key, version: &str) -> Result<Bytes> {
+        let found = self.state.resource_content(key, version);
+        found.map_err(unreadable)?.ok_or_else(|| missing(key))
+    }
+
+    /// A version of a skill. Must be called where blocking is allowed.
+    pub(super) fn skill(&self, key: &Key, version: &str) -> Result<Skill> {
+        let skill = Skill::of_packed(&self.content(key, version)?);
+        skill.map_err(|error| Error::Internal(format!("the skill {} cannot be read: {error}", key.name)))
+    }
+
+    /// Gives a skill the description of the version that clients get after a change. Must be called where blocking is
+    /// allowed.
+    pub(super) fn described(&self, key: &Key, before: &Resource, mut after: Resource) -> Resource {
+        let [old, new] = [before, &after].map(|it| it.described().map(|stored| stored.version.clone()));
+        if let Some(version) = new.filter(|new| key.kind == Kind::Skill && Some(new) != old.as_ref()) {
+            match self.skill(key, &version) {
+                Ok(skill) => after.description = skill.description.into(),
+                Err(error) => tracing::warn!(%error, "a skill keeps the description of another version"),
+            }
+        }
+        after
     }
 
     fn is_full(&self) -> bool {
@@ -201,8 +227,7 @@ impl Resources {
     /// # Errors
     /// There is none, or the tables cannot be read.
     pub fn content(&self, key: &Key, version: &str) -> Result<Bytes> {
-        let found = self.applied.state.resource_content(key, version);
-        found.map_err(unreadable)?.ok_or_else(|| missing(key))
+        self.applied.content(key, version)
     }
 
     /// Changes a prompt or a skill that is there.
@@ -221,6 +246,8 @@ impl Resources {
             let before = self.found(key)?;
             let mut after = Resource::clone(&before);
             let (value, contents) = change(&mut after).map_err(refusal)?;
+            let (applied, named, old) = (Arc::clone(&self.applied), key.clone(), Arc::clone(&before));
+            let after = aside(move || applied.described(&named, &old, after)).await?;
             Ok((
                 value,
                 self.put(key, &before, Some(after), contents, caller).await?,

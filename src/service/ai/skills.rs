@@ -14,7 +14,7 @@ use domain::ai::copy::VersionCopy;
 use domain::ai::prompt::Prompt;
 use domain::ai::resource::{Content, Contents, Key, Kind, NAME_BYTES_MAX, Resource, ResourceRefusal, Stored};
 use domain::ai::skill::{self, BadSkill, Skill};
-use domain::ai::version::Version;
+use domain::ai::version::{LENGTH_MAX, Version};
 use domain::model::{Md5, NamespaceId};
 use engine::clock;
 use engine::error::{Error, Result};
@@ -83,16 +83,13 @@ fn bad_prompt(error: serde_json::Error) -> Error {
 }
 
 impl Body {
-    /// The content as it is stored. A skill has its version in its files.
-    async fn content(&self, version: &str, message: &str, caller: &Caller) -> Result<Content> {
+    /// The content as it is stored.
+    async fn content(&self, message: &str, caller: &Caller) -> Result<Content> {
         let bytes = match self {
             Body::Prompt(prompt) => prompt.write().map_err(bad_prompt)?,
             Body::Skill(skill) => {
-                let (skill, version) = (Arc::clone(skill), version.to_owned());
-                aside(move || skill.pack(&version))
-                    .await?
-                    .map_err(bad_skill)?
-                    .into()
+                let skill = Arc::clone(skill);
+                aside(move || skill.pack()).await?.map_err(bad_skill)?.into()
             }
         };
         Ok(Content {
@@ -104,10 +101,27 @@ impl Body {
         })
     }
 
-    fn describe(&self, resource: &mut Resource) {
-        if let Body::Skill(skill) = self {
+    /// Gives a skill the description of this version, unless clients get another version.
+    fn describe(&self, resource: &mut Resource, version: &str) {
+        if let Body::Skill(skill) = self
+            && resource
+                .described()
+                .is_some_and(|stored| *stored.version == *version)
+        {
             resource.description = skill.description.as_str().into();
         }
+    }
+}
+
+/// The version that the files of a skill name, or else the request.
+fn named_version(skill: &Skill, requested: Option<&str>) -> Result<Option<Version>> {
+    let requested = requested.map(|text| {
+        let version = Version::parse_short(text);
+        version.ok_or_else(|| refusal(ResourceRefusal::Version(text.chars().take(LENGTH_MAX).collect())))
+    });
+    match (skill.version.clone(), requested.transpose()?) {
+        (Ok(Some(version)), _) | (_, Some(version)) => Ok(Some(version)),
+        (named, None) => named.map_err(bad_skill),
     }
 }
 
@@ -133,37 +147,37 @@ impl Resources {
             if before.revision == 0 {
                 after.owner = caller.user().into();
             }
-            after.description = new.description.as_deref().map_or(after.description, Box::from);
+            if let (Body::Prompt(_), Some(description)) = (body, &new.description) {
+                after.description = description.as_str().into();
+            }
             after.tags = new.tags.clone().unwrap_or(after.tags);
             after.is_public = new.is_public.unwrap_or(after.is_public);
-            body.describe(&mut after);
             let (version, has_number) = match body {
                 Body::Prompt(_) => (new.version.clone(), new.version.is_some()),
                 Body::Skill(skill) => {
-                    let named = [&skill.version, &new.version].into_iter().flatten();
-                    let named = named.filter_map(|text| Version::parse_short(text)).next();
+                    let named = named_version(skill, new.version.as_deref())?;
                     let version = after.upload_version(named.clone());
                     (Some(version.to_string()), named == Some(version))
                 }
             };
+            let content = body.content(&new.message, caller).await?;
             // Also if the newest one is offline: the same content must not come back under another number.
             if let Some(newest) = before.newest().filter(|_| new.publishes && !has_number)
-                && body.content(&newest.version, "", caller).await?.md5 == newest.md5
+                && (content.md5 == newest.md5 || self.is_like(key, &newest.version, body).await?)
             {
+                body.describe(&mut after, &newest.version);
                 let released = self
                     .put(key, &before, Some(after), Contents::new(), caller)
                     .await?;
                 return Ok(((newest.clone(), false), released));
             }
-            let content = body
-                .content(version.as_deref().unwrap_or_default(), &new.message, caller)
-                .await?;
             let (version, contents) = after
                 .make_draft(version.as_deref(), new.overwrites, content)
                 .map_err(refusal)?;
             if new.publishes {
                 after.submit(Some(&version), clock::wall_ms()).map_err(refusal)?;
             }
+            body.describe(&mut after, &version);
             let made = after
                 .version(&version)
                 .cloned()
@@ -172,6 +186,22 @@ impl Resources {
                 (made, true),
                 self.put(key, &before, Some(after), contents, caller).await?,
             ))
+        })
+        .await
+    }
+
+    /// Whether a stored skill has the files of `body`, although it was packed in another way.
+    async fn is_like(&self, key: &Key, version: &str, body: &Body) -> Result<bool> {
+        let Body::Skill(skill) = body else {
+            return Ok(false);
+        };
+        let (applied, skill) = (Arc::clone(&self.applied), Arc::clone(skill));
+        let (key, version) = (key.clone(), version.to_owned());
+        // A new version repairs a skill whose newest one cannot be read.
+        aside(move || {
+            applied
+                .skill(&key, &version)
+                .is_ok_and(|stored| stored.is_like(&skill))
         })
         .await
     }
@@ -192,9 +222,9 @@ impl Resources {
         while_others_change(|| async move {
             let before = self.found(key)?;
             let draft = before.draft().ok_or_else(|| refusal(ResourceRefusal::NoDraft))?;
-            let content = body.content(&draft.version, message, caller).await?;
+            let content = body.content(message, caller).await?;
             let mut after = Resource::clone(&before);
-            body.describe(&mut after);
+            body.describe(&mut after, &draft.version);
             let contents = after.change_draft(content).map_err(refusal)?;
             self.put(key, &before, Some(after), contents, caller).await
         })
@@ -214,7 +244,7 @@ impl Resources {
                 // The copy gets a version of its own.
                 let files = resources.skill_files(&key, &version)?;
                 Ok(Body::Skill(Arc::new(Skill {
-                    version: None,
+                    version: Ok(None),
                     ..files
                 })))
             }
@@ -272,8 +302,7 @@ impl Resources {
     /// # Errors
     /// There is none, or the tables cannot be read.
     pub fn skill_files(&self, key: &Key, version: &str) -> Result<Skill> {
-        let skill = skill::unpack(&self.content(key, version)?).and_then(Skill::of_files);
-        skill.map_err(|error| Error::Internal(format!("the skill {} cannot be read: {error}", key.name)))
+        self.applied.skill(key, version)
     }
 
     /// A version of a prompt. Must be called where blocking is allowed.

@@ -70,7 +70,8 @@ impl Store {
     /// Checks the permission for a service that an MCP server refers to.
     pub(super) fn allow_service(&self, caller: &Caller, service: &ServiceKey, action: Action) -> Result<()> {
         let namespace = service.namespace_id();
-        let server = mcp::owner_of(service).map(|name| Resource::ai(&namespace, Some(name)));
+        let owner = mcp::owner_of(service);
+        let server = owner.as_deref().map(|name| Resource::ai(&namespace, Some(name)));
         if server.is_some_and(|server| self.releases.allow(caller, server, action).is_ok()) {
             return Ok(());
         }

@@ -67,9 +67,9 @@ impl Resources {
                 action,
             };
             let put = after.map(|after| Put {
+                resource: Some(self.applied.described(&key, &before, after)),
                 key,
                 expected: before.revision,
-                resource: Some(after),
                 contents: Vec::new(),
             });
             planned.push((change, put.map(Release::from)));

@@ -143,8 +143,8 @@ impl Configs {
         let server = is_restored.then(|| serde_json::from_slice::<Object>(&change.content).ok());
         server.flatten().iter().flat_map(mcp::references).all(|it| {
             let service = ServiceKey::new(&NamespaceId::new(&it.namespace), &it.group, &it.service);
-            let is_own =
-                service.namespace() == change.key.namespace() && mcp::owner_of(&service) == Some(name);
+            let is_own = service.namespace() == change.key.namespace()
+                && mcp::owner_of(&service).as_deref() == Some(name);
             let is_allowed = |action| {
                 self.releases
                     .allow(caller, Resource::service(&service), action)

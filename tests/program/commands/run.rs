@@ -6,6 +6,7 @@ use std::process::{Command, Output};
 use tempfile::TempDir;
 
 use support::process::{Node, output};
+use support::wait::until_blocking;
 
 /// Runs `rnacos` in the folder of a node, like its operator.
 pub(crate) fn try_run(folder: &Path, arguments: &[&str]) -> Output {
@@ -36,5 +37,7 @@ pub(crate) fn started() -> (TempDir, Node) {
     let folder = TempDir::new().expect("a folder");
     let node = Node::fresh(folder.path());
     node.wait_until_ready();
+    let level = format!("rnacos_feature_level {}\n", domain::state::FEATURE_LEVEL_MAX);
+    until_blocking(&level, || node.ask("GET", "/metrics").body.contains(&level));
     (folder, node)
 }

@@ -97,7 +97,7 @@ function Restore({ entry, version, content, isWhole, onClose }: { entry: Entry; 
     const ofEntry = isWhole && { description: entry.description, bizTags: JSON.stringify(entry.tags), scope: entry.isPublic ? 'PUBLIC' : 'PRIVATE', latestVersion: '' };
     const all = { ...params, ...ofEntry, targetVersion: version, commitMsg: entry.versions.find(one => one.version === version)?.message, publish: true };
     if (content.kind === 'prompt') return post(routeOf('prompt', '/draft'), { ...all, template: content.template, variables: JSON.stringify(content.variables) });
-    return upload(routeOf('skill', '/upload'), all, new File(content.kind === 'skill' ? [content.zip] : [], `${entry.name}.zip`));
+    return upload(routeOf('skill', '/upload'), { ...all, version }, new File(content.kind === 'skill' ? [content.zip] : [], `${entry.name}.zip`));
   };
   return (
     <Change name={entry} title={t('Publish version {{version}} of {{name}} in {{place}}?', facts)} action={t('Publish {{version}}', facts)} done={t('Version {{version}} is online.', facts)} back={false} send={send} onClose={onClose}>

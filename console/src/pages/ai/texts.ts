@@ -31,7 +31,7 @@ const TYPES = new Map(Object.entries({ json: 'json', yaml: 'yaml', yml: 'yaml', 
 
 export const typeOfFile = (path: string): string => TYPES.get(path.slice(path.lastIndexOf('.') + 1).toLowerCase()) ?? 'text';
 
-/** The server writes the version into `SKILL.md`, which would make it differ each time. */
+/** Nacos and rnacos 0.3 write the version into `SKILL.md`, which would make it differ each time. */
 const withoutVersion = (main: string): string => main.replace(FRONT_MATTER, block => block.replace(/^version:[^\n]*\n/gm, ''));
 
 const ofFiles = (files: Files): Texts =>

@@ -31,19 +31,22 @@ interface Read {
   zip: File;
 }
 
-/** The server takes only the version from this file, and does not store it. */
+/** Some registries note the version in this file. */
 const META = '_meta.json';
 
 async function read(t: TFunction, zip: File): Promise<Read> {
   const files = skillIn(await unzip(zip));
   const { parseDocument } = await import('yaml');
   const fieldsOf = (yaml = '') => rowOf(parseDocument(yaml, { schema: 'failsafe' }).toJS());
-  const fields = fieldsOf(FRONT_MATTER.exec(files.get(MAIN)!.text ?? '')?.[1]);
+  const block = FRONT_MATTER.exec(files.get(MAIN)!.text ?? '')?.[1] ?? '';
+  // The server takes `description: Use when: …` for a text, although it is not YAML. Here each line is read alone then.
+  const entries = parseDocument(block).errors.length === 0 ? [block] : block.split(/\n(?=[^\s#-])/);
+  const plain = (entry: string) => Object.fromEntries([...entry.matchAll(/^(\w+):(.*)/g)].map(found => [found[1]!, found[2]!]));
+  const fields = rowOf(Object.assign({}, ...entries.map(entry => (parseDocument(entry).errors.length === 0 ? fieldsOf(entry) : plain(entry)))));
   const name = textOf(fields.name).trim();
   if (!name || !textOf(fields.description).trim()) throw new Error(t('SKILL.md must begin with a name and a description, between two lines “---”.'));
   if (name.length > 64 || !/^[a-z\d]+(-[a-z\d]+)*$/.test(name)) throw new Error(t('The name {{name}} must have 1 to 64 lower-case letters, digits and single hyphens.', { name }));
-  const version = completed(textOf(fields.version) || textOf(fieldsOf(files.get(META)?.text ?? '').version));
-  files.delete(META);
+  const version = completed(textOf(fields.version) || textOf(rowOf(fields.metadata).version) || textOf(fieldsOf(files.get(META)?.text ?? '').version));
   return { name, version, files, zip };
 }
 
@@ -104,7 +107,7 @@ function Review({ name, skill, first, onClose }: Chosen & { onClose: () => void 
       isReady={changes.length > 0 && isFree(entry, version)}
       asked={latest}
       back={close => (latest ? <RollBack name={name} version={latest} onClose={close} /> : <Delete name={name} version={version} onClose={close} />)}
-      send={params => upload(routeOf('skill', '/upload'), asVersion(params, entry, version), skill.zip)}
+      send={params => upload(routeOf('skill', '/upload'), { ...asVersion(params, entry, version), version }, skill.zip)}
       onDone={({ isProposed }) => {
         if (!isProposed) void go(aiPath('skill', name.namespaceId, name.name));
       }}

@@ -35,6 +35,13 @@ const unreadable = (): Error => new Error(i18next.t('This file cannot be read as
 
 const isOfMacos = (path: string): boolean => path.split('/').some(part => part === '__MACOSX' || part === '.DS_Store' || part.startsWith('._'));
 
+/** A path as the server reads it. Windows writes Chinese names in GBK, and some of its tools separate folders by `\`. */
+function pathOf(raw: Uint8Array): string {
+  const text = new TextDecoder().decode(raw);
+  const path = text.includes('\ufffd') ? new TextDecoder('gbk').decode(raw) : text;
+  return (path.includes('/') ? path : path.replaceAll('\\', '/')).replace(/^\.\/(?=.)/, '');
+}
+
 interface Packed {
   path: string;
   method: number;
@@ -51,7 +58,7 @@ function directory(view: DataView): Packed[] {
     let end = view.byteLength - 22;
     while (long(end) !== END) end -= 1;
     for (let at = long(end + 16); long(at) === ENTRY; at += 46 + short(at + 28) + short(at + 30) + short(at + 32)) {
-      const path = new TextDecoder().decode(new Uint8Array(view.buffer, at + 46, short(at + 28)));
+      const path = pathOf(new Uint8Array(view.buffer, at + 46, short(at + 28)));
       let extra = at + 46 + short(at + 28);
       const [, size = 0, header = 0] = [24, 20, 42].map(field => long(at + field)).map((value, place, values) => {
         if (value !== IN_ZIP64) return value;

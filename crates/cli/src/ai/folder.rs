@@ -1,62 +1,155 @@
 //! The files of a skill in a folder.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::Failure;
-use domain::ai::skill::{FILES_MAX, Files, UNPACKED_MAX};
+use domain::ai::skill::{FILES_MAX, File, Files, MAIN, UNPACKED_MAX, is_inside};
 
-/// Folders that are not part of a skill.
-const LEFT_OUT: [&str; 3] = ["node_modules", "__pycache__", "target"];
+/// Maximum number of entries that are visited below a folder.
+const ENTRIES_MAX: usize = 100_000;
+/// Ends of names of hidden files that hold no secrets.
+const HARMLESS: [&str; 7] = [
+    ".example",
+    ".sample",
+    ".template",
+    ".gitignore",
+    ".gitkeep",
+    ".gitattributes",
+    ".editorconfig",
+];
 
-/// Reads a folder with all folders in it. Hidden files are left out, and links are not followed.
-pub(super) fn read(dir: &Path) -> Result<Files, Failure> {
-    let (mut files, mut bytes) = (Files::new(), 0);
-    let mut folders: Vec<(PathBuf, String)> = vec![(dir.to_owned(), String::new())];
-    while let Some((folder, prefix)) = folders.pop() {
-        for entry in fs::read_dir(&folder).map_err(Failure::file(&folder))? {
-            let entry = entry.map_err(Failure::file(&folder))?;
-            let (path, about) = (entry.path(), entry.file_type().map_err(Failure::file(&folder))?);
-            let name = entry.file_name().to_string_lossy().into_owned();
-            if name.starts_with('.') || name.ends_with('~') || LEFT_OUT.contains(&name.as_str()) {
-                continue;
-            }
-            if about.is_dir() {
-                folders.push((path, format!("{prefix}{name}/")));
-                continue;
-            }
-            if !about.is_file() {
-                return Err(Failure::NotDone(format!(
-                    "{}: a skill can have no links",
-                    path.display()
-                )));
-            }
-            let size = entry.metadata().map_err(Failure::file(&path))?.len();
-            bytes += usize::try_from(size).unwrap_or(usize::MAX).min(UNPACKED_MAX + 1);
-            if files.len() == FILES_MAX || bytes > UNPACKED_MAX {
-                return Err(Failure::NotDone(format!(
-                    "{}: a skill can have {FILES_MAX} files and {} MiB",
-                    dir.display(),
-                    UNPACKED_MAX >> 20
-                )));
-            }
-            files.insert(
-                format!("{prefix}{name}"),
-                fs::read(&path).map_err(Failure::file(&path))?,
-            );
-        }
-    }
-    Ok(files)
+/// What lies below a folder. Paths are relative to it.
+#[derive(Default)]
+struct Found {
+    /// Everything but folders. Links are not followed.
+    files: Vec<PathBuf>,
+    /// Files and folders that were not visited.
+    skipped: Vec<PathBuf>,
 }
 
-/// Writes files below a folder. Their paths were checked when they were unpacked.
-pub(super) fn write(dir: &Path, files: &Files) -> Result<usize, Failure> {
-    for (path, content) in files {
+fn walk(dir: &Path, skips: impl Fn(&Path) -> bool) -> Result<Found, Failure> {
+    let (mut found, mut folders, mut count) = (Found::default(), vec![PathBuf::new()], 0);
+    while let Some(folder) = folders.pop() {
+        let place = dir.join(&folder);
+        for entry in fs::read_dir(&place).map_err(Failure::file(&place))? {
+            let entry = entry.map_err(Failure::file(&place))?;
+            count += 1;
+            if count > ENTRIES_MAX {
+                let why = format!("{}: it has more than {ENTRIES_MAX} files", dir.display());
+                return Err(Failure::NotDone(why));
+            }
+            let path = folder.join(entry.file_name());
+            if skips(&entry.path()) {
+                found.skipped.push(path);
+            } else if entry.file_type().map_err(Failure::file(&place))?.is_dir() {
+                folders.push(path);
+            } else {
+                found.files.push(path);
+            }
+        }
+    }
+    found.files.sort();
+    found.skipped.sort();
+    Ok(found)
+}
+
+/// Whether a file or folder is usually no part of a skill: it may hold secrets, or a tool has made it.
+fn is_foreign(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let is_beside = |project: &str| path.with_file_name(project).exists();
+    match &*name {
+        "node_modules" | "__pycache__" => true,
+        "target" => is_beside("Cargo.toml") || is_beside("pom.xml"),
+        name if name.starts_with('.') => !HARMLESS.iter().any(|end| name.ends_with(end)),
+        name => name.ends_with('~'),
+    }
+}
+
+/// The folders of the skills in a folder, which may be a skill itself; and what lies in none of them.
+pub(super) fn skills_in(dir: &Path) -> Result<(Vec<PathBuf>, Vec<String>), Failure> {
+    let is_skill = |folder: &Path| folder.join(MAIN).is_file();
+    if is_skill(dir) {
+        return Ok((vec![dir.to_owned()], Vec::new()));
+    }
+    let found = walk(dir, |path| is_skill(path) || is_foreign(path))?;
+    let (skills, others): (Vec<_>, Vec<_>) = found.skipped.iter().partition(|path| is_skill(&dir.join(path)));
+    if skills.is_empty() {
+        let why = format!("{}: there is no {MAIN} in it or below it", dir.display());
+        return Err(Failure::NotDone(why));
+    }
+    let others = others.into_iter().chain(&found.files);
+    Ok((
+        skills.into_iter().map(|path| dir.join(path)).collect(),
+        others.map(|path| path.display().to_string()).collect(),
+    ))
+}
+
+/// Reads the folder of a skill. Returns its files, and what was left out. `takes_all` leaves out only `.git`.
+pub(super) fn read(dir: &Path, takes_all: bool) -> Result<(Files, Vec<String>), Failure> {
+    let found = walk(dir, |path| {
+        if takes_all {
+            path.ends_with(".git")
+        } else {
+            is_foreign(path)
+        }
+    })?;
+    let (mut files, mut bytes) = (Files::new(), 0);
+    for name in found.files {
+        let path = dir.join(&name);
+        let refused = |why: &str| Failure::NotDone(format!("{}: {why}", path.display()));
+        let about = fs::symlink_metadata(&path).map_err(Failure::file(&path))?;
+        if !about.is_file() {
+            return Err(refused("a skill can have no links: put a copy in its place"));
+        }
+        let name = name.to_str().filter(|name| is_inside(name));
+        let name =
+            name.ok_or_else(|| refused("its name is not UTF-8, or not allowed on Windows: rename it"))?;
+        bytes += about.len();
+        if files.len() == FILES_MAX || bytes > UNPACKED_MAX as u64 {
+            return Err(Failure::NotDone(format!(
+                "{}: a skill can have {FILES_MAX} files and {} MiB",
+                dir.display(),
+                UNPACKED_MAX >> 20
+            )));
+        }
+        let file = File {
+            content: fs::read(&path).map_err(Failure::file(&path))?,
+            is_executable: about.permissions().mode() & 0o100 != 0,
+        };
+        files.insert(name.to_owned(), file);
+    }
+    let left_out = found.skipped.iter().map(|path| path.display().to_string());
+    Ok((files, left_out.collect()))
+}
+
+/// Writes files below a folder. Their paths were checked when they were unpacked. Returns the other files there.
+pub(super) fn write(dir: &Path, files: &Files) -> Result<Vec<String>, Failure> {
+    for (path, file) in files {
         let path = dir.join(path);
         if let Some(folder) = path.parent() {
             fs::create_dir_all(folder).map_err(Failure::file(folder))?;
         }
-        fs::write(&path, content).map_err(Failure::file(&path))?;
+        fs::write(&path, &file.content).map_err(Failure::file(&path))?;
+        let before = fs::metadata(&path).map_err(Failure::file(&path))?;
+        let before = before.permissions().mode();
+        // Whoever may read a script may run it.
+        let mode = if file.is_executable {
+            before | (before & 0o444) >> 2
+        } else {
+            before & !0o111
+        };
+        if mode != before {
+            let set = fs::set_permissions(&path, fs::Permissions::from_mode(mode));
+            match set {
+                // Volumes of Windows show all files as executable, and do not let that be changed.
+                Err(_) if !file.is_executable => {}
+                set => set.map_err(Failure::file(&path))?,
+            }
+        }
     }
-    Ok(files.len())
+    let there = walk(dir, is_foreign)?.files.into_iter();
+    let there = there.map(|path| path.display().to_string());
+    Ok(there.filter(|path| !files.contains_key(path)).collect())
 }

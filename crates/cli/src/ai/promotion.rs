@@ -7,7 +7,7 @@ use domain::ai::copy::VersionCopy;
 use domain::ai::mcp::{self, Summary};
 use domain::ai::prompt::Prompt;
 use domain::ai::resource::{Kind, State};
-use domain::ai::skill::{self, Skill};
+use domain::ai::skill::Skill;
 use domain::ai::version;
 use domain::config::Pattern;
 use domain::kinds::Copier;
@@ -196,6 +196,8 @@ impl Promotion {
             let mut params = vec![("bizTags", tags.as_str())];
             params.extend(keeps_number.then_some(("targetVersion", copy.version.as_str())));
             let file = (copy.kind == Kind::Skill).then_some(&*copy.content);
+            // The files may name another version. The server raises a number that is not above those of the target.
+            params.extend(file.map(|_| ("version", copy.version.as_str())));
             if file.is_none() {
                 prompt = Prompt::read(&copy.content)
                     .map_err(|error| Failure::NotDone(format!("{copy}: {error}")))?;
@@ -211,9 +213,9 @@ impl Promotion {
                 file,
             };
             match new.publish(context, &route).await {
-                Ok((sentence, released)) => {
-                    route.part_of = route.part_of.or(released.release);
-                    done.push(sentence);
+                Ok(made) => {
+                    route.part_of = route.part_of.or(made.released.release);
+                    done.push(made.said);
                 }
                 Err(error) => {
                     done.push(format!("{} {}: {error}", copy.kind.as_str(), copy.name));
@@ -254,12 +256,12 @@ pub(crate) async fn content_for(
 
 /// Whether two versions have the same content. The files of a skill may name different versions.
 fn is_equal(copy: &VersionCopy, other: &[u8]) -> bool {
-    let packed = |file: &[u8]| {
-        Skill::of_files(skill::unpack(file).ok()?)
-            .ok()?
-            .pack("0.0.0")
-            .ok()
+    let skills = || {
+        Some((
+            Skill::of_packed(&copy.content).ok()?,
+            Skill::of_packed(other).ok()?,
+        ))
     };
     copy.content == other
-        || (copy.kind == Kind::Skill && packed(other).is_some_and(|it| Some(it) == packed(&copy.content)))
+        || (copy.kind == Kind::Skill && skills().is_some_and(|(own, other)| own.is_like(&other)))
 }

@@ -80,13 +80,19 @@ pub(super) struct NewVersion<'a> {
     pub(super) file: Option<&'a [u8]>,
 }
 
+/// What has become of a new version.
+pub(super) struct Published {
+    /// A sentence about it.
+    pub(super) said: String,
+    pub(super) version: String,
+    /// False if the newest version has this content.
+    pub(super) is_new: bool,
+    pub(super) released: Released,
+}
+
 impl NewVersion<'_> {
-    /// Publishes it, unless the newest version is equal. Returns a sentence about that.
-    pub(super) async fn publish(
-        &self,
-        context: &mut Context,
-        route: &Route,
-    ) -> Result<(String, Released), Failure> {
+    /// Publishes it, unless the newest version is equal.
+    pub(super) async fn publish(&self, context: &mut Context, route: &Route) -> Result<Published, Failure> {
         let (noun, base, parameter, first) = match self.file {
             None => ("prompt", "/prompt", "promptKey", "draft"),
             Some(_) => ("skill", "/skills", "skillName", "upload"),
@@ -110,23 +116,26 @@ impl NewVersion<'_> {
             }
         };
         let what = format!("version {version} of the {noun} {}", self.name);
-        if made["isNew"] != false {
-            return Ok((
-                sentence(["publish", "published"], &what, &released, route),
-                released,
-            ));
-        }
-        let mut said = format!("{what} has this content already");
+        let is_new = made["isNew"] != false;
+        let mut said = match is_new {
+            true => sentence(["publish", "published"], &what, &released, route),
+            false => format!("the server has this content already, as {what}"),
+        };
         if made["status"] == "offline" {
-            said.push_str(", and stays offline");
+            said.push_str(", which stays offline");
         }
-        if released.proposal.is_some() {
+        if !is_new && released.proposal.is_some() {
             said.push_str(&format!(
                 "; proposed its settings{}",
                 about_proposal(&released, route)
             ));
         }
-        Ok((said, released))
+        Ok(Published {
+            said,
+            version,
+            is_new,
+            released,
+        })
     }
 
     /// Publishes the draft that Nacos and rnacos 0.3 have made of it. Returns its version.

@@ -74,12 +74,16 @@ pub(crate) enum DocumentCommand {
     },
     /// Release a version from a JSON file.
     ///
-    /// For an MCP server the file has the fields serverSpecification, toolSpecification, resourceSpecification and
-    /// endpointSpecification, or is what `get` has printed. For an agent it is the agent card.
+    /// For an MCP server the file is a server.json of the MCP Registry, is what `get` has printed, or has the fields
+    /// serverSpecification, toolSpecification, resourceSpecification and endpointSpecification. For an agent it is the
+    /// agent card. The version becomes the latest, unless that is a greater one.
     Put {
         /// The file; `-` for standard input.
         #[arg(default_value = "-", value_hint = ValueHint::FilePath)]
         file: PathBuf,
+        /// Make it the latest version, even in place of a greater one.
+        #[arg(long)]
+        latest: bool,
         #[command(flatten)]
         way: Way,
         #[command(flatten)]
@@ -122,7 +126,7 @@ pub(crate) enum PromptCommand {
         #[command(flatten)]
         place: Place,
     },
-    /// Publish a new version of a prompt.
+    /// Publish a new version of a prompt. It keeps the variables of the latest one.
     Put {
         /// Name of the prompt.
         name: String,
@@ -176,19 +180,8 @@ pub(crate) enum SkillCommand {
         #[command(flatten)]
         place: Place,
     },
-    /// Publish the skill in a folder.
-    Push {
-        /// The folder with SKILL.md.
-        #[arg(value_hint = ValueHint::DirPath)]
-        dir: PathBuf,
-        #[command(flatten)]
-        way: Way,
-        /// Let strangers read the skill, where the server allows that.
-        #[arg(long)]
-        public: bool,
-        #[command(flatten)]
-        place: Place,
-    },
+    /// Publish the skill in a folder, or all skills below it.
+    Push(Pushed),
     /// Delete a skill, or some of its versions.
     Rm {
         /// Name of the skill.
@@ -200,4 +193,24 @@ pub(crate) enum SkillCommand {
         #[command(flatten)]
         place: Place,
     },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Args)]
+pub(crate) struct Pushed {
+    /// The folder with SKILL.md, or with the folders of several skills.
+    #[arg(value_hint = ValueHint::DirPath)]
+    pub(crate) dir: PathBuf,
+    /// Number of the version [default: the one in SKILL.md, or else the next one].
+    #[arg(long, value_name = "VERSION")]
+    pub(crate) release: Option<String>,
+    /// Also publish hidden files, which may hold secrets, and what tools have made. Only .git is left out then.
+    #[arg(long)]
+    pub(crate) all: bool,
+    #[command(flatten)]
+    pub(crate) way: Way,
+    /// Let strangers read the skill, where the server allows that.
+    #[arg(long)]
+    pub(crate) public: bool,
+    #[command(flatten)]
+    pub(crate) place: Place,
 }

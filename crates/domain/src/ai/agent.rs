@@ -12,6 +12,7 @@
 use serde_json::{Value, json};
 
 use super::{Object, list, summary, text, utc};
+use crate::model::address;
 
 /// Group of the summaries.
 pub const AGENTS: &str = "agent";
@@ -45,10 +46,18 @@ const COMMON: [&str; 7] = [
 
 /// The name of an agent as part of a data id. Plain names stay as they are.
 pub fn encode(name: &str) -> String {
-    let is_plain = |character: char| character.is_ascii_alphabetic() || matches!(character, '-' | '.' | ':');
     if name.chars().all(is_plain) {
         return name.to_owned();
     }
+    escape(name)
+}
+
+fn is_plain(character: char) -> bool {
+    character.is_ascii_alphabetic() || matches!(character, '-' | '.' | ':')
+}
+
+/// The encoded form of any name. [`unescape`] reads it.
+pub(super) fn escape(name: &str) -> String {
     let mut encoded = String::from(ENCODED);
     for character in name.chars() {
         if is_plain(character) {
@@ -58,6 +67,18 @@ pub fn encode(name: &str) -> String {
         }
     }
     encoded
+}
+
+/// The name for which [`escape`] returns this text.
+pub(super) fn unescape(encoded: &str) -> Option<String> {
+    let mut parts = encoded.strip_prefix(ENCODED)?.split('_');
+    let mut name = parts.next()?.to_owned();
+    for part in parts {
+        let rest = part.trim_start_matches(|character: char| character.is_ascii_digit());
+        name.push(char::from_u32(part.strip_suffix(rest)?.parse().ok()?)?);
+        name.push_str(rest);
+    }
+    (escape(&name) == encoded).then_some(name)
 }
 
 /// Data id of a card.
@@ -135,10 +156,14 @@ fn interfaces(card: &Object) -> Result<Vec<Value>, BadCard> {
     if [url, transport, protocol_version].iter().all(Option::is_none) {
         return Err(BadCard::Missing("supportedInterfaces"));
     }
-    let (Some(url), Some(transport), Some(protocol_version)) = (url, transport, protocol_version) else {
-        let missing = old.into_iter().find(|name| text(card, name).is_none());
-        return Err(BadCard::Missing(missing.unwrap_or("url")));
-    };
+    let url = url.ok_or(BadCard::Missing("url"))?;
+    // The defaults of A2A 0.3. Programs in Python also write the names of their fields.
+    let transport = transport
+        .or(text(card, "preferred_transport"))
+        .unwrap_or("JSONRPC");
+    let protocol_version = protocol_version
+        .or(text(card, "protocol_version"))
+        .unwrap_or("0.3.0");
     let preferred = json!({
         "url": url,
         "protocolBinding": transport,
@@ -268,7 +293,7 @@ impl Endpoint {
             _ if is_encrypted => "https",
             _ => "http",
         };
-        let mut url = format!("{scheme}://{}:{}", self.address, self.port);
+        let mut url = format!("{scheme}://{}", address::join(&self.address, self.port));
         if let Some(path) = self.field("path") {
             url.push_str(if path.starts_with('/') { "" } else { "/" });
             url.push_str(path);
@@ -452,13 +477,23 @@ mod tests {
     }
 
     #[test]
+    fn a_card_gets_the_defaults_of_its_protocol() {
+        let card =
+            complete(object(json!({"name": "a", "version": "1", "url": "http://x/"}))).expect("a card");
+        assert_eq!(
+            [&card["preferredTransport"], &card["protocolVersion"]],
+            ["JSONRPC", "0.3.0"]
+        );
+    }
+
+    #[test]
     fn what_a_card_lacks_is_named() {
         let refused = |card: Value| complete(object(card)).expect_err("no card").to_string();
         assert!(refused(json!({"version": "1"})).contains("agentCard.name"));
         assert!(refused(json!({"name": "a"})).contains("agentCard.version"));
         assert!(refused(json!({"name": "a", "version": "1"})).contains("agentCard.supportedInterfaces"));
-        let half = json!({"name": "a", "version": "1", "url": "http://x/"});
-        assert!(refused(half).contains("agentCard.preferredTransport"));
+        let half = json!({"name": "a", "version": "1", "preferredTransport": "GRPC"});
+        assert!(refused(half).contains("agentCard.url"));
         assert!(refused(json!({"name": "é", "version": "1"})).contains("ASCII"));
     }
 
@@ -478,7 +513,7 @@ mod tests {
             metadata: Endpoint::metadata_of(&object(sent)),
         };
         let endpoints = [
-            at("10.0.0.1", json!({"transport": "GRPC", "supportTls": true})),
+            at("fd00::1", json!({"transport": "GRPC", "supportTls": true})),
             at(
                 "10.0.0.2",
                 json!({"transport": "JSONRPC", "path": "a2a", "query": "q=1", "protocolVersion": "1.0"}),
@@ -490,7 +525,7 @@ mod tests {
             (&card["preferredTransport"], &card["protocolVersion"]),
             (&json!("JSONRPC"), &json!("1.0"))
         );
-        assert_eq!(card["supportedInterfaces"][1]["url"], "https://10.0.0.1:80");
+        assert_eq!(card["supportedInterfaces"][1]["url"], "https://[fd00::1]:80");
         assert_eq!(card["supportedInterfaces"], card["additionalInterfaces"]);
     }
 

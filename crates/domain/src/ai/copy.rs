@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::prompt::{Prompt, TEMPLATE_BYTES_MAX};
 use super::resource::{Contents, Kind, Resource, ResourceRefusal, State, Stored, TEXT_MAX, check_tags};
-use super::skill::{self, Skill};
+use super::skill::Skill;
 use super::version::Version;
 use crate::model::Md5;
 
@@ -94,7 +94,7 @@ impl VersionCopy {
                 )),
                 Err(error) => Err(format!("its content is not that of a prompt: {error}")),
             },
-            Kind::Skill => match skill::unpack(&self.content).and_then(Skill::of_files) {
+            Kind::Skill => match Skill::of_packed(&self.content) {
                 Ok(skill) if skill.name == self.name => Ok(()),
                 Ok(skill) => Err(format!("its SKILL.md has the name {}", skill.name)),
                 Err(error) => Err(error.to_string()),
@@ -104,9 +104,14 @@ impl VersionCopy {
 
     /// Whether `other` is the same content. Two registries may pack the files of a skill differently.
     pub fn has_content(&self, other: &[u8]) -> bool {
-        let files = |packed: &[u8]| skill::unpack(packed).ok();
+        let skills = || {
+            Some((
+                Skill::of_packed(&self.content).ok()?,
+                Skill::of_packed(other).ok()?,
+            ))
+        };
         self.content == other
-            || (self.kind == Kind::Skill && files(other).is_some_and(|it| Some(it) == files(&self.content)))
+            || (self.kind == Kind::Skill && skills().is_some_and(|(own, other)| own.has_contents_of(&other)))
     }
 
     /// Names what differs in another version of this number, apart from the content.

@@ -17,8 +17,8 @@ use serde_json::{Value, json};
 pub use self::hidden::Turn;
 pub use self::moving::{move_to, moved, set_home};
 pub use self::specification::{BadEndpoint, complete, direct_address, made_service, with_service};
-use super::{Object, list, name_in_service, summary, text, utc};
-use crate::model::{Md5, NamespaceId, ServiceKey};
+use super::{Object, agent, list, name_in_service, summary, text, utc};
+use crate::model::{Md5, NamespaceId, ServiceKey, address, validate};
 
 /// Group of the summaries.
 pub const VERSIONS: &str = "mcp-server-versions";
@@ -199,8 +199,23 @@ impl ServiceRef {
 }
 
 /// Name of the MCP server for which the registry makes this service, in the namespace of the service.
-pub fn owner_of(service: &ServiceKey) -> Option<&str> {
-    name_in_service(service.name()).filter(|_| service.group() == ENDPOINTS)
+pub fn owner_of(service: &ServiceKey) -> Option<String> {
+    server_in(service.name()).filter(|_| service.group() == ENDPOINTS)
+}
+
+/// The name of a server as a part of the names of its services. One that a service cannot have is encoded like that of an
+/// agent. So is one that looks encoded, which would otherwise name the services of another server.
+fn in_service(name: &str) -> String {
+    if validate::service_name(name).is_ok() && agent::unescape(name).is_none() {
+        return name.to_owned();
+    }
+    agent::escape(name)
+}
+
+/// The name of the server for which the registry makes a service of this name.
+fn server_in(service: &str) -> Option<String> {
+    let name = name_in_service(service)?;
+    Some(agent::unescape(name).unwrap_or_else(|| name.to_owned()))
 }
 
 /// The service where programs that serve a version register themselves.
@@ -314,9 +329,8 @@ fn endpoint(
 
 /// `host:port`, or a host alone.
 fn split(text: &str, default_port: u16) -> Address {
-    let found = text.rsplit_once(':');
-    let found = found.and_then(|(host, port)| Some((host.to_owned(), port.parse().ok()?)));
-    found.unwrap_or_else(|| (text.to_owned(), default_port))
+    let (host, port) = address::split(text);
+    (host.to_owned(), port.unwrap_or(default_port))
 }
 
 /// Field of a version that tells whether it is the latest.

@@ -337,6 +337,11 @@ impl Resource {
         published.max_by_key(|stored| Version::parse_short(&stored.version))
     }
 
+    /// The version whose description a skill has: the latest, or while clients get none, the one that was made last.
+    pub fn described(&self) -> Option<&Stored> {
+        self.latest().or(self.versions.last())
+    }
+
     /// The version of a skill's upload, which may name one. One that is not above the published ones becomes the next one.
     pub fn upload_version(&self, named: Option<Version>) -> Version {
         let newest = self

@@ -3,17 +3,20 @@
 //!
 //! Whoever may write a skill can send any bytes as its zip file. So sizes are counted while it is unpacked, whatever it
 //! declares, and names that lead out of the folder and links are refused. A skill is packed once, and the bytes are
-//! kept: clients compare their MD5.
+//! kept: clients compare their MD5. No file is ever edited.
 
-use std::collections::BTreeMap;
+mod front_matter;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Cursor, Read, Write};
 
-use saphyr_parser::{Event, Parser};
 use serde_json::{Value, json};
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipArchive, ZipWriter};
 
+use super::version::Version;
 use super::{Object, text};
+use crate::archive::paths;
 
 /// Maximum size of a zip file, in bytes.
 pub const PACKED_MAX: usize = 10 << 20;
@@ -30,9 +33,32 @@ const PATH_MAX: usize = 512;
 const SIGNATURES_MAX: usize = 5_000;
 /// The file that makes a folder a skill.
 pub const MAIN: &str = "SKILL.md";
+/// The file in which some registries note the version.
+const META: &str = "_meta.json";
+/// Number of paths that a message lists.
+const LISTED_MAX: usize = 20;
 
 /// Files by path, with `/` between the parts.
-pub type Files = BTreeMap<String, Vec<u8>>;
+pub type Files = BTreeMap<String, File>;
+
+/// A file of a skill.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct File {
+    /// Its bytes.
+    pub content: Vec<u8>,
+    /// Whether it may be run as a program.
+    pub is_executable: bool,
+}
+
+impl File {
+    /// A file that is not executable.
+    pub fn plain(content: impl Into<Vec<u8>>) -> File {
+        File {
+            content: content.into(),
+            is_executable: false,
+        }
+    }
+}
 
 /// Why a skill is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -43,15 +69,51 @@ pub enum BadSkill {
     /// It exceeds a limit.
     #[error("a skill can have {FILES_MAX} files, {} MiB unpacked and {} MiB packed", UNPACKED_MAX >> 20, PACKED_MAX >> 20)]
     TooLarge,
-    /// A file would lie outside of the folder, or is a link.
-    #[error("the file {0:?} is a link, or lies outside of the folder")]
+    /// A file would lie outside of the folder, is a link, or cannot be written on every system.
+    #[error(
+        "the file {0:?} is a link, lies outside of the folder, or has a name that Windows does not allow"
+    )]
     Path(String),
+    /// The encoding of a file's name is unknown.
+    #[error(
+        "the name of the file {0:?} is not UTF-8: pack the folder with UTF-8 names, or use `rnacos skill push`"
+    )]
+    PathEncoding(String),
     /// There is no `SKILL.md`.
     #[error("there is no SKILL.md in the file")]
     NoMain,
-    /// `SKILL.md` lacks something.
-    #[error("SKILL.md {0}")]
-    Main(String),
+    /// One skill was expected.
+    #[error("the file has several skills ({0}): upload each alone, or all with upload/batch")]
+    Several(String),
+    /// Two folders of an upload have skills of one name.
+    #[error("another folder has a skill with the name {0} too: rename one of them")]
+    Twice(String),
+    /// `SKILL.md` has other bytes than UTF-8 in this line.
+    #[error("SKILL.md, line {0}: this is not UTF-8; save the file as UTF-8")]
+    Encoding(usize),
+    /// `SKILL.md` has no front matter.
+    #[error("SKILL.md, line 1: the file must begin with a name and a description between two lines ---")]
+    NoBlock,
+    /// A line of the front matter cannot be read.
+    #[error(
+        "SKILL.md, line {0}: this is not YAML; between the two lines --- write only NAME: VALUE, with quotes around a value of \
+         several lines"
+    )]
+    Line(usize),
+    /// The front matter lacks a field.
+    #[error("SKILL.md has no {0}: add it between the two lines --- at the beginning")]
+    Missing(&'static str),
+    /// The name in this line cannot be used.
+    #[error("SKILL.md, line {0}: {1}")]
+    NameAt(usize, Box<BadSkill>),
+    /// The version in a file cannot be used.
+    #[error("{place}: the version {version:?} is not a semantic version; write one such as 1.2.0")]
+    Version {
+        /// File and line.
+        place: String,
+        /// The version as it is written.
+        version: String,
+    },
     /// The name cannot be used.
     #[error("the name {0:?} must have 1 to {NAME_MAX} lower-case letters, digits and single hyphens")]
     Name(String),
@@ -64,8 +126,8 @@ pub struct Skill {
     pub name: String,
     /// What it is for.
     pub description: String,
-    /// The version in its `SKILL.md`, or in `_meta.json` beside it.
-    pub version: Option<String>,
+    /// The version in its `SKILL.md`, or in `_meta.json` beside it. An error matters only for a new version.
+    pub version: Result<Option<Version>, BadSkill>,
     /// Files of the skill, with [`MAIN`].
     pub files: Files,
 }
@@ -103,7 +165,13 @@ pub fn unpack(packed: &[u8]) -> Result<Files, BadSkill> {
     let (mut files, mut rest) = (Files::new(), UNPACKED_MAX as u64);
     for place in 0..zip.len() {
         let entry = zip.by_index(place).map_err(|error| no_zip(&error))?;
-        let path = entry.name().map_err(|error| no_zip(&error))?.into_owned();
+        let name = entry.name().map_err(|error| no_zip(&error))?;
+        let unknown = || BadSkill::PathEncoding(name.chars().take(PATH_MAX).collect());
+        let path = paths::normal(&paths::decoded(entry.name_raw(), &name).ok_or_else(unknown)?);
+        // The entry `./` is the folder itself.
+        if path.is_empty() && entry.is_dir() {
+            continue;
+        }
         if entry.is_symlink() || !is_inside(&path) {
             return Err(BadSkill::Path(path.chars().take(PATH_MAX).collect()));
         }
@@ -117,17 +185,24 @@ pub fn unpack(packed: &[u8]) -> Result<Files, BadSkill> {
         if entry.size() > rest {
             return Err(BadSkill::TooLarge);
         }
+        let is_executable = entry.unix_mode().is_some_and(|mode| mode & 0o100 != 0);
         let mut content = Vec::new();
         let read = entry.take(rest + 1).read_to_end(&mut content);
         read.map_err(|error| no_zip(&error))?;
         rest = rest.checked_sub(content.len() as u64).ok_or(BadSkill::TooLarge)?;
-        files.insert(path, content);
+        files.insert(
+            path,
+            File {
+                content,
+                is_executable,
+            },
+        );
     }
     Ok(files)
 }
 
 /// Whether a path stays within its folder on every system.
-fn is_inside(path: &str) -> bool {
+pub fn is_inside(path: &str) -> bool {
     let is_name = |part: &str| !matches!(part, "" | "." | "..");
     let whole = path.strip_suffix('/').unwrap_or(path);
     let is_plain = |character: char| !character.is_control() && !matches!(character, '\\' | ':');
@@ -139,71 +214,140 @@ fn is_of_macos(path: &str) -> bool {
         .any(|part| part == "__MACOSX" || part == ".DS_Store" || part.starts_with("._"))
 }
 
+/// The outermost folders that have a `SKILL.md`. Each ends with `/`, unless it is empty.
+fn folders_of_skills(files: &Files) -> Vec<String> {
+    let mains = files.keys().filter_map(|path| path.strip_suffix(MAIN));
+    let all: Vec<_> = mains
+        .filter(|folder| folder.is_empty() || folder.ends_with('/'))
+        .collect();
+    let is_inner = |folder: &str| {
+        all.iter()
+            .any(|other| *other != folder && folder.starts_with(other))
+    };
+    let outermost = all.iter().filter(|folder| !is_inner(folder));
+    outermost.map(|folder| (*folder).to_owned()).collect()
+}
+
+/// The files and folders of an upload that belong to no skill. A folder stands for all that is in it.
+pub fn outside(files: &Files) -> BTreeSet<String> {
+    let folders = folders_of_skills(files);
+    let mut found = BTreeSet::new();
+    for path in files.keys() {
+        if folders.iter().any(|folder| path.starts_with(folder)) {
+            continue;
+        }
+        let mut around = path.match_indices('/').filter_map(|(at, _)| path.get(..=at));
+        let unused = around.find(|around| !folders.iter().any(|folder| folder.starts_with(around)));
+        found.insert(unused.unwrap_or(path).trim_end_matches('/').to_owned());
+    }
+    found
+}
+
+/// Paths for a message.
+pub fn listed(paths: impl IntoIterator<Item = String>) -> String {
+    let mut paths = paths.into_iter();
+    let first: Vec<_> = paths.by_ref().take(LISTED_MAX).collect();
+    match paths.count() {
+        0 => first.join(", "),
+        more => format!("{}, and {more} more", first.join(", ")),
+    }
+}
+
+/// Takes the files of a folder out of all.
+fn take_folder(files: &mut Files, folder: &str) -> Files {
+    let inside = files.extract_if(.., |path, _| path.starts_with(folder));
+    let inside = inside.filter_map(|(path, file)| Some((path.strip_prefix(folder)?.to_owned(), file)));
+    inside.collect()
+}
+
+/// The version that the files name.
+fn version_in(fields: &front_matter::Fields, files: &Files) -> Result<Option<Version>, BadSkill> {
+    let in_main = fields.get("version").or(fields.get("metadata.version"));
+    let in_main = in_main.map(|field| (format!("{MAIN}, line {}", field.line), field.text.clone()));
+    let beside = || {
+        let meta: Object = serde_json::from_slice(&files.get(META)?.content).ok()?;
+        Some((META.to_owned(), text(&meta, "version")?.to_owned()))
+    };
+    let Some((place, version)) = in_main.or_else(beside) else {
+        return Ok(None);
+    };
+    Version::parse_short(&version)
+        .map(Some)
+        .ok_or_else(|| BadSkill::Version {
+            place,
+            version: version.chars().take(NAME_MAX).collect(),
+        })
+}
+
 impl Skill {
-    /// Reads the skill in these files. They may all lie in one folder.
+    /// Reads the skill in these files. It may lie in a folder; [`outside`] names what lies beside that.
     ///
     /// # Errors
     /// See [`BadSkill`].
-    pub fn of_files(files: Files) -> Result<Skill, BadSkill> {
-        let folder = match files.contains_key(MAIN) {
-            true => String::new(),
-            false => {
-                let mains = files
-                    .keys()
-                    .filter_map(|path| path.strip_suffix(MAIN)?.strip_suffix('/'));
-                let top = mains.min_by_key(|folder| folder.matches('/').count());
-                format!("{}/", top.ok_or(BadSkill::NoMain)?)
-            }
+    pub fn of_files(mut files: Files) -> Result<Skill, BadSkill> {
+        let folders = folders_of_skills(&files);
+        let files = match folders.as_slice() {
+            [] => return Err(BadSkill::NoMain),
+            [folder] => take_folder(&mut files, folder),
+            _ => return Err(BadSkill::Several(listed(folders))),
         };
-        let inside = files.into_iter();
-        let inside =
-            inside.filter_map(|(path, content)| Some((path.strip_prefix(&folder)?.to_owned(), content)));
-        let mut files: Files = inside.collect();
-        let fields = {
-            let main = files.get(MAIN).ok_or(BadSkill::NoMain)?;
-            let main = std::str::from_utf8(main).map_err(|_| BadSkill::Main("is not UTF-8".to_owned()))?;
-            front_matter(main)?
-        };
-        let field = |name: &str| {
-            fields
-                .get(name)
-                .map(|text| text.trim())
-                .filter(|text| !text.is_empty())
-        };
-        let name = field("name").ok_or_else(|| BadSkill::Main("has no name at its beginning".to_owned()))?;
-        check_name(name)?;
-        let missing = || BadSkill::Main("has no description at its beginning".to_owned());
-        let description = field("description").ok_or_else(missing)?.to_owned();
-        let beside = files.remove("_meta.json").and_then(|meta| {
-            let meta: Object = serde_json::from_slice(&meta).ok()?;
-            text(&meta, "version").map(str::to_owned)
-        });
+        let fields = front_matter::read(&files.get(MAIN).ok_or(BadSkill::NoMain)?.content)?;
+        let field = |name| fields.get(name).ok_or(BadSkill::Missing(name));
+        let name = field("name")?;
+        check_name(&name.text).map_err(|bad| BadSkill::NameAt(name.line, Box::new(bad)))?;
         Ok(Skill {
-            name: name.to_owned(),
-            description,
-            version: field("version").map(str::to_owned).or(beside),
+            name: name.text.clone(),
+            description: field("description")?.text.clone(),
+            version: version_in(&fields, &files),
             files,
         })
     }
 
-    /// Reads the skills of an upload that has a folder for each. Returns the reason for each folder that has none.
-    pub fn each_of(files: Files) -> (Vec<Skill>, Vec<(String, BadSkill)>) {
-        let mut folders: BTreeMap<String, Files> = BTreeMap::new();
-        for (path, content) in files {
-            let (folder, rest) = match path.split_once('/') {
-                Some((folder, rest)) => (folder.to_owned(), rest.to_owned()),
-                None => (String::new(), path),
-            };
-            folders.entry(folder).or_default().insert(rest, content);
-        }
-        let (mut skills, mut failed) = (Vec::new(), Vec::new());
-        for (folder, files) in folders {
-            match Skill::of_files(files) {
+    /// Reads all skills of an upload, however deep they lie. Returns the reason for everything else.
+    pub fn each_of(mut files: Files) -> (Vec<Skill>, Vec<(String, BadSkill)>) {
+        let others = outside(&files).into_iter();
+        let mut failed: Vec<_> = others.map(|path| (path, BadSkill::NoMain)).collect();
+        let mut skills: Vec<Skill> = Vec::new();
+        for folder in folders_of_skills(&files) {
+            let shown = folder.trim_end_matches('/').to_owned();
+            match Skill::of_files(take_folder(&mut files, &folder)) {
+                Ok(skill) if skills.iter().any(|other| other.name == skill.name) => {
+                    failed.push((shown, BadSkill::Twice(skill.name)));
+                }
                 Ok(skill) => skills.push(skill),
-                Err(reason) => failed.push((folder, reason)),
+                Err(reason) => failed.push((shown, reason)),
             }
         }
         (skills, failed)
+    }
+
+    /// Reads a skill as it is stored.
+    ///
+    /// # Errors
+    /// See [`BadSkill`].
+    pub fn of_packed(packed: &[u8]) -> Result<Skill, BadSkill> {
+        Skill::of_files(unpack(packed)?)
+    }
+
+    /// Whether the files of both have the same contents, apart from the version that they name.
+    pub fn has_contents_of(&self, other: &Skill) -> bool {
+        let [own, others] = [self, other].map(|skill| skill.files.iter().filter(|(path, _)| *path != META));
+        own.clone().count() == others.clone().count()
+            && own.zip(others).all(|((path, own), (other_path, other))| {
+                path == other_path
+                    && (own.content == other.content
+                        || (path == MAIN
+                            && front_matter::differ_only_in_version(&own.content, &other.content)))
+            })
+    }
+
+    /// As [`Skill::has_contents_of`], and the same files are executable.
+    pub fn is_like(&self, other: &Skill) -> bool {
+        let [own, others] = [self, other].map(|skill| {
+            let programs = skill.files.iter().filter(|(_, file)| file.is_executable);
+            programs.map(|(path, _)| path)
+        });
+        own.eq(others) && self.has_contents_of(other)
     }
 
     /// Reads a skill as web consoles send it: `{name, description, skillMd, resource: {"TYPE::NAME": {name, type,
@@ -213,7 +357,7 @@ impl Skill {
     /// See [`BadSkill`].
     pub fn of_card(card: &Object) -> Result<Skill, BadSkill> {
         let main = text(card, "skillMd").ok_or(BadSkill::NoMain)?;
-        let mut files = Files::from([(MAIN.to_owned(), main.as_bytes().to_vec())]);
+        let mut files = Files::from([(MAIN.to_owned(), File::plain(main))]);
         let mut bytes = main.len();
         for one in card
             .get("resource")
@@ -233,7 +377,7 @@ impl Skill {
             }
             let content = file.get("content").and_then(Value::as_str).unwrap_or_default();
             bytes += content.len();
-            files.insert(path, content.as_bytes().to_vec());
+            files.insert(path, File::plain(content));
         }
         if files.len() > FILES_MAX || bytes > UNPACKED_MAX {
             return Err(BadSkill::TooLarge);
@@ -248,9 +392,9 @@ impl Skill {
     /// The skill as [`Skill::of_card`] reads it. Files that are not text have no content there.
     pub fn card(&self) -> Value {
         let others = self.files.iter().filter(|(path, _)| *path != MAIN);
-        let resource = others.map(|(path, content)| {
+        let resource = others.map(|(path, file)| {
             let (folder, name) = path.split_once('/').unwrap_or(("", path));
-            let content = std::str::from_utf8(content).ok();
+            let content = std::str::from_utf8(&file.content).ok();
             let key = if folder.is_empty() {
                 name.to_owned()
             } else {
@@ -258,7 +402,10 @@ impl Skill {
             };
             (key, json!({"name": name, "type": folder, "content": content}))
         });
-        let main = self.files.get(MAIN).map(|main| String::from_utf8_lossy(main));
+        let main = self
+            .files
+            .get(MAIN)
+            .map(|main| String::from_utf8_lossy(&main.content));
         json!({
             "name": self.name,
             "description": self.description,
@@ -267,16 +414,12 @@ impl Skill {
         })
     }
 
-    /// Packs the skill in a folder of its name. `SKILL.md` gets the version. The same skill gives the same bytes.
+    /// Packs the skill in a folder of its name. The same skill gives the same bytes.
     ///
     /// # Errors
     /// The zip file is too large.
-    pub fn pack(&self, version: &str) -> Result<Vec<u8>, BadSkill> {
-        let mut files = self.files.clone();
-        if let Some(main) = files.get_mut(MAIN) {
-            *main = with_version(&String::from_utf8_lossy(main), version).into_bytes();
-        }
-        pack_files(&files, &format!("{}/", self.name))
+    pub fn pack(&self) -> Result<Vec<u8>, BadSkill> {
+        pack_files(&self.files, &format!("{}/", self.name))
     }
 }
 
@@ -288,74 +431,21 @@ pub fn pack_files(files: &Files, folder: &str) -> Result<Vec<u8>, BadSkill> {
     let options = SimpleFileOptions::default().compression_method(CompressionMethod::Deflated);
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
     let failed = |error: &dyn std::fmt::Display| BadSkill::NoZip(error.to_string());
-    for (path, content) in files {
+    for (path, file) in files {
+        let options = if file.is_executable {
+            options.unix_permissions(0o755)
+        } else {
+            options
+        };
         zip.start_file(format!("{folder}{path}"), options)
             .map_err(|error| failed(&error))?;
-        zip.write_all(content).map_err(|error| failed(&error))?;
+        zip.write_all(&file.content).map_err(|error| failed(&error))?;
     }
     let packed = zip.finish().map_err(|error| failed(&error))?.into_inner();
     if packed.len() > PACKED_MAX {
         return Err(BadSkill::TooLarge);
     }
     Ok(packed)
-}
-
-/// The texts at the beginning of `SKILL.md`, between two lines `---`, by name.
-fn front_matter(main: &str) -> Result<BTreeMap<String, String>, BadSkill> {
-    let wrong = |what: String| BadSkill::Main(what);
-    let (yaml, _) =
-        split(main).ok_or_else(|| wrong("does not begin with a block between two lines ---".to_owned()))?;
-    let (mut fields, mut name, mut depth) = (BTreeMap::new(), None::<String>, 0);
-    for event in Parser::new_from_str(yaml) {
-        let (event, _) = event.map_err(|error| wrong(format!("does not begin with YAML: {error}")))?;
-        match event {
-            Event::MappingStart(..) | Event::SequenceStart(..) => {
-                depth += 1;
-                name = None;
-            }
-            Event::MappingEnd | Event::SequenceEnd => depth -= 1,
-            Event::Scalar(value, ..) if depth == 1 => match name.take() {
-                None => name = Some(value.into_owned()),
-                Some(name) => drop(fields.insert(name, value.into_owned())),
-            },
-            _ => {}
-        }
-    }
-    Ok(fields)
-}
-
-/// The YAML at the beginning, and where it ends: the position of the second line `---`.
-fn split(main: &str) -> Option<(&str, usize)> {
-    let text = main.strip_prefix('\u{feff}').unwrap_or(main);
-    let begin = main.len() - text.len() + text.find('\n')? + 1;
-    if text.lines().next()?.trim_end() != "---" {
-        return None;
-    }
-    let mut at = begin;
-    for line in main.get(begin..)?.split_inclusive('\n') {
-        if line.trim_end() == "---" {
-            return Some((main.get(begin..at)?, at));
-        }
-        at += line.len();
-    }
-    None
-}
-
-fn with_version(main: &str, version: &str) -> String {
-    let Some((yaml, end)) = split(main) else {
-        return main.to_owned();
-    };
-    let begin = end - yaml.len();
-    let kept = yaml
-        .split_inclusive('\n')
-        .filter(|line| !line.starts_with("version:"));
-    let kept: String = kept.collect();
-    let (head, tail) = (main.get(..begin), main.get(end..));
-    format!(
-        "{}{kept}version: {version}\n{}",
-        head.unwrap_or_default(),
-        tail.unwrap_or_default()
-    )
 }
 
 #[cfg(test)]

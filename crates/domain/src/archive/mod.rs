@@ -7,7 +7,7 @@
 
 mod manifest;
 mod old_yaml;
-mod paths;
+pub(crate) mod paths;
 
 use std::fmt;
 use std::io::{self, Read, Seek, SeekFrom, Write};
@@ -192,7 +192,8 @@ impl Archive {
         for place in 0..zip.len() {
             let entry = zip.by_index_raw(place).map_err(unreadable)?;
             if !entry.is_dir() {
-                let name = paths::normal(&entry.name().map_err(unreadable)?);
+                let name = entry.name().map_err(unreadable)?;
+                let name = paths::normal(&paths::decoded(entry.name_raw(), &name).unwrap_or((*name).into()));
                 let place = EntryLocation::of(&entry)
                     .ok_or_else(|| Unreadable::NoZip(format!("{name} has no content")))?;
                 names.push((place, name));

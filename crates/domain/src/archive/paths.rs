@@ -1,5 +1,7 @@
 //! Paths of the entries of an archive.
 
+use std::borrow::Cow;
+
 /// Path of a config's entry in archives of all servers.
 pub(super) fn usual(group: &str, data_id: &str) -> String {
     format!("{group}/{data_id}")
@@ -19,8 +21,26 @@ fn escaped(name: &str) -> String {
     }
 }
 
+/// The name of an entry; `None` if its encoding cannot be told. `western` is the name read as code page 437.
+///
+/// Windows writes names in the code page of its language, and does not say which. Common Chinese characters in GBK are
+/// pairs of bytes from A1 on. Western names have single letters with accents between those of ASCII.
+pub(crate) fn decoded<'a>(raw: &'a [u8], western: &'a str) -> Option<Cow<'a, str>> {
+    if let Ok(name) = std::str::from_utf8(raw) {
+        return Some(name.into());
+    }
+    let mut runs = raw.split(u8::is_ascii);
+    let is_chinese = |run: &[u8]| run.len().is_multiple_of(2) && run.iter().all(|byte| *byte >= 0xa1);
+    if runs.clone().all(is_chinese) {
+        return encoding_rs::GBK.decode_without_bom_handling_and_without_replacement(raw);
+    }
+    let is_letter = |byte: &u8| matches!(byte, 0x80..=0x9a | 0xa0..=0xa5 | 0xe1);
+    let is_western = runs.all(|run| run.len() <= 2 && run.iter().all(is_letter));
+    is_western.then_some(western.into())
+}
+
 /// A path as most programs write it. Some on Windows separate folders by `\`, and some begin paths with `./`.
-pub(super) fn normal(path: &str) -> String {
+pub(crate) fn normal(path: &str) -> String {
     let path = if path.contains('/') {
         path.to_owned()
     } else {

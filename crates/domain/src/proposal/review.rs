@@ -199,10 +199,14 @@ fn files_text(packed: &[u8]) -> String {
         Err(error) => return error.to_string(),
     };
     let mut text = String::new();
-    for (path, bytes) in &files {
+    for (path, file) in &files {
+        let (bytes, mode) = (
+            &file.content,
+            if file.is_executable { ", executable" } else { "" },
+        );
         let _infallible = writeln!(
             text,
-            "file {path:?}: {} bytes, MD5 {}",
+            "file {path:?}: {} bytes, MD5 {}{mode}",
             bytes.len(),
             Md5::of(bytes)
         );

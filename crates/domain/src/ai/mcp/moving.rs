@@ -6,8 +6,8 @@
 
 use serde_json::Value;
 
-use super::{ENDPOINTS, SERVERS, ServiceRef, new_id, references};
-use crate::ai::{Object, name_in_service, text};
+use super::{ENDPOINTS, SERVERS, ServiceRef, new_id, references, server_in};
+use crate::ai::{Object, text};
 use crate::model::NamespaceId;
 
 const NAMESPACE: &str = "namespaceId";
@@ -53,7 +53,7 @@ fn home(server: &Object) -> Option<NamespaceId> {
     let name = text(server, "name")?;
     let is_own = |service: &ServiceRef| {
         // Nacos 3.0 names the service after the server alone.
-        let is_named = service.service == name || name_in_service(&service.service) == Some(name);
+        let is_named = service.service == name || server_in(&service.service).as_deref() == Some(name);
         let id = new_id(NamespaceId::new(&service.namespace).as_str(), name);
         (service.group == ENDPOINTS && is_named) || text(server, "id") == Some(&id)
     };

@@ -3,11 +3,11 @@
 use serde_json::{Value, json};
 
 use super::{
-    Address, ENDPOINTS, ONLY_SHOWN, ServiceRef, is_local, move_to, refer, resources_id, set_home, tools_id,
-    version_of,
+    Address, ENDPOINTS, ONLY_SHOWN, ServiceRef, in_service, is_local, move_to, refer, resources_id,
+    server_in, set_home, tools_id, version_of,
 };
-use crate::ai::{Object, name_in_service, text, utc, without_nulls};
-use crate::model::NamespaceId;
+use crate::ai::{Object, text, utc, without_nulls};
+use crate::model::{NamespaceId, validate};
 
 /// Field of a version with the address for which the registry makes its service. It is stored, so that the service follows
 /// from the configs, however and whenever they are published.
@@ -32,7 +32,7 @@ pub fn made_service(namespace: &NamespaceId, name: &str, version: &str) -> Servi
     ServiceRef {
         namespace: namespace.as_public_str().to_owned(),
         group: ENDPOINTS.to_owned(),
-        service: format!("{name}::{version}"),
+        service: format!("{}::{version}", in_service(name)),
         protocol: None,
     }
 }
@@ -83,7 +83,11 @@ pub fn with_service(
                 with_protocol(protocol)
             }
             // A new version with the address of an earlier one.
-            (None, Some(service)) if direct.is_some() && name_in_service(&service.service) == Some(name) => {
+            // Or one of rnacos 0.3, which did not encode names.
+            (None, Some(service))
+                if server_in(&service.service).as_deref() == Some(name)
+                    && (direct.is_some() || validate::service_name(&service.service).is_err()) =>
+            {
                 with_protocol(service.protocol)
             }
             (None, service) => service.unwrap_or_else(|| made.clone()),

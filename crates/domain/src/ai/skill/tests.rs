@@ -30,10 +30,13 @@ fn a_skill_comes_back_from_its_file() {
         (&*skill.name, &*skill.description),
         ("pdf-forms", "Fills in forms.")
     );
-    assert_eq!((skill.version.as_deref(), skill.files.len()), (Some("1.0"), 3));
-    let again = skill.pack("1.0.0").expect("a file");
     assert_eq!(
-        skill.pack("1.0.0").as_ref(),
+        (&skill.version, skill.files.len()),
+        (&Ok(Version::parse("1.0.0")), 3)
+    );
+    let again = skill.pack().expect("a file");
+    assert_eq!(
+        skill.pack().as_ref(),
         Ok(&again),
         "the same skill gives the same bytes"
     );
@@ -47,43 +50,148 @@ fn a_skill_comes_back_from_its_file() {
             "pdf-forms/scripts/a/b.bin"
         ]
     );
-    let main = String::from_utf8(files["pdf-forms/SKILL.md"].clone()).expect("text");
-    assert!(
-        main.contains("\nversion: 1.0.0\n---\n# PDF\n") && !main.contains("version: 1.0\n"),
-        "{main}"
-    );
+    assert_eq!(files["pdf-forms/SKILL.md"].content, SKILL.as_bytes());
     let card = skill.card();
     assert_eq!(card["resource"]["references::guide.md"]["content"], "guide");
     let card = card.as_object().expect("an object");
     assert_eq!(Skill::of_card(card).expect("a skill").files.len(), 3);
 }
 
+fn of_main(main: impl Into<Vec<u8>>) -> Result<Skill, BadSkill> {
+    Skill::of_files(Files::from([(MAIN.to_owned(), File::plain(main))]))
+}
+
 #[test]
-fn an_upload_can_have_several_skills() {
+fn everything_in_an_upload_is_taken_or_named() {
     let other = SKILL.replace("pdf-forms", "xlsx");
     let files = unpack(&zipped(&[
-        ("one/SKILL.md", SKILL.as_bytes()),
-        ("two/SKILL.md", other.as_bytes()),
-        ("three/readme.md", b"x"),
+        ("all/one/SKILL.md", SKILL.as_bytes()),
+        ("all/one/examples/SKILL.md", b"a part of the skill around it"),
+        ("all/office/two/SKILL.md", other.as_bytes()),
+        ("all/same/SKILL.md", SKILL.as_bytes()),
+        ("all/three/readme.md", b"x"),
+        ("LICENSE", b"x"),
     ]));
-    let (skills, failed) = Skill::each_of(files.expect("files"));
-    let names: Vec<_> = skills.iter().map(|skill| &*skill.name).collect();
-    assert_eq!(names, ["pdf-forms", "xlsx"]);
-    assert_eq!(failed, [("three".to_owned(), BadSkill::NoMain)]);
+    let files = files.expect("files");
+    assert!(matches!(
+        Skill::of_files(files.clone()),
+        Err(BadSkill::Several(_))
+    ));
+    let (skills, failed) = Skill::each_of(files);
+    let names: Vec<_> = skills
+        .iter()
+        .map(|skill| (&*skill.name, skill.files.len()))
+        .collect();
+    assert_eq!(names, [("xlsx", 1), ("pdf-forms", 2)]);
+    let failed: Vec<_> = failed.iter().map(|(path, _)| path).collect();
+    assert_eq!(failed, ["LICENSE", "all/three", "all/same"]);
+
+    let at_top = unpack(&zipped(&[(MAIN, SKILL.as_bytes()), ("scripts/run", b"x")]));
+    let (skills, failed) = Skill::each_of(at_top.expect("files"));
+    assert_eq!((skills[0].files.len(), failed), (2, vec![]));
+}
+
+#[test]
+fn front_matter_is_read_as_people_write_it() {
+    for block in [
+        "  name: a\n  description: 'Use when: asked'\n  version: 2.1.0\n",
+        "name: a\ndescription:\n  'Use when: asked'\nversion:\n  '2.1'\n",
+        "{name: a, description: 'Use when: asked', version: v2.1}\n",
+        "base: &x 1\nother: *x\nname: a\ntools:\n- name: b\ndescription: 'Use when: asked'\nmetadata: {version: 2.1}\n",
+        "name: 'a'\n# note\ndescription: Use when:\n  asked\nhint: [a] [b]\nmetadata:\n  by: a: b\n  version: 2.1.0\n",
+        // As rnacos 0.3 has stored an indented block.
+        "  name: a\n  description: 'Use when: asked'\nversion: 2.1.0\n",
+    ] {
+        let main = format!("---\n{block}---\nText\n");
+        for main in [
+            format!("\u{feff}{}", main.replace('\n', "\r\n")),
+            main.replace('\n', "\r"),
+            main,
+        ] {
+            let skill = of_main(main.clone()).expect(&main);
+            assert_eq!(
+                (&*skill.name, &*skill.description),
+                ("a", "Use when: asked"),
+                "{main}"
+            );
+            assert_eq!(skill.version, Ok(Version::parse("2.1.0")), "{main}");
+            assert_eq!(Skill::of_packed(&skill.pack().expect("a file")), Ok(skill));
+        }
+    }
+}
+
+#[test]
+fn a_skill_is_like_the_one_into_which_another_server_has_written_the_version() {
+    let main = "---\r\nname: a\r\ndescription: b\r\n---\r\nversion: 1\r\n";
+    let skill = of_main(main).expect("a skill");
+    let like = |main: String| skill.is_like(&of_main(main).expect("a skill"));
+    assert!(like(main.replace("b\r\n", "b\r\nversion: 0.0.1\n")));
+    assert!(!like(main.replace("version: 1", "version: 2")));
+    let mut script = skill.clone();
+    script
+        .files
+        .values_mut()
+        .for_each(|file| file.is_executable = true);
+    assert!(skill.has_contents_of(&script) && !skill.is_like(&script));
+}
+
+#[test]
+fn names_are_read_as_the_tools_of_each_system_write_them() {
+    let read = |name: &[u8]| {
+        let blank = "X".repeat(name.len());
+        let mut packed = zipped(&[(&blank, b"x")]);
+        while let Some(at) = packed
+            .windows(name.len())
+            .position(|bytes| bytes == blank.as_bytes())
+        {
+            packed[at..at + name.len()].copy_from_slice(name);
+        }
+        unpack(&packed).map(|files| files.into_keys().collect::<String>())
+    };
+    for (name, path) in [
+        (&b"a\\b\\c.md"[..], "a/b/c.md"),
+        (b"./a/c.md", "a/c.md"),
+        (b"a/\xcb\xb5\xc3\xf7.md", "a/说明.md"),
+        ("a/说明.md".as_bytes(), "a/说明.md"),
+        (b"a/Gr\x94\xe1e.md", "a/Größe.md"),
+    ] {
+        assert_eq!(read(name).as_deref(), Ok(path));
+    }
+    // Shift JIS
+    assert!(matches!(
+        read(b"\x90\xe0\x96\xbe.md"),
+        Err(BadSkill::PathEncoding(_))
+    ));
 }
 
 #[test]
 fn what_skill_md_lacks_is_named() {
-    let refused = |main: &str| {
-        let files = Files::from([(MAIN.to_owned(), main.as_bytes().to_vec())]);
-        Skill::of_files(files).expect_err("no skill").to_string()
-    };
-    assert!(refused("# PDF").contains("---"));
-    assert!(refused("---\nname: a\n").contains("---"));
-    assert!(refused("---\ndescription: a\n---\n").contains("no name"));
-    assert!(refused("---\nname: a\n---\n").contains("no description"));
-    assert!(refused("---\nname: A b\ndescription: a\n---\n").contains("lower-case"));
-    assert!(refused("---\nname: [\n---\n").contains("YAML"));
+    for (main, said) in [
+        (&b"# PDF"[..], "line 1: the file must begin"),
+        (b"---\nname: a\n", "line 1: the file must begin"),
+        (b"---\ndescription: a\n---\n", "no name"),
+        (b"---\nname: a\n---\n", "no description"),
+        (b"---\ndescription: a\nname: A b\n---\n", "line 3: the name"),
+        (
+            b"---\nname: a\ndescription: one\nand two\n---\n",
+            "line 4: this is not YAML",
+        ),
+        (
+            b"---\nname: a\ndescription: caf\xe9\n---\n",
+            "line 3: this is not UTF-8",
+        ),
+        (b"\xff\xfe-\0-\0-\0", "line 1: this is not UTF-8"),
+        (
+            b"---\nname: a\ndescription: b\nversion: 2026.03.01\n---\n",
+            "line 4: the version",
+        ),
+    ] {
+        let refused = of_main(main)
+            .and_then(|skill| skill.version)
+            .expect_err(said)
+            .to_string();
+        assert!(refused.contains(said), "{refused}");
+    }
     for name in ["", "a--b", "-a", "a-", "a_b", &"a".repeat(65)] {
         assert!(check_name(name).is_err(), "{name}");
     }
@@ -99,7 +207,7 @@ fn paths_out_of_the_folder_and_links_are_refused() {
         "a//b",
         "c:\\a",
         "a\\..\\b",
-        "./a",
+        "a/./b",
         "a\nb",
         &"a".repeat(600),
     ] {

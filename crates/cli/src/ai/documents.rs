@@ -1,0 +1,181 @@
+//! `rnacos mcp put` and `rnacos agent put`
+
+use std::path::Path;
+
+use http::Method;
+use serde_json::{Value, json};
+
+use super::mcp_file::{self, Mistake, SERVER, mistake};
+use super::publishing::{Change, sentence};
+use super::{Kind, confirm, latest, missing, served};
+use crate::arguments::ai::{Place, Way};
+use crate::config::text_file::read_text;
+use crate::{CommandResult, Context, Failure, release};
+use client::{Released, Route};
+use domain::ai::version::{LENGTH_MAX, Version};
+use domain::ai::{Object, mcp, text};
+use domain::model::{NamespaceId, validate};
+use engine::settings::Settings;
+
+/// A version of an MCP server or an agent in a file.
+struct Document {
+    name: String,
+    version: String,
+    /// The parameters of its release by their names.
+    parts: Object,
+}
+
+impl Document {
+    fn read(kind: Kind, file: &Path, namespace: &str) -> Result<Document, Failure> {
+        let (json, shown) = (read_text(file)?.text, file.display());
+        let given: Object = serde_json::from_str(&json)
+            .map_err(|error| Failure::NotDone(format!("{shown}: no JSON object: {error}")))?;
+        Document::of(kind, given, namespace).map_err(|Mistake { near, why }| {
+            let near = Value::from(near).to_string();
+            let line = json.lines().position(|line| line.contains(&near));
+            Failure::NotDone(format!("{shown}, line {}: {why}", line.unwrap_or(0) + 1))
+        })
+    }
+
+    fn of(kind: Kind, given: Object, namespace: &str) -> Result<Document, Mistake> {
+        let (main, parts) = match kind {
+            Kind::Agent => (
+                "agentCard",
+                Object::from_iter([("agentCard".to_owned(), given.into())]),
+            ),
+            _ => (SERVER, mcp_file::read(given, &NamespaceId::new(namespace))?),
+        };
+        let document = parts
+            .get(main)
+            .and_then(Value::as_object)
+            .cloned()
+            .unwrap_or_default();
+        let lacks = |field, example| {
+            let why = format!(
+                "the {} has no {field}: add one such as \"{field}\": \"{example}\"",
+                kind.noun()
+            );
+            mistake(field, why)
+        };
+        let name = text(&document, "name").ok_or_else(|| lacks("name", "weather"))?;
+        let version = mcp::version_of(&document).ok_or_else(|| lacks("version", "1.0.0"))?;
+        if version.len() > LENGTH_MAX || validate::data_id(version).is_err() {
+            let why = format!(
+                "the version {version} can have only letters, digits and - _ . : write one such as 1.0.0"
+            );
+            return Err(mistake(version, why));
+        }
+        if kind == Kind::Agent
+            && !["url", "supportedInterfaces"]
+                .iter()
+                .any(|name| document.contains_key(*name))
+        {
+            return Err(mistake(
+                "url",
+                "this is no card of an agent: it needs a url, or supportedInterfaces",
+            ));
+        }
+        Ok(Document {
+            name: name.to_owned(),
+            version: version.to_owned(),
+            parts,
+        })
+    }
+
+    /// Decides whether the version replaces `before` as the latest. What its file says counts, unless the user insists.
+    fn set_latest(&mut self, before: Option<&str>, insists: bool) -> bool {
+        let numbers = Version::parse_short(&self.version).zip(before.and_then(Version::parse_short));
+        let by_rule = numbers.is_none_or(|(new, before)| new >= before);
+        let Some(server) = self.parts.get_mut(SERVER) else {
+            return insists || by_rule;
+        };
+        if !server["versionDetail"].is_object() {
+            server["versionDetail"] = json!({"version": self.version});
+        }
+        let mark = &mut server["versionDetail"]["is_latest"];
+        let is_latest = insists || mark.as_bool().unwrap_or(by_rule);
+        *mark = is_latest.into();
+        is_latest
+    }
+}
+
+/// Releases a version. As with prompts and skills, clients get it unless they get a greater one.
+pub(super) async fn put(
+    kind: Kind,
+    file: &Path,
+    as_latest: bool,
+    way: &Way,
+    place: &Place,
+    settings: &Settings,
+) -> CommandResult {
+    let mut document = Document::read(kind, file, &place.namespace)?;
+    let (mut context, route) = (Context::open(&place.server, settings)?, way.route.route());
+    let what = format!(
+        "version {} of the {} {}",
+        document.version,
+        kind.noun(),
+        document.name
+    );
+    confirm(&context, "release", &what, &route)?;
+    let before = latest(&mut context, kind, &document.name, place).await?;
+    let before = before.filter(|before| *before != document.version);
+    let is_latest = document.set_latest(before.as_deref(), as_latest);
+    let parts: Vec<_> = document
+        .parts
+        .iter()
+        .map(|(name, part)| (name, part.to_string()))
+        .collect();
+    let mut params = vec![("namespaceId", place.namespace.as_str())];
+    params.extend(parts.iter().map(|(name, part)| (name.as_str(), part.as_str())));
+    let (verb, path) = match kind {
+        Kind::Agent
+            if missing(&mut context, kind, &document.name, None, place)
+                .await?
+                .is_none() =>
+        {
+            params.push(("setAsLatest", if is_latest { "true" } else { "false" }));
+            (Method::PUT, kind.path())
+        }
+        Kind::Agent => (Method::POST, kind.path()),
+        _ => (Method::POST, "/mcp/version"),
+    };
+    let released = if kind == Kind::Mcp && route == Route::default() {
+        // Nacos adds a version to a known server only by the route of clients.
+        params.push(("reason", &way.message));
+        let sent = context.client.own(verb, "/v3/client/ai/mcp", &params).await;
+        sent.map_err(|error| with_cure(error.into()))?;
+        Released::default()
+    } else {
+        let change = Change {
+            verb,
+            path,
+            params: &params,
+            file: None,
+        };
+        let sent = change.send(&mut context, &way.message, &route).await;
+        sent.map_err(with_cure)?.1
+    };
+    let mut said = sentence(["release", "released"], &what, &released, &route);
+    match before {
+        _ if document
+            .parts
+            .get("createDraft")
+            .is_some_and(|is_draft| *is_draft == true) =>
+        {
+            said.push_str(" as a draft")
+        }
+        Some(before) if is_latest => said.push_str(&format!(" as the latest, in place of {before}")),
+        Some(before) => said.push_str(&served(&before)),
+        None => {}
+    }
+    Ok(release::output(&context, said, &released))
+}
+
+fn with_cure(failure: Failure) -> Failure {
+    match failure.to_string() {
+        why if why.contains("version") && why.ends_with(" already") => {
+            Failure::NotDone(format!("{why}: write a new version into the file"))
+        }
+        _ => failure,
+    }
+}

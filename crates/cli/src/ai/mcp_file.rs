@@ -1,0 +1,210 @@
+//! Reads the file of `rnacos mcp put`. It has the parameters of Nacos, what `mcp get` prints, or is a `server.json` of
+//! the MCP Registry. The server stores any JSON object, so mistakes that would go unnoticed there are refused here.
+
+use serde_json::{Value, json};
+
+use domain::ai::{Object, list, mcp, text};
+use domain::model::{NamespaceId, address};
+
+pub(super) const SERVER: &str = "serverSpecification";
+const ENDPOINT: &str = "endpointSpecification";
+/// Parameters beside [`SERVER`], by their names in a file.
+const PARTS: [(&str, &str); 5] = [
+    ("toolSpec", "toolSpecification"),
+    ("toolSpecification", "toolSpecification"),
+    ("resourceSpec", "resourceSpecification"),
+    ("resourceSpecification", "resourceSpecification"),
+    (ENDPOINT, ENDPOINT),
+];
+/// The protocols of Nacos.
+const PROTOCOLS: [&str; 6] = ["mcp-streamable", "mcp-sse", "stdio", "http", "https", "dubbo"];
+
+/// A mistake in a file.
+#[derive(Debug)]
+pub(super) struct Mistake {
+    /// A name or a text of the file that shows where it is.
+    pub(super) near: String,
+    pub(super) why: String,
+}
+
+pub(super) fn mistake(near: &str, why: impl Into<String>) -> Mistake {
+    Mistake {
+        near: near.to_owned(),
+        why: why.into(),
+    }
+}
+
+/// The parameters of a release by their names.
+pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object, Mistake> {
+    let mut parts = take_parts(&mut given);
+    let mut server = match given.remove(SERVER) {
+        Some(Value::Object(mut server)) => {
+            parts.extend(given.remove_entry("createDraft"));
+            if let Some(name) = given.keys().find(|name| *name != "mcpName") {
+                return Err(unknown(name));
+            }
+            for (name, part) in take_parts(&mut server) {
+                parts.entry(name).or_insert(part);
+            }
+            server
+        }
+        Some(_) => return Err(mistake(SERVER, format!("{SERVER} must be a JSON object"))),
+        None => bare(given, namespace)?,
+    };
+    let is_of_registry = ["$schema", "remotes", "packages"]
+        .iter()
+        .any(|name| server.contains_key(*name));
+    if is_of_registry && text(&server, "protocol").is_none() {
+        if let Some(endpoint) = add_remotes(&mut server)? {
+            parts.entry(ENDPOINT).or_insert(endpoint);
+        }
+    } else if let Some(name) = server.keys().find(|name| !is_of_registry && is_mistyped(name)) {
+        return Err(unknown(name));
+    }
+    for protocol in ["protocol", "frontProtocol"]
+        .map(|name| text(&server, name))
+        .into_iter()
+        .flatten()
+    {
+        if !PROTOCOLS.contains(&protocol) && !protocol.eq_ignore_ascii_case("stdio") {
+            let why = format!(
+                "clients know no protocol {protocol}: write one of {}",
+                PROTOCOLS.join(", ")
+            );
+            return Err(mistake(protocol, why));
+        }
+    }
+    parts.insert(SERVER.to_owned(), server.into());
+    Ok(parts)
+}
+
+fn take_parts(from: &mut Object) -> Object {
+    let parts = PARTS.map(|(name, sent)| Some((sent.to_owned(), from.remove(name)?)));
+    parts
+        .into_iter()
+        .flatten()
+        .filter(|(_, part)| !part.is_null())
+        .collect()
+}
+
+fn unknown(name: &str) -> Mistake {
+    let why = format!(
+        "the field {name} is unknown, and would have no effect: the fields are {SERVER}, toolSpecification, \
+         resourceSpecification and {ENDPOINT}"
+    );
+    mistake(name, why)
+}
+
+/// Whether a field of a server was probably meant as one of [`PARTS`].
+fn is_mistyped(name: &str) -> bool {
+    let begins = ["tool", "resource", "endpoint"]
+        .iter()
+        .any(|part| name.starts_with(part));
+    begins && !name.ends_with("DescriptionRef")
+}
+
+/// A server that is the whole file, without what the registry adds for readers.
+fn bare(mut server: Object, namespace: &NamespaceId) -> Result<Object, Mistake> {
+    let has = |name: &str| server.contains_key(name);
+    if let Some(name) = ["mcpServers", "servers"]
+        .into_iter()
+        .find(|name| has(name) && !has("name"))
+    {
+        let why = "this file lists the servers of an MCP client: give a server.json, or a file with serverSpecification";
+        return Err(mistake(name, why));
+    }
+    if !["protocol", "remotes", "packages"].into_iter().any(has) {
+        if let Some(name) = ["skills", "supportedInterfaces"]
+            .into_iter()
+            .find(|name| has(name))
+        {
+            return Err(mistake(
+                name,
+                "this is the card of an agent: use `rnacos agent put`",
+            ));
+        }
+        if has("url") {
+            let why =
+                r#"clients would not get this url: write "remotes": [{"type": "streamable-http", "url": …}]"#;
+            return Err(mistake("url", why));
+        }
+    }
+    // It tells of the registry that the file is from.
+    if let Some(detail) = server.get_mut("versionDetail").and_then(Value::as_object_mut) {
+        detail.remove("is_latest");
+    }
+    if server.contains_key("namespaceId") {
+        mcp::move_to(&mut server, None, namespace);
+    }
+    server.retain(|name, _| name != "id" && !mcp::ONLY_SHOWN.contains(&name.as_str()));
+    Ok(server)
+}
+
+/// Adds to a `server.json` the fields in which clients of Nacos look for its protocol and addresses. Returns the
+/// `endpointSpecification`, if it has an address without variables.
+fn add_remotes(server: &mut Object) -> Result<Option<Value>, Mistake> {
+    let mut remotes = Vec::new();
+    for remote in list(server, "remotes") {
+        let protocol = match remote["type"].as_str() {
+            Some("streamable-http") => "mcp-streamable",
+            Some("sse") => "mcp-sse",
+            other => {
+                let why = "each of remotes needs the type streamable-http or sse";
+                return Err(mistake(other.unwrap_or("remotes"), why));
+            }
+        };
+        let url = remote["url"].as_str();
+        let url = url.ok_or_else(|| mistake("remotes", "each of remotes needs a url"))?;
+        remotes.push((protocol, Remote::of(url, remote)));
+    }
+    // Nacos has one protocol for all addresses of a server.
+    let protocol = remotes.first().map_or("stdio", |(protocol, _)| *protocol);
+    let remotes = remotes.into_iter().filter(|(other, _)| *other == protocol);
+    let remotes: Vec<_> = remotes.filter_map(|(_, remote)| remote).collect();
+    server.insert("protocol".to_owned(), protocol.into());
+    server.insert("frontProtocol".to_owned(), protocol.into());
+    let Some(first) = remotes.first() else {
+        return Ok(None);
+    };
+    let front: Vec<_> = remotes.iter().map(|remote| remote.front(protocol)).collect();
+    let config = json!({"exportPath": first.path, "frontEndpointConfigList": front});
+    server.insert("remoteServerConfig".to_owned(), config);
+    let data = json!({"address": first.host, "port": first.port, "transportProtocol": first.scheme});
+    Ok(Some(json!({"type": "DIRECT", "data": data})))
+}
+
+/// An address of a `server.json`.
+struct Remote {
+    scheme: String,
+    host: String,
+    port: u16,
+    /// With the query.
+    path: String,
+    headers: Value,
+}
+
+impl Remote {
+    /// `None` for a URL with variables, which only clients of the MCP Registry can fill in.
+    fn of(url: &str, remote: &Value) -> Option<Remote> {
+        let uri: http::Uri = url.parse().ok().filter(|_| !url.contains('{'))?;
+        let scheme = uri.scheme_str()?;
+        Some(Remote {
+            scheme: scheme.to_owned(),
+            host: address::bare(uri.host()?).to_owned(),
+            port: uri.port_u16().unwrap_or(if scheme == "http" { 80 } else { 443 }),
+            path: uri.path_and_query()?.to_string(),
+            headers: remote["headers"].clone(),
+        })
+    }
+
+    fn front(&self, protocol: &str) -> Value {
+        json!({
+            "type": protocol,
+            "endpointType": "DIRECT",
+            "endpointData": address::join(&self.host, self.port),
+            "protocol": self.scheme,
+            "path": self.path,
+            "headers": self.headers,
+        })
+    }
+}

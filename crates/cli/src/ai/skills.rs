@@ -1,0 +1,134 @@
+//! `rnacos skill push` and `rnacos skill get`
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use super::{folder, publish};
+use crate::arguments::ai::{Place, Pushed};
+use crate::{CommandResult, Context, Failure, Output, release};
+use client::Released;
+use domain::ai::skill::{self, BadSkill, Files, Skill};
+use domain::ai::version::Version;
+use engine::settings::Settings;
+use engine::terminal::complain;
+
+/// Publishes the skill in a folder, or all skills below it. One that fails does not stop the others.
+pub(super) async fn push(pushed: &Pushed, settings: &Settings) -> CommandResult {
+    let (folders, others) = folder::skills_in(&pushed.dir)?;
+    let mut context = Context::open(&pushed.place.server, settings)?;
+    let (mut lines, mut all, mut names) = (Vec::new(), Released::default(), BTreeSet::new());
+    for dir in &folders {
+        match push_one(&mut context, dir, pushed, &mut names).await {
+            Ok((said, released)) => {
+                lines.push(said);
+                all.is_dry_run = released.is_dry_run;
+                all.release = released.release.filter(|_| folders.len() == 1);
+                match all.proposal {
+                    None => all.proposal = released.proposal,
+                    Some(_) => all.more_proposals.extend(released.proposal),
+                }
+                all.warnings.extend(released.warnings);
+            }
+            Err(failure) if folders.len() == 1 => return Err(failure),
+            Err(failure @ Failure::Client(_)) => {
+                complain(format_args!("rnacos: {}: {failure}", dir.display()))
+            }
+            Err(failure) => complain(format_args!("rnacos: {failure}")),
+        }
+    }
+    let failed = folders.len() - lines.len();
+    if !others.is_empty() {
+        lines.push(format!(
+            "left out, because it belongs to no skill: {}",
+            skill::listed(others)
+        ));
+    }
+    if failed > 0 {
+        lines.push(format!("{failed} of {} skills were not published", folders.len()));
+        return Err(Failure::NotDone(lines.join("\n")));
+    }
+    Ok(release::output(&context, lines.join("\n"), &all))
+}
+
+/// `names` are those of the skills before this one.
+async fn push_one(
+    context: &mut Context,
+    dir: &Path,
+    pushed: &Pushed,
+    names: &mut BTreeSet<String>,
+) -> Result<(String, Released), Failure> {
+    let refused = |error: BadSkill| Failure::NotDone(format!("{}: {error}", dir.display()));
+    let (files, left_out) = folder::read(dir, pushed.all)?;
+    let found = Skill::of_files(files).map_err(refused)?;
+    if !names.insert(found.name.clone()) {
+        return Err(refused(BadSkill::Twice(found.name)));
+    }
+    let mut params = vec![("overwrite", "true")];
+    params.extend(pushed.public.then_some(("scope", "PUBLIC")));
+    let named = match (&pushed.release, &found.version) {
+        (Some(version), _) => {
+            params.extend([("version", version.as_str()), ("targetVersion", version)]);
+            Version::parse_short(version)
+        }
+        (None, Ok(version)) => version.clone(),
+        (None, Err(error)) => {
+            return Err(Failure::NotDone(format!(
+                "{}, or give one with --release",
+                refused(error.clone())
+            )));
+        }
+    };
+    let packed = skill::pack_files(&found.files, "").map_err(refused)?;
+    let mut made = publish(
+        context,
+        &found.name,
+        params,
+        Some(&packed),
+        &pushed.way,
+        &pushed.place,
+    )
+    .await?;
+    if let Some(named) = named.filter(|named| made.is_new && named.to_string() != made.version) {
+        made.said.push_str(&format!(
+            "; its version {named} is not above those that were published"
+        ));
+    }
+    if !left_out.is_empty() {
+        made.said
+            .push_str(&format!("; left out without --all: {}", skill::listed(left_out)));
+    }
+    Ok((made.said, made.released))
+}
+
+/// Writes a version of a skill into a folder of its name. `chosen` are the parameters that choose the version.
+pub(super) async fn get(
+    mut context: Context,
+    name: &str,
+    chosen: &[(&str, &str)],
+    dir: &Path,
+    place: &Place,
+) -> CommandResult {
+    let params = [
+        &[("namespaceId", place.namespace.as_str()), ("name", name)],
+        chosen,
+    ]
+    .concat();
+    let packed = context.client.skill_file("/v3/client/ai/skills", &params).await?;
+    let files =
+        skill::unpack(&packed).map_err(|error| Failure::NotDone(format!("the skill {name}: {error}")))?;
+    let (dir, folder) = (dir.join(name), format!("{name}/"));
+    let inside = |path: String| path.strip_prefix(&folder).unwrap_or(&path).to_owned();
+    let files: Files = files
+        .into_iter()
+        .map(|(path, file)| (inside(path), file))
+        .collect();
+    let others = folder::write(&dir, &files)?;
+    let mut said = format!("wrote {} files to {}", files.len(), dir.display());
+    if !others.is_empty() {
+        said.push_str(&format!(
+            "; these files there are no part of this version: {}",
+            skill::listed(others)
+        ));
+    }
+    Ok(Output::done(context.json, said))
+}

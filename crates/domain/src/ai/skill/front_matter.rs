@@ -1,0 +1,151 @@
+//! Reads the block between two lines `---` at the beginning of `SKILL.md`.
+//!
+//! It should be YAML. Coding agents and Nacos also accept lines such as `description: Use when: …`, so many skills have
+//! them. If the block is not YAML as a whole, each entry is read alone, and one that is not YAML counts as plain text.
+
+use std::collections::BTreeMap;
+
+use saphyr_parser::{Event, Parser};
+
+use super::BadSkill;
+
+/// The fields that the registry reads. A dot separates a field from the one that contains it.
+const WANTED: [&str; 4] = ["name", "description", "version", "metadata.version"];
+
+/// A value that is not blank.
+#[derive(Debug)]
+pub(super) struct Field {
+    pub(super) text: String,
+    /// Its line in the file, from 1.
+    pub(super) line: usize,
+}
+
+/// Those of [`WANTED`] that the block has.
+pub(super) type Fields = BTreeMap<&'static str, Field>;
+
+/// Reads the fields of a `SKILL.md`.
+pub(super) fn read(main: &[u8]) -> Result<Fields, BadSkill> {
+    let main = std::str::from_utf8(main).map_err(|error| {
+        let before = main.iter().take(error.valid_up_to());
+        BadSkill::Encoding(before.filter(|byte| **byte == b'\n').count() + 1)
+    })?;
+    if main.starts_with("-\0") || main.starts_with("\0-") {
+        return Err(BadSkill::Encoding(1));
+    }
+    let main = main.trim_start_matches('\u{feff}');
+    let main = main.replace("\r\n", "\n").replace('\r', "\n");
+    let (yaml, _) = split(&main).ok_or(BadSkill::NoBlock)?;
+    let mut fields = Fields::new();
+    if !read_yaml(yaml, 2, "", &mut fields) {
+        read_entries(yaml, 2, "", &mut fields)?;
+    }
+    Ok(fields)
+}
+
+/// The block, and the text from the second line `---` on.
+fn split(main: &str) -> Option<(&str, &str)> {
+    let (first, rest) = main.split_once('\n')?;
+    if first.trim_start_matches('\u{feff}').trim_end() != "---" {
+        return None;
+    }
+    let mut at = 0;
+    for line in rest.split_inclusive('\n') {
+        if line.trim_end() == "---" {
+            return rest.split_at_checked(at);
+        }
+        at += line.len();
+    }
+    None
+}
+
+/// Whether two files differ at most in a line `version:` of the block. Nacos and rnacos 0.3 write that line.
+pub(super) fn differ_only_in_version(one: &[u8], other: &[u8]) -> bool {
+    fn without_version(main: &[u8]) -> Option<(Vec<&str>, &str)> {
+        let (yaml, rest) = split(std::str::from_utf8(main).ok()?)?;
+        let lines = yaml.lines().filter(|line| !line.starts_with("version:"));
+        Some((lines.collect(), rest))
+    }
+    without_version(one).is_some_and(|one| Some(one) == without_version(other))
+}
+
+/// Adds the fields of a mapping that begins in this line. Returns false, and adds nothing, if the text is none.
+fn read_yaml(yaml: &str, first_line: usize, prefix: &str, fields: &mut Fields) -> bool {
+    // For each open collection: `None` for a list; for a mapping, the key whose value comes next.
+    let mut open: Vec<Option<Option<String>>> = Vec::new();
+    let mut found = Fields::new();
+    for event in Parser::new_from_str(yaml) {
+        let Ok((event, span)) = event else { return false };
+        let text = match event {
+            Event::MappingStart(..) => {
+                open.push(Some(None));
+                continue;
+            }
+            Event::SequenceStart(..) | Event::Scalar(..) if open.is_empty() => return false,
+            Event::SequenceStart(..) => {
+                open.push(None);
+                continue;
+            }
+            Event::MappingEnd | Event::SequenceEnd => {
+                open.pop();
+                String::new()
+            }
+            Event::Alias(..) => String::new(),
+            Event::Scalar(text, ..) => text.into_owned(),
+            _ => continue,
+        };
+        let name = match open.as_slice() {
+            [Some(Some(key))] => format!("{prefix}{key}"),
+            [Some(Some(outer)), Some(Some(key))] if outer == "metadata" => format!("{prefix}{outer}.{key}"),
+            _ => String::new(),
+        };
+        add(
+            &mut found,
+            &name,
+            &text,
+            first_line + span.start.line().saturating_sub(1),
+        );
+        if let Some(Some(key)) = open.last_mut() {
+            *key = key.is_none().then_some(text);
+        }
+    }
+    fields.append(&mut found);
+    true
+}
+
+/// Reads each entry alone. An entry is a line and those after it that are indented more.
+fn read_entries(yaml: &str, first_line: usize, prefix: &str, fields: &mut Fields) -> Result<(), BadSkill> {
+    let indent = |line: &str| line.len() - line.trim_start().len();
+    let is_filler = |line: &str| line.trim().is_empty() || line.trim_start().starts_with('#');
+    let mut lines = yaml.split_inclusive('\n').zip(first_line..).peekable();
+    while let Some((head, line)) = lines.find(|(text, _)| !is_filler(text)) {
+        let belongs = |text: &str| {
+            is_filler(text) || indent(text) > indent(head) || text.trim_start().starts_with("- ")
+        };
+        let rest = std::iter::from_fn(|| lines.next_if(|(text, _)| belongs(text)));
+        let rest: String = rest.map(|(text, _)| text).collect();
+        if read_yaml(&format!("{head}{rest}"), line, prefix, fields) {
+            continue;
+        }
+        let entry = head.trim().split_once(':');
+        let entry = entry.filter(|(key, _)| !key.trim().contains(char::is_whitespace));
+        let (key, value) = entry.ok_or(BadSkill::Line(line))?;
+        if key == "metadata" && prefix.is_empty() {
+            read_entries(&rest, line + 1, "metadata.", fields)?;
+            continue;
+        }
+        let parts = [value].into_iter().chain(rest.lines());
+        let parts: Vec<_> = parts.filter(|part| !is_filler(part)).map(str::trim).collect();
+        add(fields, &format!("{prefix}{}", key.trim()), &parts.join(" "), line);
+    }
+    Ok(())
+}
+
+fn add(fields: &mut Fields, name: &str, text: &str, line: usize) {
+    let text = text.trim();
+    if let Some(name) = WANTED.into_iter().find(|wanted| *wanted == name)
+        && !text.is_empty()
+    {
+        let text = text.to_owned();
+        fields.insert(name, Field { text, line });
+    }
+}
