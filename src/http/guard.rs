@@ -196,6 +196,9 @@ pub(super) async fn admit(
     if area == Area::Applications {
         access.observed.note_refused(&refusable, reason);
     }
+    // No password helps a person before there is an administrator. Applications get the texts of Nacos.
+    let is_early = denied == Denied::NoUser && area != Area::Applications && !access.directory().has_begun();
+    let denied = if is_early { Denied::NoAdministrator } else { denied };
     Err(Box::new(refusal(route, request.uri.path(), denied)))
 }
 

@@ -188,7 +188,8 @@ pub fn check_cluster(name: &str) -> Result<()> {
 /// # Errors
 /// The metadata is too large.
 pub fn check_metadata(metadata: &Metadata, max: usize) -> Result<()> {
-    validate::metadata(metadata.iter(), max).map_err(illegal)
+    validate::metadata(metadata.iter(), max)
+        .map_err(|invalid| Error::Illegal(format!("{invalid} RNACOS_NAMING_METADATA_MAX sets this limit.")))
 }
 
 /// Validates the clusters in a query and creates the filter.

@@ -10,6 +10,7 @@ mod moving;
 mod nacos;
 mod nacos_habits;
 mod pipes;
+mod rules;
 mod run;
 mod tls;
 

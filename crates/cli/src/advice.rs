@@ -9,6 +9,9 @@ pub(crate) fn advised(error: &ClientError) -> String {
     let advice = match error {
         // Another login does not help: the change itself needs approvals.
         ClientError::NotAllowed(_) if has("others must approve") => "",
+        ClientError::NotAllowed(_) if has("no administrator yet") => {
+            "; on the machine of a node, a command without --url needs no login"
+        }
         ClientError::NotAllowed(_) => "; name a user with --user and --password, or a token with --token",
         ClientError::Unreachable(_) if has("CertificateRequired") => {
             "; the server asks for a client certificate: name one with --cert-file and --key-file"

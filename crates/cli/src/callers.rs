@@ -4,7 +4,7 @@ use http::Method;
 use serde_json::Value;
 
 use crate::output::field;
-use crate::{CommandResult, Context, Output};
+use crate::{CommandResult, Context, Failure, Output};
 use domain::model::date_time;
 
 /// Shows who calls a service, what its instances call, and which configs they read.
@@ -46,6 +46,14 @@ pub(super) async fn callers(
             "-".to_owned(),
             place(one),
         ]);
+    }
+    if rows.is_empty() {
+        let like = context.client.services(namespace, service).await?;
+        if !like.iter().any(|it| it.name == service && it.group == group) {
+            return Err(Failure::NotDone(format!(
+                "there is no service {namespace}/{group}/{service}, and nobody calls it"
+            )));
+        }
     }
     Ok(Output::table(
         context.json,

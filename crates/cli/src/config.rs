@@ -284,6 +284,12 @@ async fn history(mut context: Context, name: &ConfigName, version: Option<u64>) 
         return Ok(Output::text(content));
     }
     let versions = context.client.history(key(name)).await?;
+    if versions.is_empty() && context.client.config(key(name)).await?.is_none() {
+        return Err(Failure::NotDone(format!(
+            "there is no config {}, and no history of one",
+            full_name(name)
+        )));
+    }
     let rows: Vec<_> = versions
         .iter()
         .map(|version| {

@@ -42,6 +42,7 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
             server,
         } => {
             let mut context = Context::open(&server, settings)?;
+            crate::namespace::must_exist(&mut context, &namespace).await?;
             let params = [("namespaceId", namespace.as_str()), ("exportV2", "true")];
             let mut streamed = context
                 .client

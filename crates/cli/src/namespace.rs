@@ -4,6 +4,7 @@ use http::Method;
 use serde_json::{Value, json};
 
 use crate::arguments::naming::{MoreOfRules, NamespaceCommand};
+use crate::config::plan::is_known;
 use crate::output::field;
 use crate::{CommandResult, Context, Failure, Output};
 use domain::proposal::AI_GROUPS;
@@ -66,6 +67,17 @@ async fn list(mut context: Context) -> CommandResult {
         ["ID", "NAME", "CONFIGS"],
         &rows,
     ))
+}
+
+/// Refuses a namespace that is not listed and has no configs: its id is probably mistyped.
+pub(crate) async fn must_exist(context: &mut Context, id: &str) -> Result<(), Failure> {
+    // A user who may not list namespaces can still use one.
+    if is_known(context, id).await.unwrap_or(true) || context.client.config_count(id).await? > 0 {
+        return Ok(());
+    }
+    Err(Failure::NotDone(format!(
+        "there is no namespace {id}; `rnacos namespace ls` lists them"
+    )))
 }
 
 async fn remove(mut context: Context, id: &str) -> CommandResult {

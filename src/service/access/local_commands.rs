@@ -49,7 +49,12 @@ impl Access {
                 format!("the role {role} was given to {user}")
             }
             LocalCommand::Unbind { role, user } => {
-                self.accounts.unbind(&role, user.as_deref(), &who, HERE).await?;
+                let unbind = self.accounts.unbind(&role, user.as_deref(), &who, HERE);
+                let missing = format!(
+                    "`rnacos role list` has no line {role} {}",
+                    user.as_deref().unwrap_or("USER")
+                );
+                self.must_change(unbind, missing).await?;
                 format!(
                     "the role {role} was taken from {}",
                     user.as_deref().unwrap_or("everybody")
@@ -70,9 +75,9 @@ impl Access {
                 actions,
             } => {
                 let permission = RolePermission::new(&role, &resource, &actions);
-                self.accounts
-                    .set_permission(permission, false, &who, HERE)
-                    .await?;
+                let revoke = self.accounts.set_permission(permission, false, &who, HERE);
+                let missing = format!("`rnacos permission list` has no line {role} {resource} {actions}");
+                self.must_change(revoke, missing).await?;
                 format!("{role} may not {actions} {resource} any more")
             }
             LocalCommand::Ticket => return Ok(vec![self.tickets.give()]),
@@ -113,6 +118,20 @@ impl Access {
             .into_iter();
         all.map(|(role, resource, actions)| format!("{role} {resource} {}", actions.as_str()))
             .collect()
+    }
+
+    /// Takes a role or a permission away. Over HTTP it is not an error if there is none. Here it is, because a typing
+    /// mistake would leave the right in place.
+    async fn must_change(&self, removal: impl Future<Output = Result<()>>, missing: String) -> Result<()> {
+        let rights = || (self.binding_lines(), self.permission_lines());
+        self.catch_up().await;
+        let before = rights();
+        removal.await?;
+        if rights() == before {
+            let why = format!("nothing was changed: {missing}");
+            return Err(Error::Invalid(why));
+        }
+        Ok(())
     }
 
     /// Checks that a user exists. Over HTTP, deleting an unknown user is not an error; on the command line it is

@@ -120,7 +120,7 @@ fn instances(rest: &str) -> Vec<Case> {
         case(
             with(&format!("metadata=a={}", long(1_024))),
             400,
-            "Param 'Metadata' is illegal, the param length should not exceed 1024.\r\n",
+            "Param 'Metadata' is illegal, the param length should not exceed 1024. RNACOS_NAMING_METADATA_MAX sets this limit.\r\n",
         ),
         case(with("clusterName=a_b"), 400, "Instance 'clusterName' should be"),
         case(with("metadata=preserved.heart.beat.interval=40000"), 400, times),
@@ -183,7 +183,7 @@ fn settings(rest: &str) -> Vec<Case> {
         case(
             with(&format!("metadata=a={}", long(1_024))),
             400,
-            "Param 'Metadata' is illegal, the param length should not exceed 1024.\r\n",
+            "Param 'Metadata' is illegal, the param length should not exceed 1024. RNACOS_NAMING_METADATA_MAX sets this limit.\r\n",
         ),
         case(with("selector=nope"), 400, selector),
         case(with("selector=%7B%22type%22:%22x%22%7D"), 400, selector),

@@ -350,6 +350,7 @@ export const server: Record<string, string> = {
   '{} is no {}': '{1} 不是 {2}',
   'resource not found': '找不到资源',
   'resource conflict': '资源冲突',
+  '{} RNACOS_NAMING_METADATA_MAX sets this limit.': '{1}。此上限由 RNACOS_NAMING_METADATA_MAX 设置',
   "Param '{}' is illegal, the param length should not exceed {}.": '{1} 的长度不能超过 {2}',
   "Param '{}' is illegal, illegal characters should not appear in the param.": '{1} 含有非法字符',
   'invalid {} : {}': '{1} 无效：{2}',

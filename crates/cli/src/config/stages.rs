@@ -16,6 +16,9 @@ pub(super) async fn list(
     name: &str,
     all: bool,
 ) -> CommandResult {
+    for namespace in namespaces {
+        crate::namespace::must_exist(&mut context, namespace).await?;
+    }
     let mut found: Vec<Value> = Vec::new();
     // Configs that a namespace lacks, and those that differ, are two lists of the server.
     let states: &[&str] = if all { &[""] } else { &["differs", "missing"] };

@@ -1,0 +1,376 @@
+//! Three rules that hold for all commands. Each test reads the commands from the help, and fails for one that it lacks.
+//!
+//! 1. Success means that it happened.
+//! 2. What goes in comes out.
+//! 3. An address is an address, not a text.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+use std::sync::LazyLock;
+
+use serde_json::{Value, json};
+
+use super::run::{run, started, try_run};
+use support::process::{output, program};
+use support::wait::until_blocking;
+
+/// Each command with the arguments in its usage, such as `("config get", "<DATA_ID>")`.
+static COMMANDS: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
+    let (mut found, mut open) = (Vec::new(), vec![String::new()]);
+    while let Some(command) = open.pop() {
+        let mut asked = std::process::Command::new(program());
+        let help = output(asked.env_clear().args(command.split_whitespace()).arg("-h"));
+        let help = String::from_utf8(help.stdout).expect("text");
+        let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1);
+        // A line that is indented more goes on with a description.
+        let names = listed.map_while(|line| line.strip_prefix("  ")?.split(' ').next());
+        let below = names.filter(|name| !matches!(*name, "help" | ""));
+        open.extend(below.map(|name| format!("{command} {name}").trim().to_owned()));
+        let usage = help
+            .lines()
+            .find(|line| line.starts_with("Usage:"))
+            .expect("a usage");
+        if !usage.contains("COMMAND") {
+            found.push((command, usage.to_owned()));
+        }
+    }
+    found
+});
+
+/// Asserts that these command lines cover each command whose usage has one of the words.
+fn assert_covered<'a>(words: &[&str], lines: impl IntoIterator<Item = &'a str>) {
+    let lines: Vec<_> = lines.into_iter().map(|line| format!("{line} ")).collect();
+    let meant = COMMANDS
+        .iter()
+        .filter(|(_, usage)| words.iter().any(|word| usage.contains(word)));
+    let is_covered = |command: &str| lines.iter().any(|line| line.starts_with(&format!("{command} ")));
+    let lacking: BTreeSet<_> = meant
+        .map(|(command, _)| command)
+        .filter(|it| !is_covered(it))
+        .collect();
+    assert!(
+        COMMANDS.len() > 80 && lacking.is_empty(),
+        "add a case for {lacking:?}"
+    );
+}
+
+fn words(line: &str) -> Vec<&str> {
+    line.split(' ').collect()
+}
+
+/// The exit code of a command, and all that it has printed.
+fn outcome(folder: &Path, line: &str) -> (Option<i32>, String) {
+    let output = try_run(folder, &words(line));
+    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    (output.status.code(), printed)
+}
+
+/// Commands that cannot do what they are asked, each with a part of its message.
+const IN_VAIN: &[(&str, &str)] = &[
+    ("config get nosuch", "nosuch"),
+    ("config put a nosuch", "nosuch"),
+    ("config propose a nosuch", "nosuch"),
+    ("config proposals 9", "proposal"),
+    ("config approve 9 --revision 1", "proposal"),
+    ("config reject 9", "proposal"),
+    ("config withdraw 9", "proposal"),
+    ("config publish 9", "proposal"),
+    ("config diff nosuch text", "nosuch"),
+    ("config rm nosuch", "nosuch"),
+    ("config stages nosuch public", "nosuch"),
+    ("config history nosuch", "nosuch"),
+    ("config rollback nosuch 1", "no version"),
+    ("config promote nosuch public --yes", "nosuch"),
+    ("config undo --release 999", "no change"),
+    ("config pull tree -n nosuch", "nosuch"),
+    ("config push nosuch --yes", "nosuch"),
+    ("service get nosuch", "ADDRESS"),
+    ("service callers nosuch", "nosuch"),
+    ("service register app 10.0.0.2:80", "ephemeral"),
+    ("service deregister nosuch 10.0.0.1:80", "nosuch"),
+    ("service deregister app 10.0.0.1:81", "10.0.0.1:81"),
+    ("service deregister app 10.0.0.1:80", "machine take-out"),
+    ("machine get 10.9.9.9", "ADDRESS"),
+    ("machine take-out 10.9.9.9", "no instance"),
+    ("machine put-back 10.9.9.9", "no instance"),
+    ("namespace add a/b", "amespace"),
+    ("namespace syntax nosuch warn", "nosuch"),
+    ("namespace approvals nosuch 1", "nosuch"),
+    ("namespace rm nosuch", "nosuch"),
+    ("mcp get nosuch", "nosuch"),
+    ("mcp put text", "line 1"),
+    ("mcp rm nosuch", "nosuch"),
+    ("agent get nosuch", "nosuch"),
+    ("agent put text", "line 1"),
+    ("agent rm nosuch", "nosuch"),
+    ("prompt get nosuch", "nosuch"),
+    ("prompt put a empty", "it is empty"),
+    ("prompt rm nosuch", "nosuch"),
+    ("skill get nosuch", "not found"),
+    ("skill push nosuch", "nosuch"),
+    ("skill rm nosuch", "nosuch"),
+    ("follow nacos ftp://nosuch", "nosuch"),
+    ("follow rnacos ftp://nosuch --namespaces a", "nosuch"),
+    ("follow status", "no other registry"),
+    ("follow pause", "no other registry"),
+    ("follow resume", "no other registry"),
+    ("follow finish", "no other registry"),
+    ("webhook add ftp://nosuch", "http"),
+    ("webhook set 9 --name a", "webhook 9"),
+    ("webhook test 9", "webhook 9"),
+    ("webhook resume 9", "webhook 9"),
+    ("webhook rm 9", "webhook 9"),
+    ("backup nosuch/file", "nosuch"),
+    ("backup verify nosuch", "nosuch"),
+    ("backup ls nosuch", "nosuch"),
+    ("backup cat nosuch a", "nosuch"),
+    ("restore nosuch --data-dir new", "nosuch"),
+    ("import nacos ftp://nosuch", "nosuch"),
+    ("import r-nacos nosuch", "nosuch"),
+    ("import zip nosuch", "nosuch"),
+    ("export zip out.zip -n nosuch", "nosuch"),
+    ("export nacos ftp://nosuch", "nosuch"),
+    ("export r-nacos nosuch/file", "nosuch"),
+    ("user add nacos", "nacos"),
+    ("user delete nosuch", "nosuch"),
+    ("user reset-password nosuch", "nosuch"),
+    ("role add a nosuch", "nosuch"),
+    ("role remove nosuch nacos", "nosuch"),
+    ("permission grant nosuch a:*:* r", "nosuch"),
+    ("permission revoke nosuch a:*:* r", "nosuch"),
+    ("cluster add 9 127.0.0.1:1", "node 9"),
+    ("cluster remove 9", "node 9"),
+    ("cluster transfer 9", "node 9"),
+    ("recover inspect --data-dir nosuch", "nosuch"),
+    ("recover accept-loss --data-dir nosuch", "nosuch"),
+    ("recover put-back --data-dir nosuch", "nosuch"),
+    ("recover force-single --data-dir nosuch", "nosuch"),
+];
+
+/// Commands for which nothing can be missing: they list, search, wait for what may come, or make what is not there.
+const NEVER_IN_VAIN: &str = "config ls, config search, config watch, config edit, service ls, service lost, service watch, \
+    namespace ls, mcp ls, agent ls, prompt ls, skill ls, webhook ls, changes, clients, health, user list, role list, \
+    permission list, cluster status, completions, man";
+
+#[test]
+fn success_means_that_it_happened() {
+    let lines = IN_VAIN.iter().map(|(line, _)| *line);
+    assert_covered(
+        &["Usage"],
+        lines.chain(NEVER_IN_VAIN.split(", ")).chain(["import mysql"]),
+    );
+    let folder = tempfile::TempDir::new().expect("a folder");
+    let folder = folder.path();
+    let (node, _) = super::with_grpc(folder, "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
+    node.wait_until_ready();
+    until_blocking("there is an administrator", || {
+        run(folder, &["user", "list"]).contains("nacos")
+    });
+    node.ask(
+        "POST",
+        "/nacos/v1/ns/instance?serviceName=app&ip=10.0.0.1&port=80",
+    );
+    fs::write(folder.join("text"), "text").expect("a file");
+    fs::write(folder.join("empty"), "").expect("a file");
+    let wrong = IN_VAIN.iter().filter_map(|(line, part)| {
+        let (code, printed) = outcome(folder, line);
+        (code != Some(1) || !printed.contains(part)).then(|| format!("{line}: {code:?} {printed}"))
+    });
+    let wrong: Vec<_> = wrong.collect();
+    assert!(wrong.is_empty(), "{wrong:#?}");
+    node.stop();
+}
+
+const TEXT: &str = "title: 商店 é\r\n\tlast: line ";
+const SKILL: &str = "---\r\n  name: tidy\r\n  description: Use when: 整理\r\n---\r\nSort.";
+const SERVER: &str = r#"{"name": "com.example/notes", "title": "笔记", "version": "1.0.0",
+    "remotes": [{"type": "sse", "url": "https://[fd00::7]/sse?a=1"}, {"type": "streamable-http", "url": "{base}/mcp"}]}"#;
+const CARD: &str =
+    r#"{"name": "Help Desk", "description": "订票", "version": "1", "url": "http://a/", "own": [1]}"#;
+
+/// A file, its content, the commands that take it in, and the one that prints it again or writes it below `out`.
+const ROUND_TRIPS: &[(&str, &str, &[&str], &str)] = &[
+    (
+        "a.txt",
+        TEXT,
+        &["config put a.txt a.txt", "config diff a.txt a.txt"],
+        "config get a.txt",
+    ),
+    (
+        "b.txt",
+        TEXT,
+        &["config propose b.txt b.txt --json", "config publish NUMBER"],
+        "config get b.txt",
+    ),
+    (
+        "tree/g/c.txt",
+        TEXT,
+        &["config push tree --yes"],
+        "config get c.txt -g g",
+    ),
+    ("g/c.txt", TEXT, &[], "config pull out"),
+    (
+        "a.txt",
+        TEXT,
+        &["export zip all.zip", "import zip all.zip -n copy"],
+        "config get a.txt -n copy",
+    ),
+    (
+        "a.txt",
+        TEXT,
+        &["backup all", "backup verify all", "backup ls all"],
+        "backup cat all a.txt",
+    ),
+    (
+        "a.txt",
+        TEXT,
+        &["config rm a.txt", "restore all --configs-of public --yes"],
+        "config get a.txt",
+    ),
+    ("prompt", TEXT, &["prompt put a prompt"], "prompt get a"),
+    ("tidy/SKILL.md", SKILL, &["skill push tidy"], "skill get tidy out"),
+    (
+        "server.json",
+        SERVER,
+        &["mcp put server.json"],
+        "mcp get com.example/notes",
+    ),
+    (
+        "card.json",
+        CARD,
+        &["agent put card.json"],
+        "agent get Help\u{a0}Desk",
+    ),
+];
+
+#[test]
+fn what_goes_in_comes_out() {
+    let lines = ROUND_TRIPS
+        .iter()
+        .flat_map(|(.., ins, out)| ins.iter().chain([out]).copied());
+    assert_covered(&["FILE", "DIR"], lines);
+    let (folder, node) = started();
+    let folder = folder.path();
+    run(folder, &["namespace", "add", "copy"]);
+    for (file, content, ins, out) in ROUND_TRIPS {
+        let path = folder.join(file);
+        fs::create_dir_all(path.parent().expect("a folder")).expect("a folder");
+        fs::write(path, content).expect("a file");
+        let mut answer = Value::Null;
+        for line in *ins {
+            let line = line.replace("NUMBER", &answer["proposal"].to_string());
+            answer = serde_json::from_str(&run(folder, &words(&line))).unwrap_or_default();
+        }
+        let arguments: Vec<_> = words(out)
+            .iter()
+            .map(|word| word.replace('\u{a0}', " "))
+            .collect();
+        let mut got = run(folder, &arguments.iter().map(String::as_str).collect::<Vec<_>>());
+        if out.ends_with(" out") {
+            got = fs::read_to_string(folder.join("out").join(file)).expect("a file");
+        }
+        let Ok(Value::Object(fields)) = serde_json::from_str(content) else {
+            assert_eq!(got, *content, "{out}");
+            continue;
+        };
+        let got: Value = serde_json::from_str(&got).expect("JSON");
+        for (name, value) in fields {
+            assert_eq!(got[&name], value, "{out}: {name}");
+        }
+    }
+    node.stop();
+}
+
+/// Commands in their order, each with a part of what it prints. Java writes the long form.
+const WITH_IPV6: &[(&str, &str)] = &[
+    ("service register db [fd00:0:0:0:0:0:0:a]:80", "registered"),
+    ("service register db [FD00::A]:80", "registered"),
+    ("service get db", "[FD00::A]:80"),
+    ("machine get [fd00::a]:81", "[fd00:0:0:0:0:0:0:a]:81"),
+    ("machine take-out fd00::a --yes", ": 2 instances"),
+    ("machine put-back [fd00::0:a]", ": 2 instances"),
+    ("service deregister db [fd00::a]:80", "deregistered"),
+    ("machine take-out fd00::a --yes", ": 1 instances"),
+];
+
+#[test]
+fn an_address_is_an_address() {
+    // The address of a webhook is a URL. `gathering` has a cluster on IPv6.
+    let others = ["webhook add", "cluster add"];
+    assert_covered(
+        &["ADDRESS", "IP:PORT"],
+        WITH_IPV6.iter().map(|(line, _)| *line).chain(others),
+    );
+    let (folder, node) = started();
+    let folder = folder.path();
+    node.ask(
+        "POST",
+        "/nacos/v1/ns/instance?serviceName=app&ip=%5Bfd00:0:0:0:0:0:0:a%5D&port=81",
+    );
+    for (line, part) in WITH_IPV6 {
+        let printed = run(folder, &words(line));
+        assert!(printed.contains(part), "{line}: {printed}");
+    }
+    let server = json!({
+        "serverSpecification": {"name": "stock", "version": "1", "protocol": "mcp-sse"},
+        "endpointSpecification": {"type": "DIRECT", "data": {"address": "fd00::7", "port": 80}},
+    });
+    fs::write(folder.join("server"), server.to_string()).expect("a file");
+    run(folder, &["mcp", "put", "server"]);
+    let listed = node.ask("GET", "/v0.1/servers").body;
+    assert!(listed.contains("http://[fd00::7]:80"), "{listed}");
+    node.stop();
+}
+
+#[test]
+fn an_instance_that_was_put_back_is_as_its_application_says() {
+    let (folder, node) = started();
+    let folder = folder.path();
+    let instance = "/nacos/v1/ns/instance?serviceName=app&ip=10.0.0.1&port=80";
+    let send = |verb, enabled| {
+        assert_eq!(
+            node.ask(verb, &format!("{instance}&enabled={enabled}")).body,
+            "ok"
+        )
+    };
+    let is_called = || run(folder, &["machine", "get", "10.0.0.1"]).contains("healthy");
+    let take_out = || run(folder, &["machine", "take-out", "10.0.0.1", "--yes"]);
+    let put_back = || run(folder, &["machine", "put-back", "10.0.0.1"]);
+    for undo in [
+        &(|| drop(put_back())) as &dyn Fn(),
+        &|| send("PUT", true),
+        &|| send("PATCH", true),
+    ] {
+        send("POST", true);
+        take_out();
+        undo();
+        assert!(is_called());
+        send("POST", false);
+        assert!(!is_called());
+    }
+    // The maintenance begins while the application is down, and also holds when it comes up.
+    take_out();
+    send("POST", true);
+    assert!(!is_called());
+    send("POST", false);
+    assert!(put_back().contains("its application has disabled it"));
+    // Through the API an operator can still override the application.
+    take_out();
+    send("PUT", true);
+    assert!(is_called());
+    node.stop();
+}
+
+#[test]
+fn a_server_without_an_administrator_says_so() {
+    let (folder, node) = started();
+    until_blocking("the command is told why it cannot log in", || {
+        let (_, printed) = outcome(folder.path(), &format!("clients --url http://{}", node.http()));
+        printed
+            .contains("no administrator yet")
+            .then_some(())
+            .ok_or(printed)
+    });
+    node.stop();
+}
