@@ -107,9 +107,7 @@ def services(nacos: Registry, stack: ExitStack) -> None:
     if nacos.major > 1:
         register(nacos, stack, PROD, "providers:com.shop.Legacy$Inner::", ports[1])
     register(nacos, stack, UNCREATED, "database", ports[2])
-    # An application, which needs no heartbeats during the test.
-    patient = {"preserved.heart.beat.timeout": "86400000", "preserved.ip.delete.timeout": "86400000"}
-    register(nacos, stack, PROD, "order", ports[0], ephemeral=True, metadata=patient)
+    start_order(nacos, stack, ports[0])
 
     wait("the instances are served", lambda: nacos.served(PROD, "database").keys() == set(ports))
     nacos.edit(PROD, "database", "BJ", ports[1], weight=5.0)
@@ -124,6 +122,12 @@ def services(nacos: Registry, stack: ExitStack) -> None:
     service = "database" if nacos.major >= 3 else f"{GROUP}@@database"
     nacos.json("PUT", nacos.route("/ns/cluster", "/admin/ns/cluster"), None, serviceName=service, **cluster, **check)
     wait("the edits are served", lambda: nacos.served(PROD, "database") == {ports[0]: 2.5, ports[1]: 5.0})
+
+
+def start_order(nacos: Registry, stack: ExitStack, port: int) -> None:
+    """Registers an application that needs no heartbeats during the test."""
+    patient = {"preserved.heart.beat.timeout": "86400000", "preserved.ip.delete.timeout": "86400000"}
+    register(nacos, stack, PROD, "order", port, ephemeral=True, metadata=patient)
 
 
 def register(nacos: Registry, stack: ExitStack, namespace: str, service: str, port: int, **more: object) -> None:

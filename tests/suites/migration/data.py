@@ -1,11 +1,13 @@
 """The data of a move: the check, the import and the export. What differs afterwards must be named in a report."""
 
 from collections import Counter
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
 import company
 import inventory
+import server
 from findings import Findings
 from inventory import Inventory, Key
 from nodes import ADMIN, Cluster
@@ -75,11 +77,15 @@ def export(
     for user, password in passwords.items():
         findings.expect(any(f"user {user}" in line for line in remarks(first)), f"the export does not name {user}")
         company.add_user(empty, user, password)
-    second = here.rnacos("export", "nacos", empty.url, "--json", remote=empty)
+    with ExitStack() as stack:
+        # Nacos removes a service with its settings when it has had no instance for a minute.
+        company.start_order(empty, stack, server.free_port())
+        second = here.rnacos("export", "nacos", empty.url, "--json", remote=empty)
+        check_rights("export", nacos, empty, findings)
+        target = inventory.read(empty)
     news = [row for row in other_than(second.json, "equal") if not needs_user(row)]
     findings.expect(not news, f"the second export has other news than roles and permissions: {news[:5]}")
-    check_rights("export", nacos, empty, findings)
-    compare("export", source, inventory.read(empty), lines + remarks(second.json), findings)
+    compare("export", source, target, lines + remarks(second.json), findings)
 
 
 def other_than(report: Any, *outcomes: str) -> list[Any]:
