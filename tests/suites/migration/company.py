@@ -110,6 +110,8 @@ def services(nacos: Registry, stack: ExitStack) -> None:
     start_order(nacos, stack, ports[0])
 
     wait("the instances are served", lambda: nacos.served(PROD, "database").keys() == set(ports))
+    # In a cluster, another node may be responsible for the application.
+    wait("the application is served", lambda: nacos.served(PROD, "order"))
     nacos.edit(PROD, "database", "BJ", ports[1], weight=5.0)
     nacos.edit(PROD, "database", "BJ", ports[2], enabled=False)
     for service, is_ephemeral in (("database", False), ("order", True)):
