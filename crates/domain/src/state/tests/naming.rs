@@ -14,7 +14,7 @@ use crate::naming::{
 };
 use crate::state::reader::Overridden;
 use crate::state::{
-    ACCESS_LEVEL, Applied, Command, Event, NamingCommand, OVERRIDE_TEXT_MAX, Outcome, ReadError,
+    Applied, Command, Event, LEVEL_4, NamingCommand, OVERRIDE_TEXT_MAX, Outcome, ReadError,
 };
 
 fn service(name: &str) -> ServiceKey {
@@ -375,7 +375,7 @@ fn random_commands_do_what_the_contract_says_and_a_registry_follows() {
     for seed in 200..212 {
         let (mut node, mut log) = Node::with_session();
         let (mut model, mut random) = (Model::default(), Random(seed));
-        let raised = log.command(Command::RaiseFeatureLevel(ACCESS_LEVEL));
+        let raised = log.command(Command::RaiseFeatureLevel(LEVEL_4));
         node.state_mut().apply(&[raised]).map(drop).expect("applies");
         let mut following = registry();
         for round in 0..30 {
