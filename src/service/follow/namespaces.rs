@@ -32,7 +32,7 @@ impl Follower {
             let done = match (theirs.get(id), ours.get(id)) {
                 (Some(_), None) if was_on_both => deleted("it was deleted here, and stays there"),
                 (None, Some(_)) if was_on_both => deleted("it was deleted there, and stays here"),
-                (Some(there), None) => self.create_here(id, there).await,
+                (Some(there), None) => self.create_here(client, id, there).await,
                 (None, Some(here)) if !self.task.is_read_only => {
                     let made = client.add_namespace(id.as_str(), &here.name, &here.description);
                     made.await.map_err(FollowError::from)
@@ -91,7 +91,15 @@ impl Follower {
         Ok(())
     }
 
-    async fn create_here(&self, id: &NamespaceId, there: &client::Namespace) -> Result<()> {
+    async fn create_here(
+        &self,
+        client: &mut Client,
+        id: &NamespaceId,
+        listed: &client::Namespace,
+    ) -> Result<()> {
+        // The list of Nacos 1 has no descriptions.
+        let described = client.described_namespaces().await?;
+        let there = described.iter().find(|one| one.id == listed.id).unwrap_or(listed);
         let (namespaces, caller) = (&self.parts.namespaces, Caller::follower());
         match namespaces
             .create(id.as_str(), &there.name, &there.description, &caller)

@@ -13,9 +13,7 @@ use crate::naming::{
     Persistent, Registry, Replicated, ServiceMetadata, ServiceRefusal, StampClock, View,
 };
 use crate::state::reader::Overridden;
-use crate::state::{
-    Applied, Command, Event, LEVEL_4, NamingCommand, OVERRIDE_TEXT_MAX, Outcome, ReadError,
-};
+use crate::state::{Applied, Command, Event, LEVEL_4, NamingCommand, OVERRIDE_TEXT_MAX, Outcome, ReadError};
 
 fn service(name: &str) -> ServiceKey {
     ServiceKey::new(&NamespaceId::new("dev"), "g", name)
