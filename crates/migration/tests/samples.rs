@@ -46,7 +46,7 @@ fn read(folder: &Path, name: &str, namespace: &str) -> Vec<Found> {
     };
     let path = folder.join(name);
     let read = if name.ends_with(".zip") {
-        read_archive(&path, namespace, false, each)
+        read_archive(&path, namespace, true, each)
     } else if path.is_dir() {
         read_folder(&path, each)
     } else {

@@ -11,6 +11,7 @@ use super::*;
 use domain::config::{GrayVersions, Versions};
 use domain::model::NamespaceId;
 use domain::state::Event;
+use engine::capacity::{Capacity, WATCH_BYTES_MIN, Watched};
 
 pub(in crate::service) fn key(name: &str) -> ConfigKey {
     ConfigKey::new(&NamespaceId::default(), "g", name)
@@ -24,6 +25,7 @@ pub(in crate::service) fn md5(content: &str) -> Md5 {
 pub(in crate::service) struct Scripted {
     pub(in crate::service) state: Mutex<HashMap<ConfigKey, Md5>>,
     pub(in crate::service) push: Arc<ConfigPush>,
+    pub(in crate::service) capacity: Arc<Capacity>,
     pub(in crate::service) freshness: crate::service::freshness::Freshness,
     /// True while there is a leader that answers.
     pub(in crate::service) leader: watch::Sender<bool>,
@@ -37,9 +39,11 @@ pub(in crate::service) struct Scripted {
 impl Scripted {
     pub(in crate::service) fn new(configs: &[(&str, &str)]) -> Arc<Scripted> {
         let state = configs.iter().map(|(name, content)| (key(name), md5(content)));
+        let capacity = Arc::new(Capacity::default());
         Arc::new(Scripted {
             state: Mutex::new(state.collect()),
-            push: ConfigPush::new(Arc::default()),
+            push: ConfigPush::new(Arc::clone(&capacity)),
+            capacity,
             freshness: Default::default(),
             leader: watch::Sender::new(true),
             lag: Mutex::default(),
@@ -336,9 +340,7 @@ async fn a_short_poll_compares_and_waits_for_nothing_but_the_truth() {
 #[tokio::test(start_paused = true)]
 async fn beyond_the_bound_the_refusal_comes_late() {
     let node = Scripted::new(&[]);
-    let mut many = vec![key(&"d".repeat(1 << 20)); 128];
-    let many = many.iter_mut().map(|key| (key, HeldVersion::Nothing));
-    let _held = node.push.watch("1", None, many).expect("there is room");
+    node.capacity.charge(Watched::Configs, WATCH_BYTES_MIN);
     let started = clock::now();
     assert!(matches!(node.poll(&[("a", "")]).await, Err(Error::Overloaded(_))));
     assert!(started.elapsed() >= Duration::from_secs(1));

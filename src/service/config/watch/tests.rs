@@ -12,6 +12,7 @@ use crate::service::config::listen::tests::{Scripted, key, md5};
 use domain::config::{GrayVersions, Versions};
 use domain::model::Md5;
 use domain::state::Event;
+use engine::capacity::{WATCH_BYTES_MIN, Watched};
 
 mod reminded;
 mod rights;
@@ -506,9 +507,7 @@ async fn ten_thousand_keys_in_one_request() {
 #[tokio::test(start_paused = true)]
 async fn beyond_the_bound_a_listen_is_refused_and_says_so() {
     let node = Scripted::new(&[]);
-    let mut many = vec![key(&"d".repeat(1 << 20)); 128];
-    let many = many.iter_mut().map(|key| (key, HeldVersion::Nothing));
-    let _held = node.push.watch("1", None, many).expect("there is room");
+    node.capacity.charge(Watched::Configs, WATCH_BYTES_MIN);
     let watch = open(&node, "ip");
     let refused = listens(&node, &watch, &[("a", "")]).await;
     assert!(matches!(refused, Err(Error::Overloaded(_))), "{refused:?}");

@@ -325,7 +325,8 @@ impl State {
             }
             let mut after = before.patched(patch);
             // An instance that is put back is as its application registers it, which can then disable it again.
-            if self.level >= LEVEL_4 && before.enabled == Some(false) && after.enabled == Some(true) {
+            let is_put_back = before.enabled == Some(false) && after.enabled == Some(true);
+            if self.level >= LEVEL_4 && is_put_back && !may_be_stored_disabled(pending, service, &endpoint)? {
                 after.enabled = None;
             }
             if after.text_bytes() > OVERRIDE_TEXT_MAX {
@@ -493,4 +494,21 @@ fn write_override(
         index,
     );
     Ok(())
+}
+
+/// Whether an instance could stay out without an override. The copy of a followed registry takes on what an operator has set.
+fn may_be_stored_disabled(
+    pending: &mut Pending,
+    service: &ServiceKey,
+    endpoint: &Endpoint,
+) -> Result<bool, ApplyFault> {
+    let key = rows::endpoint_key(service, endpoint);
+    if pending.read(crate::kinds::tables::COPIES, key.clone())?.is_some() {
+        return Ok(true);
+    }
+    let persistent = pending
+        .read(rows::INSTANCES, key)?
+        .map(rows::read_instance)
+        .transpose()?;
+    Ok(persistent.is_some_and(|persistent| !persistent.instance.enabled))
 }

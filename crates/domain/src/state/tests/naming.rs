@@ -46,7 +46,7 @@ fn some_settings(random: &mut Random) -> ServiceMetadata {
         ephemeral: random.once_in(3),
         protect_threshold: *random.pick(&[0.0, 0.5]),
         selector: random.word(&["", "{}"]).into(),
-        awaits_instances: random.once_in(3),
+        awaits_instances: false,
         metadata: some_metadata(random),
     }
 }
@@ -82,6 +82,11 @@ fn timed(mut command: Command, random: &mut Random) -> Command {
     if let Command::Naming(NamingCommand::OverridePut { patch, .. }) = &mut command {
         patch.until_ms = random.once_in(3).then(|| random.below(9) as i64);
         patch.over_ms = random.once_in(4).then(|| random.below(9) as i64);
+    }
+    if let Command::Naming(NamingCommand::ServiceCreate { set, .. } | NamingCommand::ServicePut { set, .. }) =
+        &mut command
+    {
+        set.awaits_instances = random.once_in(3);
     }
     command
 }
@@ -255,7 +260,11 @@ impl Model {
                         continue;
                     }
                     let before = self.overrides.remove(&place).unwrap_or_default().0;
-                    let after = before.patched(&patch);
+                    let mut after = before.patched(&patch);
+                    let is_disabled = self.instances.get(&place).is_some_and(|it| !it.instance.enabled);
+                    if (before.enabled, after.enabled, is_disabled) == (Some(false), Some(true), false) {
+                        after.enabled = None;
+                    }
                     if after != InstanceOverride::default() {
                         self.overrides.insert(place, (after, index));
                     }
