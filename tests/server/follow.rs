@@ -148,6 +148,11 @@ async fn configs_are_equal_on_both_sides_whoever_changes_them() {
     .await;
     other.close().await;
 
+    request(&door, "PUT", &format!("{ROUTE}?action=pause")).await;
+    let finish = format!("DELETE {ROUTE} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
+    let refused = door.raw(&finish).await.body;
+    assert!(refused.contains("it is paused"), "{refused}");
+    request(&door, "PUT", &format!("{ROUTE}?action=resume")).await;
     request(&door, "DELETE", ROUTE).await;
     until("nothing is followed", async || status(&door).await.is_null()).await;
     assert_eq!(nacos.config("DEFAULT_GROUP", "rnacos.follow"), None);

@@ -59,7 +59,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
             turn(&mut context, "pause").await?;
             Ok(Output::done(
                 context.json,
-                "paused: nothing is copied, and existing copies stay",
+                "paused: copying stops within a second, and existing copies stay",
             ))
         }
         FollowCommand::Resume { remove, server } => {
@@ -108,6 +108,7 @@ async fn finish(context: &mut Context, force: bool) -> CommandResult {
     if remaining.is_empty() {
         return Ok(Output::done(context.json, "ending: the copies are withdrawn"));
     }
+    complain("following goes on: move or mend what is named here, or end it anyway with --force");
     let rows: Vec<_> = remaining
         .iter()
         .map(|user| ["service", "kind", "who"].map(|name| text(user, name)))

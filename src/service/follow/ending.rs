@@ -24,6 +24,8 @@ use engine::error::Error;
 
 /// Number of services whose subscribers are asked for at the same time.
 const ASKED_TOGETHER: usize = 16;
+/// Why following does not end during a pause.
+const PAUSED: &str = "copying: it is paused, so the sides may differ; resume it first";
 
 /// An application that still uses the other registry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -68,7 +70,22 @@ impl Follow {
         }
         let seconds = report.standstill_ms / 1_000;
         let standstill = (seconds > 0).then(|| format!("copying: it has stood still for {seconds} s"));
-        for line in report.differences.iter().chain(&standstill) {
+        // While applications move, what is not copied differs, even if no check has seen it yet.
+        let is_moving = !task.is_read_only && report.displaced_by.is_empty();
+        let paused = (is_moving && task.phase == Phase::Paused).then(|| PAUSED.to_owned());
+        let is_new = |line: &&String| {
+            let what = line.split_inclusive(": ").next().unwrap_or_default();
+            let is_named = report.differences.iter().any(|named| named.starts_with(what));
+            is_moving && !is_named && (what.starts_with("service ") || what.starts_with("config "))
+        };
+        let failed = report.failures.iter().filter(is_new);
+        for line in report
+            .differences
+            .iter()
+            .chain(failed)
+            .chain(&standstill)
+            .chain(&paused)
+        {
             let (what, why) = line.split_once(": ").unwrap_or(("", line));
             found.push(User {
                 service: what.to_owned(),

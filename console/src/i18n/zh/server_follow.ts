@@ -21,6 +21,7 @@ export const ofFollowing: Record<string, string> = {
   'variants, histories of configs, settings of services': '灰度版本、配置的历史记录、服务的设置',
   '`rnacos import` copies them': '可用 rnacos import 复制',
   copying: '复制',
+  'it is paused, so the sides may differ; resume it first': '已暂停，两侧可能不一致；请先恢复',
   'it has stood still for {} s': '已停滞 {1} 秒',
   'the check of what consumers get: {}': '检查消费者得到的内容：{1}',
   'the check of what consumers get of {}: {}': '检查消费者得到的 {1}：{2}',
