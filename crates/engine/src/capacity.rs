@@ -1,6 +1,6 @@
 //! Divides the memory of a node among connections, instances, listeners and rendered answers.
 //!
-//! The shares are parts of what is left after the configs and [`BASE_BYTES`], so they shrink while configs are added. A
+//! The shares are parts of what is left after the configs and `BASE_BYTES`, so they shrink while configs are added. A
 //! tenth is given to nobody: requests, imports and the allocator need it. Each share has a minimum, whatever the memory.
 //!
 //! This module only calculates. The owner of each resource asks for its limit, and refuses what exceeds it. Nothing
