@@ -137,7 +137,7 @@ fn served(latest: &str) -> String {
     format!("; clients that name no version still get {latest}, which stays the latest")
 }
 
-/// What the server says if it has no such entry or version.
+/// The server's message if it has no such entry or version.
 async fn missing(
     context: &mut Context,
     kind: Kind,

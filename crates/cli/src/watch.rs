@@ -29,7 +29,7 @@ struct Target<'a, V> {
 }
 
 trait WatchTarget {
-    /// What the connection is for.
+    /// The kind of gRPC connection: for configs or for services.
     const MODULE: Module;
 
     /// Reads the current version and begins to listen.

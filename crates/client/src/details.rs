@@ -1,4 +1,4 @@
-//! What only operators ask for: variants and users.
+//! Reads the variants of configs, and the lists of users, roles and permissions.
 
 use http::Method;
 use serde_json::{Value, json};

@@ -122,7 +122,7 @@ impl Client {
         }
     }
 
-    /// A connection for one request. It has the name of a follower, so that nobody counts it among the applications.
+    /// A connection for one request. It has the name of a follower, so that `follow finish` does not count it as an application.
     async fn connect(&mut self) -> Result<Listening> {
         if self.transport.http.route().proxy.is_some() {
             let why = "its gRPC port cannot be reached through a proxy";

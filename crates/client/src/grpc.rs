@@ -122,7 +122,7 @@ impl Calls {
     }
 
     /// Runs the stream in both directions: sends what arrives in `waiting`, and hands each message of the server to `pushes`.
-    /// Returns why the stream has ended. Nacos sends its headers only with its first message, so nobody may wait for them.
+    /// Returns why the stream has ended. Nacos sends its headers only with its first message, so callers run this in a task.
     pub(super) async fn stream(
         mut self,
         waiting: mpsc::Receiver<Bytes>,

@@ -1,4 +1,4 @@
-//! Which registry a server is. Their registries have different habits.
+//! Tells Nacos 1, later Nacos, r-nacos and rnacos apart. They list and edit instances differently.
 
 use super::{Client, Result};
 

@@ -20,7 +20,7 @@ const HARMLESS: [&str; 7] = [
     ".editorconfig",
 ];
 
-/// What lies below a folder. Paths are relative to it.
+/// The contents of a folder and its subfolders. Paths are relative to the folder.
 #[derive(Default)]
 struct Found {
     /// Everything but folders. Links are not followed.
@@ -134,7 +134,7 @@ pub(super) fn write(dir: &Path, files: &Files) -> Result<Vec<String>, Failure> {
         fs::write(&path, &file.content).map_err(Failure::file(&path))?;
         let before = fs::metadata(&path).map_err(Failure::file(&path))?;
         let before = before.permissions().mode();
-        // Whoever may read a script may run it.
+        // A script is executable for every user who can read it.
         let mode = if file.is_executable {
             before | (before & 0o444) >> 2
         } else {

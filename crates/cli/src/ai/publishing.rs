@@ -80,7 +80,7 @@ pub(super) struct NewVersion<'a> {
     pub(super) file: Option<&'a [u8]>,
 }
 
-/// What has become of a new version.
+/// The result of publishing a new version.
 pub(super) struct Published {
     /// A sentence about it.
     pub(super) said: String,

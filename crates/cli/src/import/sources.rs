@@ -17,7 +17,7 @@ use migration::r_nacos::{fetch_backup, read_file, read_folder, read_transfer};
 use migration::running::{self, Kind};
 use migration::source::{SourceError, read_blocking};
 
-/// What a program without the feature says.
+/// The error for `import mysql` in a build without the feature `mysql`.
 pub(super) const WITHOUT_MYSQL: &str = "this program was built without `import mysql`: install a package of rnacos, or build it \
                                         with `cargo build --release --features mysql`";
 

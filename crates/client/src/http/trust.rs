@@ -66,7 +66,7 @@ impl ServerCertVerifier for Trust {
         }
         let content = decoded.tbs_certificate();
         match error {
-            // rustls would say `CaUsedAsEndEntity`, which hides that nobody has named this certificate as trusted.
+            // rustls would say `CaUsedAsEndEntity`, which hides that this certificate is not among the trusted ones.
             Error::InvalidCertificate(CertificateError::Other(_))
                 if content.issuer() == content.subject() =>
             {
