@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::{Ipv4Addr, TcpListener};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Difference between the gRPC port and the HTTP port, as in Nacos clients.
 pub const GRPC_OFFSET: u16 = 1000;
@@ -10,19 +11,21 @@ pub const GRPC_OFFSET: u16 = 1000;
 /// kernel's range for outgoing connections begins. So no client connection takes them.
 const THOUSANDS: [u16; 5] = [20, 22, 24, 26, 28];
 
+/// Number of ports that were tried in this process.
+static TRIED: AtomicUsize = AtomicUsize::new(0);
+
 /// Returns `count` HTTP ports that are free at the moment, together with their gRPC ports.
 ///
-/// Another process may take a port before the server uses it. So the search begins at a position that depends on the
-/// process id, which keeps concurrent runs apart. Fails if no port is left.
+/// A port looks free until its server has started. So each search goes on where the last one has ended, and the first
+/// begins at a position that depends on the process id, which keeps concurrent runs apart. Fails if no port is left.
 pub fn pairs(count: usize) -> io::Result<Vec<u16>> {
-    let candidates = THOUSANDS
-        .iter()
-        .flat_map(|thousand| (0..1000).map(move |port| thousand * 1000 + port));
     let total = THOUSANDS.len() * 1000;
     let skip = (std::process::id() as usize).wrapping_mul(37) % total;
-    let found: Vec<u16> = candidates
-        .cycle()
-        .skip(skip)
+    let next = || {
+        let place = (skip + TRIED.fetch_add(1, Ordering::Relaxed)) % total;
+        THOUSANDS[place / 1000] * 1000 + (place % 1000) as u16
+    };
+    let found: Vec<u16> = std::iter::repeat_with(next)
         .take(total)
         .filter(|port| pair_is_free(*port))
         .take(count)
@@ -47,10 +50,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_taken_pair_is_not_given_out() {
+    fn a_pair_with_a_taken_port_is_not_free() {
         let first = pairs(1).expect("free ports")[0];
         let _grpc = TcpListener::bind((Ipv4Addr::LOCALHOST, first + GRPC_OFFSET)).expect("was free");
-        let more = pairs(3).expect("free ports");
+        assert!(!pair_is_free(first));
+    }
+
+    #[test]
+    fn a_pair_is_given_out_once() {
+        let (first, more) = (pairs(1).expect("free ports")[0], pairs(3).expect("free ports"));
         assert!(!more.contains(&first), "{first} in {more:?}");
         assert_eq!(more.len(), 3);
     }

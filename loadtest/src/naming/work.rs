@@ -503,11 +503,12 @@ mod tests {
         let scratch = crate::process::Scratch::new(None, "loadtest-naming").expect("scratch");
         let port = crate::ports::pairs(1).expect("free ports")[0];
         let folder = scratch.path().to_path_buf();
-        tokio::spawn(async move { crate::floor::serve(port, &folder, 16, false).await });
+        let floor = tokio::spawn(async move { crate::floor::serve(port, &folder, 16, false).await });
         let address = SocketAddr::from(([127, 0, 0, 1], port));
         let mut connection = loop {
             match Connection::open(address).await {
                 Ok(connection) => break connection,
+                Err(_) if floor.is_finished() => panic!("the floor has ended: {:?}", floor.await),
                 Err(_) => tokio::task::yield_now().await,
             }
         };
