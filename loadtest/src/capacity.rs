@@ -1,10 +1,11 @@
-//! Memory and bytes of one node at the largest sizes: many listeners, subscriptions and instances, a long list, and a
-//! large config.
+//! Memory and bytes of one node at the largest sizes: many listeners, subscriptions and instances, a long list, a large
+//! config, and more of everything than the node accepts.
 //!
 //! Each case needs a node that has served nothing before, because a process uses freed memory again.
 
 mod large;
 mod many;
+mod overflow;
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -41,6 +42,8 @@ pub enum Case {
     Wide,
     /// 200 clients read a config of 10 MB at once.
     Config,
+    /// Listeners, subscriptions, instances and connections, each until the node refuses them.
+    Overflow,
 }
 
 /// Parameters of a run.
@@ -71,7 +74,7 @@ pub struct CapacityFigures {
     pub figures: Vec<(&'static str, f64)>,
 }
 
-/// Runs a case. Fails if the node refuses something, or gives a wrong answer.
+/// Runs a case. Fails if the node refuses something, except in [`Case::Overflow`], or gives a wrong answer.
 pub async fn run(case: Case, plan: &CapacityPlan) -> anyhow::Result<CapacityFigures> {
     wait_until_open(&[plan.address]).await?;
     let (before, begun) = (plan.usage()?, tokio::time::Instant::now());
@@ -80,6 +83,7 @@ pub async fn run(case: Case, plan: &CapacityPlan) -> anyhow::Result<CapacityFigu
         Case::Instances => many::instances(plan).await?,
         Case::Wide => large::list(plan).await?,
         Case::Config => large::config(plan).await?,
+        Case::Overflow => overflow::run(plan).await?,
     };
     let used = plan.usage()?.since(before);
     figures.extend([

@@ -15,7 +15,7 @@ pub(super) struct CapacityArguments {
     /// Server binary. Each run starts it on a fresh folder.
     #[arg(long, default_value = "target/release/rnacos")]
     server: PathBuf,
-    /// Its `RNACOS_MEMORY`.
+    /// Its `RNACOS_MEMORY`. `overflow` takes about this much, so it runs only with this option.
     #[arg(long)]
     memory: Option<String>,
     /// The cases.
@@ -47,13 +47,23 @@ pub(super) struct CapacityArguments {
 }
 
 pub(super) async fn run(arguments: CapacityArguments) -> anyhow::Result<()> {
+    let overflows = arguments.case.contains(&Case::Overflow);
+    anyhow::ensure!(
+        !overflows || arguments.memory.is_some(),
+        "the case `overflow` needs --memory"
+    );
     let is_part = |scale: &f64| *scale > 0.0 && *scale <= 1.0;
     anyhow::ensure!(
         arguments.scale.iter().all(is_part),
         "--scale must be above 0, and at most 1"
     );
     for case in &arguments.case {
-        for scale in &arguments.scale {
+        let scales = if *case == Case::Overflow {
+            &[1.0]
+        } else {
+            &*arguments.scale
+        };
+        for scale in scales {
             run_one(&arguments, *case, *scale).await?;
         }
     }

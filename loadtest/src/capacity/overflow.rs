@@ -1,0 +1,113 @@
+//! Fills each share of a node until it refuses, and keeps all of it. The node must say why, and must go on serving.
+//!
+//! Names and metadata are long, so that a share is full after fewer requests.
+
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+
+use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
+
+use super::{AT_ONCE, CapacityPlan, Figures, ask, listen, mib, register, with_each};
+use crate::grpc::{Sdk, understood};
+use crate::metrics::metric;
+use crate::naming::fanout::subscribe;
+
+/// Listeners or instances in one request.
+const BATCH: usize = 100;
+/// The run fails if the node refuses nothing during this number of rounds, each with new clients.
+const ROUNDS_MAX: usize = 2_000;
+/// The same for connections.
+const CONNECTIONS_MAX: usize = 2_000_000;
+
+pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<Figures> {
+    let (mut held, mut figures) = (Vec::new(), Figures::new());
+    let padding = "n".repeat(230);
+    let listeners = fill(
+        plan,
+        &mut held,
+        100,
+        "are being listened to",
+        async |sdk, request| {
+            listen(
+                sdk,
+                (0..BATCH).map(|number| format!("{padding}-{request}-{number}")),
+            )
+            .await
+        },
+    );
+    figures.push(("listeners", (listeners.await? * BATCH) as f64));
+    figures.push(("MiB with them", mib(plan.usage()?.rss_bytes)));
+    let subscriptions = fill(
+        plan,
+        &mut held,
+        2_000,
+        "as many subscriptions",
+        async |sdk, request| subscribe(sdk, &format!("{padding}-{padding}-{request}")).await,
+    );
+    figures.push(("subscriptions", subscriptions.await? as f64));
+    figures.push(("MiB with them", mib(plan.usage()?.rss_bytes)));
+    let described = "m".repeat(plan.metadata_bytes);
+    let instances = fill(plan, &mut held, 500, "as many instances", async |sdk, request| {
+        register(sdk, &format!("service-{request}"), 0..BATCH, &described).await
+    });
+    figures.push(("instances", (instances.await? * BATCH) as f64));
+    figures.push(("MiB with them", mib(plan.usage()?.rss_bytes)));
+
+    let failure = loop {
+        anyhow::ensure!(held.len() < CONNECTIONS_MAX, "no connection was refused");
+        match plan.open_many(AT_ONCE).await {
+            Ok(more) => held.extend(more),
+            Err(error) => break error,
+        }
+    };
+    figures.push(("connections", held.len() as f64));
+    let answer = ask(&mut held[0], &HealthCheckRequest::default()).await?;
+    understood::<HealthCheckResponse<'_>>(&answer)?;
+    anyhow::ensure!(
+        held.iter().all(Sdk::usable),
+        "the node has closed a connection that it had accepted"
+    );
+    // The request for the metrics needs a file.
+    held.pop();
+    let refused = metric(plan.address, "rnacos_grpc_connections_refused_total").await;
+    anyhow::ensure!(
+        refused > Some(0.0),
+        "the node has refused no connection: {failure:#}"
+    );
+    Ok(figures)
+}
+
+/// Opens clients, each of which sends `each` requests, until one is refused with the text `refusal`. `send` gets a number that no
+/// other request has. Returns the number of accepted requests.
+async fn fill(
+    plan: &CapacityPlan,
+    held: &mut Vec<Sdk>,
+    each: usize,
+    refusal: &str,
+    send: impl AsyncFn(&mut Sdk, usize) -> anyhow::Result<()>,
+) -> anyhow::Result<usize> {
+    let (next, accepted) = (AtomicUsize::new(0), AtomicUsize::new(0));
+    for _ in 0..ROUNDS_MAX {
+        let (mut clients, is_refused) = (plan.open_many(AT_ONCE).await?, AtomicBool::new(false));
+        let before = accepted.load(Relaxed);
+        with_each(&mut clients, async |_, sdk| {
+            for _ in 0..each {
+                match send(sdk, next.fetch_add(1, Relaxed)).await {
+                    Ok(()) => accepted.fetch_add(1, Relaxed),
+                    Err(error) if format!("{error:#}").contains(refusal) => {
+                        is_refused.store(true, Relaxed);
+                        break;
+                    }
+                    Err(error) => return Err(error),
+                };
+            }
+            Ok(())
+        })
+        .await?;
+        held.extend(clients);
+        // A client is also refused for its own part of what is left. The share is full when new ones get hardly anything.
+        if is_refused.load(Relaxed) && accepted.load(Relaxed) - before <= AT_ONCE {
+            return Ok(accepted.into_inner());
+        }
+    }
+    anyhow::bail!("nothing was refused with \"{refusal}\"")
+}
