@@ -4,23 +4,23 @@ use std::process::ExitCode;
 
 use cli::{Start, refuse};
 use engine::error::with_causes;
+use engine::platform::{self, StopSignals};
 use engine::settings::{Loaded, Settings};
 use engine::telemetry;
 use rnacos::server::Server;
-use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// The global allocator. With the allocator of the C library, a write needs a fifth more CPU time and 100,000 configs
 /// need 40 MiB more memory, because its arenas keep free gaps between long-lived configs. mimalloc is as fast but keeps
 /// 10 to 32 MiB more. Debug builds do without it: compiling it would take a tenth of a first build, and without
 /// optimization it is slow.
-#[cfg(all(feature = "jemalloc", not(debug_assertions)))]
+#[cfg(all(feature = "jemalloc", target_os = "linux", not(debug_assertions)))]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 /// Options of jemalloc, which it reads before `main`. There are few arenas, since memory freed in one arena cannot be
 /// reused by another, and each thread has a cache in any case. A background thread of jemalloc returns free pages to
 /// the system after ten seconds. The memory for rows to be stored is needed again sooner.
-#[cfg(all(feature = "jemalloc", not(debug_assertions)))]
+#[cfg(all(feature = "jemalloc", target_os = "linux", not(debug_assertions)))]
 #[expect(
     unsafe_code,
     reason = "jemalloc looks for its settings under this name; nothing else has it"
@@ -31,26 +31,11 @@ static ALLOCATOR_SETTINGS: &[u8; 71] =
     b"narenas:4,background_thread:true,dirty_decay_ms:10000,muzzy_decay_ms:0\0";
 
 fn main() -> ExitCode {
-    raise_open_files();
+    platform::raise_open_files();
     match cli::start() {
         Start::Server(loaded) => serve(*loaded),
         Start::End(code) => code,
     }
-}
-
-/// Raises the limit of open files to the maximum allowed for this process. Shells and service managers usually set it
-/// to 1024, for programs that use `select`, but each client connection needs one. If this fails, the current limit
-/// remains.
-fn raise_open_files() {
-    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-    let maximum = getrlimit(Resource::Nofile).maximum;
-    let _given = setrlimit(
-        Resource::Nofile,
-        Rlimit {
-            current: maximum,
-            maximum,
-        },
-    );
 }
 
 fn serve(loaded: Loaded) -> ExitCode {
@@ -77,14 +62,13 @@ fn serve(loaded: Loaded) -> ExitCode {
 }
 
 async fn run(settings: Settings) -> ExitCode {
-    let signals = (signal(SignalKind::terminate()), signal(SignalKind::interrupt()));
-    let (Ok(mut terminate), Ok(mut interrupt)) = signals else {
+    let Ok(mut signals) = StopSignals::listen() else {
         return refuse("signals cannot be received");
     };
     loop {
         let started = tokio::select! {
             started = Server::start(settings.clone()) => started,
-            () = asked_to_stop(&mut terminate, &mut interrupt) => return ExitCode::SUCCESS,
+            () = signals.next() => return ExitCode::SUCCESS,
         };
         let server = match started {
             Ok(server) => server,
@@ -92,7 +76,7 @@ async fn run(settings: Settings) -> ExitCode {
         };
         let (mut failure, mut old_copy) = (None, None);
         let must_repair = tokio::select! {
-            () = asked_to_stop(&mut terminate, &mut interrupt) => false,
+            () = signals.next() => false,
             reason = server.failed() => {
                 failure = Some(reason);
                 server.can_be_repaired().await
@@ -120,12 +104,5 @@ async fn run(settings: Settings) -> ExitCode {
             None if in_order => ExitCode::SUCCESS,
             None => ExitCode::FAILURE,
         };
-    }
-}
-
-async fn asked_to_stop(terminate: &mut Signal, interrupt: &mut Signal) {
-    tokio::select! {
-        _ = terminate.recv() => {}
-        _ = interrupt.recv() => {}
     }
 }

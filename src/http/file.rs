@@ -2,8 +2,9 @@
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
-use std::os::unix::fs::FileExt;
 use std::sync::Arc;
+
+use storage::platform::FileExt as _;
 
 /// An uploaded file.
 #[derive(Clone, Debug)]

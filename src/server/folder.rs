@@ -31,6 +31,7 @@ pub(super) async fn form(
     let dir = settings.storage.dir.clone();
     let mut folder = blocking(move || Folder::open(dir)).await??;
     let plan = formation::plan(&folder, &settings.cluster)?;
+    formation::check_system(plan)?;
     if plan != FormationPlan::Open {
         formation::warn_of_ipv6(settings).await;
     }

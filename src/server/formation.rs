@@ -17,7 +17,7 @@ use engine::cluster::{
     Refused, Target, WhyRefused,
 };
 use engine::error::with_causes;
-use engine::settings;
+use engine::{platform, settings};
 
 /// Time for which a founding node with a cluster token listens for members of an existing cluster that list it. Members
 /// try to connect to an unreachable member at least once a second.
@@ -111,6 +111,24 @@ pub(super) fn plan(folder: &Folder, settings: &settings::Cluster) -> anyhow::Res
              founds the cluster, or RNACOS_RAFT_MEMBERS to the addresses of all"
         ),
     }
+}
+
+/// Why a node on Windows or macOS neither joins a cluster nor lets others join.
+pub(super) const ONLY_ON_LINUX: &str = "on Windows and macOS, rnacos runs as a single node for development: run the nodes \
+     of a cluster on Linux or in containers";
+
+/// On a system that is only for development, says so, and refuses a plan with other nodes.
+pub(super) fn check_system(plan: FormationPlan) -> anyhow::Result<()> {
+    if platform::IS_FOR_PRODUCTION {
+        return Ok(());
+    }
+    if matches!(plan, FormationPlan::Join { .. } | FormationPlan::Gather { .. }) {
+        bail!("{ONLY_ON_LINUX}. For a single node, unset RNACOS_RAFT_JOIN_ADDR and RNACOS_RAFT_MEMBERS");
+    }
+    tracing::warn!(
+        "power cuts were not tested on this system: use it for development, and Linux for production"
+    );
+    Ok(())
 }
 
 /// Refuses if the settings ask for logins in a way that has no effect. The new cluster would be open to everybody.

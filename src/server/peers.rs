@@ -153,6 +153,9 @@ impl Peers {
                 identity: (*self.local.get()).clone(),
                 configuration: handle.status().raft.configuration.clone(),
             }),
+            Call::Join(_) if !engine::platform::IS_FOR_PRODUCTION => {
+                CallReply::refused(WhyRefused::NotAllowed, super::formation::ONLY_ON_LINUX)
+            }
             Call::Join(member) => {
                 match too_old(reader.feature_level(), from).or(running.keeps_secrets(&member)) {
                     Some(sentence) if handle.status().leads() => {

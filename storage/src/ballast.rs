@@ -9,7 +9,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::PathBuf;
 
-use rustix::fs::{FallocateFlags, fallocate};
+use crate::platform;
 
 /// Size of the file on a volume with enough space.
 const BALLAST_BYTES: u64 = 4 << 20;
@@ -40,7 +40,7 @@ impl Ballast {
         if self.bytes >= BALLAST_BYTES || self.is_impossible {
             return;
         }
-        let allocate = |file| Ok(fallocate(file, FallocateFlags::empty(), 0, BALLAST_BYTES)?);
+        let allocate = |file| platform::allocate(&file, BALLAST_BYTES);
         match self.file().and_then(allocate) {
             Ok(()) => self.bytes = BALLAST_BYTES,
             Err(error) => {

@@ -2,10 +2,9 @@
 
 use std::error::Error;
 use std::fmt;
-use std::fs::File;
-use std::io;
+use std::io::{self, ErrorKind};
 
-use rustix::io::Errno;
+use crate::platform::{self, FileLimit};
 
 /// An error of fjall, the embedded database. Its own text is the debug output of its types.
 #[derive(Debug)]
@@ -39,7 +38,7 @@ impl DatabaseError {
 
     /// After a failure in one of its threads, fjall only tells that there was one. If files are used up, that is why.
     fn lacks_files(&self) -> bool {
-        self.is_poisoned() && no_file_is_free()
+        self.is_poisoned() && platform::no_file_is_free()
     }
 }
 
@@ -71,16 +70,19 @@ impl Error for DatabaseError {
 
 /// The next step after an error of the operating system.
 pub(crate) fn step_for(error: &io::Error) -> &'static str {
-    match Errno::from_io_error(error) {
-        Some(Errno::MFILE) => RAISE_FILES,
-        Some(Errno::NFILE) => "raise the limit of open files of this machine (fs.file-max)",
-        Some(Errno::DQUOT) => "raise the disk quota of the server's user",
-        Some(Errno::NOSPC) => "free space on the volume",
-        Some(Errno::ACCESS | Errno::PERM | Errno::ROFS) => {
+    if error.raw_os_error().is_none() {
+        return CHECK_DISK;
+    }
+    match (platform::exhausted_limit(error), error.kind()) {
+        (Some(FileLimit::Process), _) => RAISE_FILES,
+        (Some(FileLimit::Machine), _) => "raise the limit of open files of this machine (fs.file-max)",
+        (None, ErrorKind::QuotaExceeded) => "raise the disk quota of the server's user",
+        (None, ErrorKind::StorageFull) => "free space on the volume",
+        (None, ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => {
             "check that all files of the data folder belong to the server's user (`chown -R`), and that its volume is not \
              read-only"
         }
-        Some(Errno::NOTDIR | Errno::EXIST) => {
+        (None, ErrorKind::NotADirectory | ErrorKind::AlreadyExists) => {
             "check that the folder exists or can be made, and that no file has its name"
         }
         _ => CHECK_DISK,
@@ -90,14 +92,10 @@ pub(crate) fn step_for(error: &io::Error) -> &'static str {
 const CHECK_DISK: &str = "check the disk";
 const RAISE_FILES: &str = "raise the limit of open files (LimitNOFILE= for systemd, `ulimit -n` in a shell)";
 
-/// Whether this process cannot open another file at present.
-fn no_file_is_free() -> bool {
-    let opened = File::open("/dev/null");
-    opened.is_err_and(|error| matches!(Errno::from_io_error(&error), Some(Errno::MFILE | Errno::NFILE)))
-}
-
 #[cfg(test)]
 mod tests {
+    use rustix::io::Errno;
+
     use super::*;
     use crate::StorageError;
 
@@ -105,7 +103,14 @@ mod tests {
     fn each_cause_has_its_step_and_no_words_of_developers() {
         for (errno, step) in [
             (Errno::MFILE, "LimitNOFILE"),
+            (Errno::NFILE, "fs.file-max"),
             (Errno::DQUOT, "quota"),
+            (Errno::NOSPC, "free space"),
+            (Errno::ACCESS, "chown"),
+            (Errno::PERM, "chown"),
+            (Errno::ROFS, "chown"),
+            (Errno::NOTDIR, "no file has its name"),
+            (Errno::EXIST, "no file has its name"),
             (Errno::IO, "check the disk"),
         ] {
             let failed = || io::Error::from(errno);

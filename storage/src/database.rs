@@ -9,18 +9,17 @@
 
 mod manifest;
 
-use std::fs::File;
 use std::panic::AssertUnwindSafe;
 use std::path::{Path, PathBuf};
 
 use fjall::CompressionType;
-use rustix::fs::{Access, AtFlags, CWD};
 
 use crate::dir::{self, Paths};
 use crate::error::StorageError;
 use crate::finding::Finding;
 use crate::internals::{self, Tree};
 use crate::journal::{self, Database};
+use crate::platform;
 pub(crate) use manifest::{Damage, Manifest, TableFile};
 
 /// Content of the file `version`.
@@ -208,12 +207,7 @@ fn verify_all(tables: &[TableFile]) -> Result<Vec<Damage>, StorageError> {
 
 /// Checks that this process may read and write a file or folder.
 pub(crate) fn check_writable(path: &Path) -> Result<(), StorageError> {
-    let checked = match rustix::fs::accessat(CWD, path, Access::WRITE_OK, AtFlags::EACCESS) {
-        // Some sandboxes do not offer this call.
-        Ok(()) | Err(rustix::io::Errno::NOSYS) => File::open(path).map(drop),
-        Err(errno) => Err(errno.into()),
-    };
-    checked.map_err(|source| StorageError::file("cannot use", path, source))
+    platform::check_writable(path).map_err(|source| StorageError::file("cannot use", path, source))
 }
 
 /// Ends the wait of the leftovers. They are deleted if the start has found all data, and are kept in `aside/` otherwise:

@@ -4,7 +4,6 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -14,6 +13,7 @@ use crate::ClusterId;
 use crate::error::{OpenError, StorageError};
 use crate::fault::{Faults, Point};
 use crate::journal::Database;
+use crate::platform;
 use crate::space::is_full;
 
 /// Newest version of the data folder's format that this version supports.
@@ -166,10 +166,10 @@ impl Lock {
     /// lost.
     pub(crate) fn is_in_place(&self) -> bool {
         let Some(file) = &self.file else { return true };
-        let held = file.metadata().map(|held| (held.dev(), held.ino()));
-        let found = fs::metadata(&self.path).map(|found| (found.dev(), found.ino()));
-        match (held, found) {
-            (Ok(held), Ok(found)) => held == found && self.format.try_exists().unwrap_or(true),
+        match (file.metadata(), fs::metadata(&self.path)) {
+            (Ok(held), Ok(found)) => {
+                platform::is_same_file(&held, &found) && self.format.try_exists().unwrap_or(true)
+            }
             (_, Err(error)) => error.kind() != io::ErrorKind::NotFound,
             // The next write will report the problem with the disk.
             (Err(_), _) => true,
@@ -361,12 +361,12 @@ pub(crate) fn replace_file(path: &Path, bytes: &[u8], faults: &Faults) -> Result
 
 /// Makes created, renamed and deleted names in `folder` durable.
 pub(crate) fn sync_folder(folder: &Path) -> Result<(), StorageError> {
-    let error = |source| StorageError::file("cannot sync", folder, source);
-    File::open(folder).map_err(error)?.sync_all().map_err(error)
+    platform::sync_folder(folder).map_err(|source| StorageError::file("cannot sync", folder, source))
 }
 
 /// Creates `folder` with its missing parents and makes each new name durable. Otherwise a power failure could remove
-/// the whole folder, even though the files in it were synced. Other users cannot read the new folders.
+/// the whole folder, even though the files in it were synced. Other users cannot read the new folders,
+/// because the data contain secrets.
 pub(crate) fn make_folder(folder: &Path) -> Result<(), StorageError> {
     // If the folder cannot be examined, creating it fails and names the cause.
     if folder.is_dir() {
@@ -379,20 +379,12 @@ pub(crate) fn make_folder(folder: &Path) -> Result<(), StorageError> {
         None => folder,
     };
     make_folder(parent)?;
-    match private().create(folder) {
+    match platform::private_folder().create(folder) {
         // Another process has created it in the meantime.
         Err(_) if folder.is_dir() => {}
         created => created.map_err(|source| StorageError::file("cannot create", folder, source))?,
     }
     sync_folder(parent)
-}
-
-/// Creates folders that other users cannot read, because the data contain secrets.
-fn private() -> fs::DirBuilder {
-    let mut builder = fs::DirBuilder::new();
-    #[cfg(unix)]
-    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
-    builder
 }
 
 /// An unused path in `aside/`, of the form `<number>-<name>`.

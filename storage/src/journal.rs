@@ -27,15 +27,13 @@
 use std::fs::File;
 use std::io;
 use std::ops::Range;
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-
-use rustix::fs::SeekFrom;
 
 use crate::codec::Fields;
 use crate::dir::{self, Paths};
 use crate::error::StorageError;
 use crate::fault::{Faults, Point};
+use crate::platform::{self, FileExt as _};
 
 const TAG_START: u8 = 1;
 const TAG_ITEM: u8 = 2;
@@ -373,11 +371,9 @@ fn for_each_piece(file: &File, piece: &mut dyn FnMut(&[u8], u64) -> io::Result<(
     let mut buffer = vec![0u8; READ_BYTES];
     let mut position = 0;
     while position < length {
-        position = match rustix::fs::seek(file, SeekFrom::Data(position)) {
-            Ok(data) => data,
-            Err(rustix::io::Errno::NXIO) => break,
-            // The file system does not report holes, so everything counts as data.
-            Err(_) => position,
+        position = match platform::next_data(file, position) {
+            Some(data) => data,
+            None => break,
         };
         let read = file.read_at(&mut buffer, position)?;
         let Some(bytes) = buffer.get(..read).filter(|bytes| !bytes.is_empty()) else {

@@ -71,8 +71,7 @@ mod membership;
 mod merge;
 mod metrics;
 mod open;
-#[cfg(target_os = "linux")]
-mod quota;
+pub mod platform;
 pub mod recover;
 mod secret_hash;
 pub mod snapshot;

@@ -11,7 +11,6 @@
 //! log, it is lowered and synced.
 
 use std::fs::{File, OpenOptions};
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use bytes::BufMut;
@@ -21,6 +20,7 @@ use crate::ClusterId;
 use crate::codec::Fields;
 use crate::error::StorageError;
 use crate::fault::{Faults, Point};
+use crate::platform::FileExt as _;
 
 /// Number of bytes used in a slot. The rest of its page stays zero and is never read.
 pub const SLOT_BYTES: usize = 160;

@@ -10,7 +10,6 @@ mod stream;
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Read};
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -20,6 +19,7 @@ use raft::{ChunkWrite, Configuration, Index, LogBase, SnapshotMeta};
 use crate::dir;
 use crate::error::StorageError;
 use crate::fault::{Faults, Point};
+use crate::platform::FileExt as _;
 use crate::space::{NoRoom, Room};
 use crate::steady::SteadyFile;
 use crate::table::TablesView;

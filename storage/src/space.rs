@@ -7,7 +7,7 @@
 //! forth. Another program can still fill the volume between a check and a write. The write is then repeated later.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -37,19 +37,7 @@ pub type SpaceProbe = Arc<dyn Fn() -> io::Result<Volume> + Send + Sync>;
 
 /// Queries the file system of `folder`, and on Linux the disk quotas of this process.
 pub fn statvfs(folder: &Path) -> SpaceProbe {
-    let folder: PathBuf = folder.to_owned();
-    #[cfg(target_os = "linux")]
-    let quotas = crate::quota::Quotas::of(&folder);
-    Arc::new(move || {
-        let stat = rustix::fs::statvfs(&folder)?;
-        let volume = Volume {
-            free_bytes: stat.f_bavail.saturating_mul(stat.f_frsize),
-            total_bytes: stat.f_blocks.saturating_mul(stat.f_frsize),
-        };
-        #[cfg(target_os = "linux")]
-        let volume = quotas.within(volume);
-        Ok(volume)
-    })
+    crate::platform::space_probe(folder)
 }
 
 /// True if a write was refused for lack of space, on the volume or within a disk quota.

@@ -21,7 +21,7 @@ const WHOLE: &[(&str, &str)] = &[
 ];
 
 /// The modules of the server that each module may use. The order is that of docs/architecture.md: a module may
-/// only use modules below it.
+/// only use modules below it. All may use `platform`.
 const ARROWS: &[(&str, &[&str])] = &[
     ("main", &["cli", "server", "settings", "telemetry", "error"]),
     (
@@ -252,6 +252,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("clock", &[]),
     ("metrics", &[]),
     ("open_files", &[]),
+    ("platform", &[]),
     ("shared_json", &[]),
     ("shutdown", &[]),
     ("seeded", &[]),
@@ -431,7 +432,7 @@ fn modules_use_only_what_lies_below_them() {
         for (number, line) in production_lines(&file) {
             for used in used_modules(&file, &line)
                 .into_iter()
-                .filter(|used| *used != module)
+                .filter(|used| *used != module && used != "platform")
             {
                 if table.contains_key(used.as_str()) && !allowed.contains(&used.as_str()) {
                     wrong.push(format!(
@@ -507,6 +508,56 @@ fn nothing_banned_is_written() {
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+/// Texts that tie code to an operating system.
+const OF_ONE_SYSTEM: &[&str] = &[
+    "os::unix",
+    "os::fd",
+    "os::linux",
+    "os::windows",
+    "signal::unix",
+    "signal::windows",
+    "rustix::",
+    "nix::sys",
+    "libc::",
+    "windows_sys::",
+    "sd_notify::",
+    "set_reuse",
+    "set_tcp_quickack",
+    "set_tcp_user_timeout",
+    "(unix)",
+    "(windows)",
+    "target_os",
+];
+
+/// Builds for Windows and macOS take too long for each change. This finds what would break most of them.
+#[test]
+fn only_platform_knows_the_operating_system() {
+    let platforms = ["storage/src/platform", "crates/engine/src/platform"];
+    let mut wrong = Vec::new();
+    for file in ["src", "crates", "raft/src", "storage/src", "proto/src"]
+        .map(rust_files)
+        .concat()
+    {
+        let name = file.display().to_string();
+        if is_test(&file) || platforms.iter().any(|place| name.starts_with(place)) {
+            continue;
+        }
+        let lines = production_lines(&file).into_iter();
+        for (number, line) in lines.take_while(|(_, line)| !line.starts_with("#[cfg(all(test")) {
+            // Only the program can choose its allocator.
+            let is_excused = line.trim_start().starts_with("//") || line.contains("\"jemalloc\"");
+            if !is_excused && OF_ONE_SYSTEM.iter().any(|word| line.contains(word)) {
+                wrong.push(format!("{name}:{number}: {}", line.trim()));
+            }
+        }
+    }
+    assert!(
+        wrong.is_empty(),
+        "move these to {platforms:?}:\n{}",
+        wrong.join("\n")
+    );
 }
 
 #[test]

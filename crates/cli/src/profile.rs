@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
+use engine::platform::{self, HOME_VARIABLE};
 use engine::settings::parse_env_file;
 
 /// The folder of the profiles: `$XDG_CONFIG_HOME/rnacos`, else `~/.config/rnacos`.
@@ -14,18 +14,18 @@ fn folder() -> Option<PathBuf> {
             .filter(|value| !value.is_empty())
             .map(PathBuf::from)
     };
-    let base = set("XDG_CONFIG_HOME").or_else(|| set("HOME").map(|home| home.join(".config")));
+    let base = set("XDG_CONFIG_HOME").or_else(|| set(HOME_VARIABLE).map(|home| home.join(".config")));
     base.map(|base| base.join("rnacos"))
 }
 
-/// The editor of whoever runs the command: $VISUAL, $EDITOR or vi.
+/// The editor of whoever runs the command: $VISUAL, $EDITOR or that of the system.
 pub(crate) fn editor() -> String {
     let chosen = ["VISUAL", "EDITOR"]
         .iter()
         .find_map(|name| std::env::var(name).ok());
     chosen
         .filter(|editor| !editor.trim().is_empty())
-        .unwrap_or_else(|| "vi".to_owned())
+        .unwrap_or_else(|| platform::EDITOR.to_owned())
 }
 
 /// Reads a profile.
@@ -33,8 +33,8 @@ pub(crate) fn editor() -> String {
 /// # Errors
 /// There is none of that name, others can read it, or a line makes no sense.
 pub(crate) fn read(name: &str) -> Result<BTreeMap<String, String>, String> {
-    let folder = folder().ok_or("no folder for profiles: HOME is not set")?;
-    if name.contains('/') {
+    let folder = folder().ok_or_else(|| format!("no folder for profiles: {HOME_VARIABLE} is not set"))?;
+    if !platform::can_name_file(name) {
         return Err(format!("{name} is not a valid name for a profile"));
     }
     let path = folder.join(format!("{name}.env"));
@@ -46,11 +46,8 @@ pub(crate) fn read(name: &str) -> Result<BTreeMap<String, String>, String> {
         ),
         _ => format!("{at}: {error}"),
     })?;
-    let mode = std::fs::metadata(&path)
-        .map_err(|error| format!("{at}: {error}"))?
-        .permissions()
-        .mode();
-    if mode & 0o077 != 0 {
+    let about = std::fs::metadata(&path).map_err(|error| format!("{at}: {error}"))?;
+    if platform::is_open_to_others(&about) {
         return Err(format!(
             "{at} can be read by others, and may hold a password: chmod 600 {at}"
         ));

@@ -1,9 +1,8 @@
 //! Backup files: reading the manifest, verifying a file, listing its contents, and restoring it into a data folder.
 //! `storage::backup` defines the file format.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs;
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -226,8 +225,8 @@ impl Unfinished {
     /// # Errors
     /// The file cannot be written.
     pub fn create(path: PathBuf) -> Result<Unfinished, BackupError> {
-        let mut options = OpenOptions::new();
-        let options = options.write(true).create(true).truncate(true).mode(0o600);
+        let mut options = storage::platform::private_file();
+        let options = options.write(true).create(true).truncate(true);
         match options.open(&path) {
             Ok(file) => Ok(Unfinished {
                 path,
@@ -257,8 +256,7 @@ impl Unfinished {
         fs::rename(&self.path, &path).map_err(at(&path))?;
         let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
         let folder = folder.unwrap_or(Path::new("."));
-        let synced = File::open(folder).and_then(|folder| folder.sync_all());
-        synced.map_err(at(folder))?;
+        storage::platform::sync_folder(folder).map_err(at(folder))?;
         let bytes = backup.size_bytes();
         Ok((backup.manifest, counts, bytes))
     }

@@ -13,6 +13,7 @@ pub mod listener;
 pub mod local_command;
 pub mod metrics;
 pub mod open_files;
+pub mod platform;
 pub mod probe;
 pub mod push;
 pub mod settings;

@@ -4,14 +4,14 @@
 
 mod arrivals;
 
-use std::fs::{self, File, OpenOptions, TryLockError};
+use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Write as _};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
 pub use self::arrivals::Arrivals;
+use crate::platform;
 
 /// File with the request, written by the command. The node removes it after it has answered.
 const REQUEST: &str = "errand";
@@ -105,7 +105,7 @@ pub enum LocalAnswer {
 /// # Errors
 /// The folder cannot be opened or locked.
 pub fn reserve(folder: &Path) -> io::Result<Option<File>> {
-    let folder = File::open(folder)?;
+    let folder = platform::folder_lock(folder)?;
     match folder.try_lock() {
         Ok(()) => Ok(Some(folder)),
         Err(TryLockError::WouldBlock) => Ok(None),
@@ -164,15 +164,9 @@ impl LocalAnswer {
 fn write(folder: &Path, name: &str, text: &str) -> io::Result<()> {
     let (path, draft) = (folder.join(name), folder.join(format!("{name}.tmp")));
     remove(&draft)?;
-    let mut file = OpenOptions::new()
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(&draft)?;
-    let owner = fs::metadata(folder)?;
-    if file.metadata()?.uid() != owner.uid() {
-        fchown(&file, Some(owner.uid()), Some(owner.gid()))?;
-    }
+    let mut options = storage::platform::private_file();
+    let mut file = options.write(true).create_new(true).open(&draft)?;
+    platform::give_to_owner_of(folder, &file)?;
     file.write_all(text.as_bytes())?;
     fs::rename(draft, path)
 }
@@ -194,6 +188,8 @@ fn remove(path: &Path) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::MetadataExt as _;
+
     use super::*;
 
     #[test]

@@ -42,7 +42,7 @@ struct Open {
 impl OpenFiles {
     /// Shares the limit of open files of this process.
     pub fn of_process() -> Arc<OpenFiles> {
-        let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
+        let limit = crate::platform::open_files_max();
         OpenFiles::new(limit.map(|limit| usize::try_from(limit).unwrap_or(usize::MAX)))
     }
 

@@ -18,7 +18,6 @@
 use std::fs::File;
 use std::io;
 use std::ops::{ControlFlow, Range};
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -27,6 +26,7 @@ use xxhash_rust::xxh3::{Xxh3Default, xxh3_128};
 use crate::codec::Fields;
 use crate::dir;
 use crate::error::StorageError;
+use crate::platform::{self, FileExt as _};
 
 const CURRENT_BYTES: usize = 8 + 16 + 1;
 const ENTRY_BYTES: usize = 8 + 1 + 16 + 8;
@@ -130,8 +130,7 @@ impl TableFile {
         pause: &mut dyn FnMut(Duration) -> ControlFlow<()>,
     ) -> Result<Option<Damage>, StorageError> {
         self.check(|file| {
-            #[cfg(target_os = "linux")]
-            rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed)?;
+            platform::forget_cached(file)?;
             self.has_checksum(file, pause)
         })
     }

@@ -1,6 +1,5 @@
 //! The log at a start: whether it is whole, and what becomes of it otherwise.
 
-use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -16,6 +15,7 @@ use crate::hard_state::{BaseRecord, HardRecord};
 use crate::journal::{self, Database, FolderScan};
 use crate::log::{Chain, LogReader, Wal, WalChange, base_of};
 use crate::membership::{self, Memberships};
+use crate::platform;
 use crate::snapshot::SnapshotFile;
 use crate::table::Tables;
 
@@ -117,7 +117,7 @@ impl Opening {
             let metadata = path
                 .metadata()
                 .map_err(|source| StorageError::file("cannot read", &path, source))?;
-            bytes += metadata.blocks() * 512;
+            bytes += platform::allocated_bytes(&metadata);
         }
         Wal::open(folder, &self.folder.lock, self.room.check_run(bytes).is_ok())
     }

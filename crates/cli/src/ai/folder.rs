@@ -1,11 +1,11 @@
 //! The files of a skill in a folder.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::Failure;
 use domain::ai::skill::{FILES_MAX, File, Files, MAIN, UNPACKED_MAX, is_inside};
+use engine::platform;
 
 /// Maximum number of entries that are visited below a folder.
 const ENTRIES_MAX: usize = 100_000;
@@ -103,7 +103,7 @@ pub(super) fn read(dir: &Path, takes_all: bool) -> Result<(Files, Vec<String>), 
         if !about.is_file() {
             return Err(refused("a skill can have no links: put a copy in its place"));
         }
-        let name = name.to_str().filter(|name| is_inside(name));
+        let name = name.to_str().map(with_slashes).filter(|name| is_inside(name));
         let name =
             name.ok_or_else(|| refused("its name is not UTF-8, or not allowed on Windows: rename it"))?;
         bytes += about.len();
@@ -116,40 +116,35 @@ pub(super) fn read(dir: &Path, takes_all: bool) -> Result<(Files, Vec<String>), 
         }
         let file = File {
             content: fs::read(&path).map_err(Failure::file(&path))?,
-            is_executable: about.permissions().mode() & 0o100 != 0,
+            is_executable: platform::is_executable(&about),
         };
-        files.insert(name.to_owned(), file);
+        files.insert(name, file);
     }
     let left_out = found.skipped.iter().map(|path| path.display().to_string());
     Ok((files, left_out.collect()))
 }
 
+/// A path as skills have it on every system.
+fn with_slashes(path: &str) -> String {
+    path.replace(std::path::MAIN_SEPARATOR, "/")
+}
+
 /// Writes files below a folder. Their paths were checked when they were unpacked. Returns the other files there.
 pub(super) fn write(dir: &Path, files: &Files) -> Result<Vec<String>, Failure> {
+    let is_possible = |path: &&String| path.split('/').all(platform::can_name_file);
+    if let Some(path) = files.keys().find(|path| !is_possible(path)) {
+        let why = format!("nothing was written: {path} cannot be the name of a file on this system");
+        return Err(Failure::NotDone(why));
+    }
     for (path, file) in files {
         let path = dir.join(path);
         if let Some(folder) = path.parent() {
             fs::create_dir_all(folder).map_err(Failure::file(folder))?;
         }
         fs::write(&path, &file.content).map_err(Failure::file(&path))?;
-        let before = fs::metadata(&path).map_err(Failure::file(&path))?;
-        let before = before.permissions().mode();
-        // A script is executable for every user who can read it.
-        let mode = if file.is_executable {
-            before | (before & 0o444) >> 2
-        } else {
-            before & !0o111
-        };
-        if mode != before {
-            let set = fs::set_permissions(&path, fs::Permissions::from_mode(mode));
-            match set {
-                // Volumes of Windows show all files as executable, and do not let that be changed.
-                Err(_) if !file.is_executable => {}
-                set => set.map_err(Failure::file(&path))?,
-            }
-        }
+        platform::set_executable(&path, file.is_executable).map_err(Failure::file(&path))?;
     }
     let there = walk(dir, is_foreign)?.files.into_iter();
-    let there = there.map(|path| path.display().to_string());
+    let there = there.map(|path| with_slashes(&path.to_string_lossy()));
     Ok(there.filter(|path| !files.contains_key(path)).collect())
 }

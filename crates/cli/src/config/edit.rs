@@ -2,9 +2,7 @@
 
 use std::fs;
 use std::io;
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use crate::arguments::config::ConfigName;
 use crate::config::text_file::read_config;
@@ -13,6 +11,7 @@ use crate::config::{difference, full_name, key};
 use crate::{CommandResult, Context, Failure, profile, release};
 use client::{ClientError, Condition, Config, NewConfig, Released};
 use domain::archive::kind_of;
+use engine::platform;
 
 /// Opens the config in an editor, repeatedly if there are conflicts, until the result is published or nothing was
 /// changed.
@@ -144,8 +143,7 @@ struct TextFile {
 impl TextFile {
     fn new(data_id: &str) -> Result<TextFile, Failure> {
         let folder = std::env::temp_dir().join(format!("rnacos-edit-{}", std::process::id()));
-        fs::DirBuilder::new()
-            .mode(0o700)
+        storage::platform::private_folder()
             .create(&folder)
             .map_err(Failure::file(&folder))?;
         // Editors recognise the format by the file extension.
@@ -159,7 +157,10 @@ impl TextFile {
                 }
             })
             .collect();
-        let path = folder.join(name.trim_start_matches('.'));
+        let path = match name.trim_start_matches('.') {
+            name if platform::can_name_file(name) => folder.join(name),
+            name => folder.join(format!("_{}", name.trim_end_matches('.'))),
+        };
         Ok(TextFile { folder, path })
     }
 
@@ -178,16 +179,10 @@ impl TextFile {
     }
 }
 
-/// Opens $VISUAL, $EDITOR or vi through a shell, so that values with arguments such as `code --wait` work.
+/// Opens the editor through a shell, so that values with arguments such as `code --wait` work.
 fn open_editor(path: &Path) -> Result<(), Failure> {
     let editor = profile::editor();
-    let status = Command::new("sh")
-        .arg("-c")
-        .arg(format!("{editor} \"$1\""))
-        .arg("sh")
-        .arg(path)
-        .status();
-    match status {
+    match platform::run_with_file(&editor, path) {
         Ok(status) if status.success() => Ok(()),
         Ok(status) => Err(io::Error::other(format!(
             "the editor `{editor}` ended with {status}"

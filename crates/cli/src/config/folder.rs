@@ -11,7 +11,7 @@ use self::list::List;
 use crate::arguments::config::FolderOptions;
 use crate::config::plan::{Desired, How, is_known, publish_noted};
 use crate::config::text_file::{decode, read_config};
-use crate::config::tree::{ConfigFile, Tree, is_file_name, write_file};
+use crate::config::tree::{ConfigFile, Spellings, Tree, is_file_name, write_file};
 use crate::confirm::{Confirmer, confirm};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure, Output};
@@ -107,12 +107,29 @@ type Name = (String, String);
 /// The result of a pull so far.
 struct Pulled {
     list: List,
+    spellings: Option<Spellings>,
     /// One line for each change, and the counts.
     report: String,
     written: usize,
     equal: usize,
     /// Whether something could not be written.
     is_partial: bool,
+}
+
+impl Pulled {
+    /// Whether the folder can hold this config. If not, the report says why.
+    fn has_place_for(&mut self, (group, data_id): &Name) -> bool {
+        let why = if !is_file_name(group) || !is_file_name(data_id) {
+            "this cannot be the name of a file".to_owned()
+        } else if let Some(other) = self.spellings.as_mut().and_then(|it| it.take(group, data_id)) {
+            self.is_partial = true;
+            format!("it is not written, because this system does not tell its name from {other}")
+        } else {
+            return true;
+        };
+        self.report.push_str(&format!("! {group}/{data_id}: {why}\n"));
+        false
+    }
 }
 
 pub(super) async fn pull(mut context: Context, dir: &Path, options: &FolderOptions) -> CommandResult {
@@ -136,6 +153,7 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &FolderOptio
     }
     let mut pulled = Pulled {
         list,
+        spellings: Spellings::of(dir)?,
         report: String::new(),
         written: 0,
         equal: 0,
@@ -198,10 +216,7 @@ async fn pull_one(
 ) -> Result<(), Failure> {
     let name = (one.group.to_string(), one.data_id.to_string());
     let shown = format!("{}/{}", one.group, one.data_id);
-    if !is_file_name(&one.group) || !is_file_name(&one.data_id) {
-        pulled
-            .report
-            .push_str(&format!("! {shown}: this cannot be the name of a file\n"));
+    if !pulled.has_place_for(&name) {
         return Ok(());
     }
     let path = dir.join(&name.0).join(&name.1);

@@ -1,10 +1,11 @@
 //! The files of a folder that holds a namespace as GROUP/DATA_ID.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::Failure;
+use engine::platform;
 
 /// Maximum number of files that are named because they have another place.
 const MISPLACED_MAX: usize = 100;
@@ -18,7 +19,7 @@ pub(super) fn is_file_name(name: &str) -> bool {
     !name.is_empty()
         && !name.starts_with('.')
         && !name.ends_with('~')
-        && !name.contains(['/', '\0'])
+        && platform::can_name_file(name)
         && !LEFTOVERS.contains(&name.to_ascii_lowercase().as_str())
 }
 
@@ -92,6 +93,47 @@ impl Tree {
     }
 }
 
+/// The names in a folder whose file system ignores case. There, `App.yaml` would overwrite `app.yaml`, and a config of the
+/// group `Shop` would get into the folder of `shop`.
+#[derive(Debug, Default)]
+pub(super) struct Spellings {
+    /// Each GROUP and GROUP/DATA_ID, by its form in lower case.
+    taken: BTreeMap<String, String>,
+}
+
+impl Spellings {
+    /// The names that a folder has; `None` on a system that tells cases apart.
+    pub(super) fn of(dir: &Path) -> Result<Option<Spellings>, Failure> {
+        if !platform::IGNORES_CASE {
+            return Ok(None);
+        }
+        let mut spellings = Spellings::default();
+        let groups = if dir.is_dir() { entries(dir)? } else { Vec::new() };
+        for (path, group) in groups.into_iter().filter(|(path, _)| path.is_dir()) {
+            let files = entries(&path)?.into_iter();
+            let files = files.map(|(_, data_id)| format!("{group}/{data_id}"));
+            let names = files.chain([group.clone()]);
+            spellings
+                .taken
+                .extend(names.map(|name| (name.to_lowercase(), name)));
+        }
+        Ok(Some(spellings))
+    }
+
+    /// Takes the names for a config. If one is taken in another spelling, that is returned.
+    pub(super) fn take(&mut self, group: &str, data_id: &str) -> Option<String> {
+        [group.to_owned(), format!("{group}/{data_id}")]
+            .into_iter()
+            .find_map(|name| {
+                let first = self
+                    .taken
+                    .entry(name.to_lowercase())
+                    .or_insert_with(|| name.clone());
+                (*first != name).then(|| first.clone())
+            })
+    }
+}
+
 /// The entries of a folder that can be a group or a config.
 fn entries(dir: &Path) -> Result<Vec<(PathBuf, String)>, Failure> {
     let mut found = Vec::new();
@@ -117,4 +159,22 @@ pub(super) fn write_file(path: &Path, content: &str) -> Result<(), Failure> {
     unfinished.push("~");
     fs::write(&unfinished, content).map_err(Failure::file(path))?;
     fs::rename(&unfinished, path).map_err(Failure::file(path))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_spelling_keeps_a_name() {
+        let mut spellings = Spellings::default();
+        assert_eq!(spellings.take("shop", "app.yaml"), None);
+        assert_eq!(
+            spellings.take("shop", "App.yaml").as_deref(),
+            Some("shop/app.yaml")
+        );
+        assert_eq!(spellings.take("Shop", "db.yaml").as_deref(), Some("shop"));
+        assert_eq!(spellings.take("shop", "app.yaml"), None);
+        assert_eq!(spellings.take("pay", "App.yaml"), None);
+    }
 }

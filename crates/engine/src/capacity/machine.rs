@@ -2,9 +2,11 @@
 
 use std::path::Path;
 
+use crate::platform;
+
 /// The lowest limit of the control groups of this process, at most the memory of the machine. 0 if neither is known.
 pub fn memory_bytes() -> usize {
-    let bytes = lowest_limit(|path| std::fs::read_to_string(path).ok());
+    let bytes = lowest_limit(|path| platform::kernel_report(path));
     bytes.map_or(0, |bytes| usize::try_from(bytes).unwrap_or(usize::MAX))
 }
 

@@ -371,7 +371,7 @@ async fn connect(address: &str, credentials: &Credentials) -> Result<TcpStream, 
 fn tune(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let socket = SockRef::from(stream);
-    socket.set_tcp_user_timeout(Some(UNACKED_WITHIN))?;
+    crate::platform::limit_unacknowledged(&socket, UNACKED_WITHIN)?;
     socket.set_tcp_keepalive(
         &TcpKeepalive::new()
             .with_time(Duration::from_secs(10))

@@ -229,9 +229,8 @@ impl Wire {
     /// Makes the operating system acknowledge the received data. It reverts to delayed acknowledgements after each
     /// answer, so this is repeated for each read. Does nothing on systems without this option.
     fn acknowledge(&self) {
-        #[cfg(target_os = "linux")]
         if let Some(socket) = self.kind.socket() {
-            let _ = socket.set_tcp_quickack(true);
+            crate::platform::acknowledge_now(&socket);
         }
     }
 
@@ -278,7 +277,6 @@ trait Bytes: AsyncRead + AsyncWrite + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Unpin> Bytes for T {}
 
-#[cfg(target_os = "linux")]
 impl WireKind {
     fn socket(&self) -> Option<SockRef<'_>> {
         match self {

@@ -197,8 +197,7 @@ impl Listener {
         } else {
             TcpSocket::new_v6()?
         };
-        // Otherwise a restart would have to wait until old connections time out.
-        socket.set_reuseaddr(true)?;
+        crate::platform::allow_restart(&socket)?;
         socket.bind(address)?;
         let tcp = socket.listen(1024)?;
         let local = tcp.local_addr()?;

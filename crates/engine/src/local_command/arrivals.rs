@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 
+use crate::platform::Renames;
+
 /// Interval of the checks if the system reports no files: other systems than Linux, and processes that may watch no
 /// further folder.
 const WITHOUT_REPORTS: Duration = Duration::from_millis(25);
@@ -25,7 +27,7 @@ impl Arrivals {
     /// # Errors
     /// The system cannot start another thread.
     pub fn of(folder: &Path) -> io::Result<Arrivals> {
-        let reports = reports::Reports::of(folder);
+        let reports = Renames::of(folder);
         if let Err(error) = &reports {
             tracing::debug!(%error, "the system does not report new files");
         }
@@ -46,7 +48,7 @@ impl Arrivals {
     }
 }
 
-fn watch(mut reports: Option<&reports::Reports>, listener: &Weak<Notify>) {
+fn watch(mut reports: Option<&Renames>, listener: &Weak<Notify>) {
     loop {
         match reports.map(|reports| reports.wait(BESIDE_REPORTS)) {
             Some(Ok(())) => {}
@@ -60,64 +62,6 @@ fn watch(mut reports: Option<&reports::Reports>, listener: &Weak<Notify>) {
             return;
         };
         listener.notify_one();
-    }
-}
-
-/// Reports of the system.
-#[cfg(target_os = "linux")]
-mod reports {
-    use std::io;
-    use std::os::fd::OwnedFd;
-    use std::path::Path;
-    use std::time::Duration;
-
-    use rustix::event::{PollFd, PollFlags, Timespec, poll};
-    use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
-    use rustix::io::Errno;
-
-    #[derive(Debug)]
-    pub(super) struct Reports(OwnedFd);
-
-    impl Reports {
-        pub(super) fn of(folder: &Path) -> io::Result<Reports> {
-            let reports = inotify::init(CreateFlags::NONBLOCK | CreateFlags::CLOEXEC)?;
-            inotify::add_watch(&reports, folder, WatchFlags::MOVED_TO)?;
-            Ok(Reports(reports))
-        }
-
-        /// Waits for a report, or until the time has passed.
-        pub(super) fn wait(&self, within: Duration) -> io::Result<()> {
-            let within = Timespec::try_from(within).map_err(io::Error::other)?;
-            match poll(&mut [PollFd::new(&self.0, PollFlags::IN)], Some(&within)) {
-                Ok(0) | Err(Errno::INTR) => return Ok(()),
-                Ok(_) => {}
-                Err(error) => return Err(error.into()),
-            }
-            // The caller looks at the folder itself, so the contents do not matter.
-            let mut report = [0; 4_096];
-            while rustix::io::read(&self.0, &mut report).is_ok_and(|bytes| bytes > 0) {}
-            Ok(())
-        }
-    }
-}
-
-#[cfg(not(target_os = "linux"))]
-mod reports {
-    use std::io;
-    use std::path::Path;
-    use std::time::Duration;
-
-    #[derive(Debug)]
-    pub(super) struct Reports;
-
-    impl Reports {
-        pub(super) fn of(_: &Path) -> io::Result<Reports> {
-            Err(io::ErrorKind::Unsupported.into())
-        }
-
-        pub(super) fn wait(&self, _: Duration) -> io::Result<()> {
-            Err(io::ErrorKind::Unsupported.into())
-        }
     }
 }
 

@@ -2,33 +2,28 @@
 
 use std::sync::{Mutex, PoisonError};
 
+use storage::platform::{FileLimit, exhausted_limit};
+
 use super::names;
 use super::render::Page;
+use crate::platform::{self, kernel_report};
 
 /// Adds CPU time, memory, threads and file descriptors to the page.
 pub fn render(page: &mut Page) {
-    let Ok(stat) = std::fs::read_to_string("/proc/self/stat") else {
+    let (Some(stat), Some((page_bytes, ticks))) = (Stat::read(), platform::kernel_units()) else {
         return;
     };
-    let Some(stat) = Stat::parse(&stat) else { return };
-    let page_bytes = rustix::param::page_size() as u64;
-    let ticks = rustix::param::clock_ticks_per_second().max(1) as f64;
-    page.number(&names::PROCESS_CPU, &[], stat.cpu_ticks as f64 / ticks);
+    page.number(&names::PROCESS_CPU, &[], stat.cpu_ticks as f64 / ticks as f64);
     page.count(&names::PROCESS_RSS, &[], stat.rss_pages * page_bytes);
     page.count(&names::PROCESS_VSIZE, &[], stat.virtual_bytes);
-    if let Ok(descriptors) = std::fs::read_dir("/proc/self/fd") {
-        // Reading the directory itself opens one descriptor.
-        page.count(
-            &names::PROCESS_FDS,
-            &[],
-            (descriptors.count() as u64).saturating_sub(1),
-        );
+    if let Some(open) = platform::open_files() {
+        page.count(&names::PROCESS_FDS, &[], open);
     }
-    if let Some(limit) = descriptors_max() {
+    if let Some(limit) = platform::open_files_max() {
         page.count(&names::PROCESS_FDS_MAX, &[], limit);
     }
     page.count(&names::PROCESS_THREADS, &[], stat.threads);
-    let times = std::fs::read_to_string("/proc/stat").unwrap_or_default();
+    let times = kernel_report("/proc/stat").unwrap_or_default();
     if let Some(times) = CpuTimes::parse(&times) {
         page.number(&names::SYSTEM_CPU, &[], times.share_since_last());
     }
@@ -84,26 +79,21 @@ pub struct Usage {
 
 /// Resources that this process has used; `None` if the kernel does not report them.
 pub fn usage() -> Option<Usage> {
-    let stat = Stat::parse(&std::fs::read_to_string("/proc/self/stat").ok()?)?;
-    let ticks = rustix::param::clock_ticks_per_second().max(1) as f64;
+    let (stat, (page_bytes, ticks)) = (Stat::read()?, platform::kernel_units()?);
     Some(Usage {
-        cpu_s: stat.cpu_ticks as f64 / ticks,
-        memory_bytes: stat.rss_pages * rustix::param::page_size() as u64,
+        cpu_s: stat.cpu_ticks as f64 / ticks as f64,
+        memory_bytes: stat.rss_pages * page_bytes,
     })
-}
-
-/// Soft limit of open files; `None` if there is none.
-pub fn descriptors_max() -> Option<u64> {
-    rustix::process::getrlimit(rustix::process::Resource::Nofile).current
 }
 
 /// Explains why connections cannot be accepted. If file descriptors are exhausted, the text also says what to do.
 pub fn not_accepted(error: &std::io::Error) -> String {
-    use rustix::io::Errno;
-    let limit = match Errno::from_io_error(error) {
-        Some(Errno::MFILE) => descriptors_max().map_or("none".to_owned(), |limit| limit.to_string()),
-        Some(Errno::NFILE) => "that of the machine, fs.file-max".to_owned(),
-        _ => return error.to_string(),
+    let limit = match exhausted_limit(error) {
+        Some(FileLimit::Process) => {
+            platform::open_files_max().map_or("none".to_owned(), |limit| limit.to_string())
+        }
+        Some(FileLimit::Machine) => "that of the machine, fs.file-max".to_owned(),
+        None => return error.to_string(),
     };
     format!(
         "no file descriptor is free (limit: {limit}); they wait until others close. Raise the limit of open files: \
@@ -124,11 +114,11 @@ pub struct Machine {
 
 /// Load of the machine. Values that the kernel does not report are 0.
 pub fn machine() -> Machine {
-    let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
+    let load = kernel_report("/proc/loadavg").unwrap_or_default();
     let load = load.split(' ').next().and_then(|load| load.parse().ok());
     let load: f64 = load.unwrap_or_default();
     let processors = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-    let memory = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
+    let memory = kernel_report("/proc/meminfo").unwrap_or_default();
     Machine {
         load,
         load_share: (load / processors as f64).min(1.0),
@@ -155,6 +145,10 @@ struct Stat {
 }
 
 impl Stat {
+    fn read() -> Option<Stat> {
+        Stat::parse(&kernel_report("/proc/self/stat")?)
+    }
+
     /// proc(5) counts fields from 1. The second one is the name in parentheses, which may contain spaces.
     fn parse(text: &str) -> Option<Stat> {
         let (_, rest) = text.rsplit_once(") ")?;

@@ -166,7 +166,7 @@ fn certificate(sources: &mut Sources, names: [&'static str; 2]) -> Option<(PathB
 
 /// Default for the maximum number of connections, derived from the limit of open files.
 fn connections_default() -> usize {
-    match rustix::process::getrlimit(rustix::process::Resource::Nofile).current {
+    match crate::platform::open_files_max() {
         Some(files) => {
             usize::try_from(files.saturating_sub(DESCRIPTORS_RESERVED).max(64)).unwrap_or(usize::MAX)
         }

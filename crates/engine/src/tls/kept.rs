@@ -12,9 +12,7 @@
 //! 1,461 bytes: the contents
 //! ```
 
-use std::ffi::OsStr;
 use std::io::{self, Write as _};
-use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use tracing::warn;
@@ -73,7 +71,7 @@ fn encode(contents: &[Content]) -> Vec<u8> {
     let mut bytes = [HEAD, b"\n"].concat();
     for (file, content) in contents {
         bytes.extend_from_slice(format!("{} ", content.len()).as_bytes());
-        bytes.extend_from_slice(file.as_os_str().as_bytes());
+        bytes.extend_from_slice(file.as_os_str().as_encoded_bytes());
         bytes.push(b'\n');
     }
     bytes.push(b'\n');
@@ -94,7 +92,7 @@ fn decode(bytes: &[u8]) -> Option<Vec<Content>> {
         }
         let (length, file) = split_at_byte(line, b' ')?;
         let length: usize = std::str::from_utf8(length).ok()?.parse().ok()?;
-        files.push((length, PathBuf::from(OsStr::from_bytes(file))));
+        files.push((length, crate::platform::path_of(file)));
     }
     let mut contents = Vec::new();
     for (length, file) in files {

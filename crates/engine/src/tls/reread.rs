@@ -5,15 +5,15 @@
 //! file that the others ignore.
 
 use std::fmt;
-use std::os::unix::fs::MetadataExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tracing::{error, info};
+
+use crate::platform::{FileStamp, Hangups};
 
 /// Interval at which the files are checked for changes.
 const CHECK_EVERY: Duration = Duration::from_secs(10);
@@ -34,7 +34,7 @@ pub struct Reread<T> {
     read: Box<Read<T>>,
     current: ArcSwap<T>,
     /// State of the files before they were read first.
-    stamps: Vec<Option<Stamp>>,
+    stamps: Vec<Option<FileStamp>>,
     /// What is wrong with the present files, if they are unusable.
     failure: Mutex<Option<String>>,
 }
@@ -60,7 +60,7 @@ impl<T: Send + Sync + 'static> Reread<T> {
         read: impl Fn() -> Result<T, E> + Send + Sync + 'static,
         earlier: impl FnOnce(&E) -> Option<T>,
     ) -> Result<Reread<T>, E> {
-        let stamps = files.iter().map(|file| Stamp::of(file)).collect();
+        let stamps = files.iter().map(|file| FileStamp::of(file)).collect();
         let (first, failure) = match read() {
             Ok(first) => (first, None),
             Err(error) => match earlier(&error) {
@@ -116,7 +116,7 @@ impl<T: Send + Sync + 'static> Reread<T> {
     ) {
         let mut ticks = interval(CHECK_EVERY);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut hangup = signal(SignalKind::hangup())
+        let mut hangup = Hangups::listen()
             .inspect_err(|error| error!(%error, "SIGHUP cannot be received: {name} is reloaded only when its files change"))
             .ok();
         let mut seen = self.stamps.clone();
@@ -163,8 +163,8 @@ impl<T: Send + Sync + 'static> Reread<T> {
         reloaded.unwrap_or_else(|_| Err("reading it panicked".to_owned()))
     }
 
-    async fn read_stamps(self: Arc<Reread<T>>) -> Vec<Option<Stamp>> {
-        let stamps = move || self.files.iter().map(|file| Stamp::of(file)).collect();
+    async fn read_stamps(self: Arc<Reread<T>>) -> Vec<Option<FileStamp>> {
+        let stamps = move || self.files.iter().map(|file| FileStamp::of(file)).collect();
         tokio::task::spawn_blocking(stamps).await.unwrap_or_default()
     }
 }
@@ -177,38 +177,17 @@ impl<T> fmt::Debug for Reread<T> {
     }
 }
 
-async fn next(hangup: &mut Option<tokio::signal::unix::Signal>) {
+async fn next(hangup: &mut Option<Hangups>) {
     match hangup {
-        Some(hangup) => drop(hangup.recv().await),
+        Some(hangup) => hangup.next().await,
         None => std::future::pending().await,
-    }
-}
-
-/// By this a change of a file is detected. The time of modification is not enough: tools that copy files keep it, and
-/// two certificates often have the same size.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Stamp {
-    device: u64,
-    inode: u64,
-    size: u64,
-    /// Seconds and nanoseconds of the last change of content or attributes.
-    changed: (i64, i64),
-}
-
-impl Stamp {
-    fn of(path: &Path) -> Option<Stamp> {
-        let about = std::fs::metadata(path).ok()?;
-        Some(Stamp {
-            device: about.dev(),
-            inode: about.ino(),
-            size: about.len(),
-            changed: (about.ctime(), about.ctime_nsec()),
-        })
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::path::Path;
+
     use super::*;
 
     /// A file with a number.
@@ -246,7 +225,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let [file, other] = ["one", "other"].map(|name| folder.path().join(name));
         std::fs::write(&file, "1").expect("a file");
-        let before = Stamp::of(&file);
+        let before = FileStamp::of(&file);
         let modified = std::fs::metadata(&file)
             .and_then(|about| about.modified())
             .expect("a time");
@@ -254,7 +233,7 @@ mod tests {
         let replaced = std::fs::File::options().write(true).open(&other).expect("a file");
         replaced.set_modified(modified).expect("the same time");
         std::fs::rename(&other, &file).expect("the file is replaced");
-        assert_ne!(before, Stamp::of(&file));
+        assert_ne!(before, FileStamp::of(&file));
     }
 
     #[tokio::test(start_paused = true)]

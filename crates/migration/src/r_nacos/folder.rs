@@ -5,7 +5,6 @@ use std::io::{BufReader, Seek as _, SeekFrom};
 use std::path::Path;
 
 use prost::Message;
-use rustix::fs::{FlockOperation, flock};
 
 use super::messages::{LogRecord, RaftIndex, SnapshotHeader, SnapshotRecord, frames};
 use super::records::Records;
@@ -71,7 +70,7 @@ fn lock(folder: &Path) -> Result<File> {
             path.display()
         ))
     })?;
-    match flock(&file, FlockOperation::NonBlockingLockShared) {
+    match file.try_lock_shared() {
         Ok(()) => Ok(file),
         Err(_) => Err(SourceError::Unreadable(format!(
             "r-nacos is running on {}: stop it, or read a copy of the folder",

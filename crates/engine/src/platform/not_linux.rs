@@ -1,0 +1,58 @@
+//! Windows and macOS do without the items of `linux.rs`.
+
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use socket2::SockRef;
+
+use super::ServiceState;
+
+/// There is no `/proc`.
+pub fn kernel_report(_: impl AsRef<Path>) -> Option<String> {
+    None
+}
+
+/// There is no `/proc`.
+pub fn kernel_units() -> Option<(u64, u64)> {
+    None
+}
+
+/// There is no `/proc`.
+pub fn open_files() -> Option<u64> {
+    None
+}
+
+/// The limit of the system applies.
+pub fn limit_unacknowledged(_: &SockRef<'_>, _: Duration) -> io::Result<()> {
+    Ok(())
+}
+
+/// The system decides when it acknowledges.
+pub fn acknowledge_now(_: &SockRef<'_>) {}
+
+/// Renamed files are not reported, so there is no such value.
+#[derive(Debug)]
+pub enum Renames {}
+
+impl Renames {
+    /// Always fails.
+    pub fn of(_: &Path) -> io::Result<Renames> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    /// Cannot be called.
+    pub fn wait(&self, _: Duration) -> io::Result<()> {
+        match *self {}
+    }
+}
+
+/// There is no systemd.
+pub fn tell_service_manager(_: ServiceState) -> io::Result<()> {
+    Ok(())
+}
+
+/// There is no systemd.
+pub fn watchdog_within() -> Option<Duration> {
+    None
+}

@@ -1,0 +1,183 @@
+//! What Linux and macOS have in common.
+
+use std::ffi::OsStr;
+use std::fs::{self, File, Metadata};
+use std::io;
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitStatus};
+
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use tokio::net::TcpSocket;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+/// The environment variable with the folder of the user.
+pub const HOME_VARIABLE: &str = "HOME";
+
+/// The editor of users who have chosen none.
+pub const EDITOR: &str = "vi";
+
+/// The most open files that macOS grants if it reports no maximum: `OPEN_MAX` in setrlimit(2).
+const MACOS_FILES_MAX: u64 = 10_240;
+
+/// The requests to stop this process: SIGTERM and Ctrl-C.
+#[derive(Debug)]
+pub struct StopSignals {
+    terminate: Signal,
+    interrupt: Signal,
+}
+
+impl StopSignals {
+    /// From now on, these signals no longer end the process.
+    ///
+    /// # Errors
+    /// The system refuses the handlers.
+    pub fn listen() -> io::Result<StopSignals> {
+        Ok(StopSignals {
+            terminate: signal(SignalKind::terminate())?,
+            interrupt: signal(SignalKind::interrupt())?,
+        })
+    }
+
+    /// Completes at the next signal. Cancel safe.
+    pub async fn next(&mut self) {
+        tokio::select! {
+            _ = self.terminate.recv() => {}
+            _ = self.interrupt.recv() => {}
+        }
+    }
+}
+
+/// The signal SIGHUP.
+#[derive(Debug)]
+pub struct Hangups(Signal);
+
+impl Hangups {
+    /// From now on, the signal no longer ends the process.
+    ///
+    /// # Errors
+    /// The system refuses the handler.
+    pub fn listen() -> io::Result<Hangups> {
+        signal(SignalKind::hangup()).map(Hangups)
+    }
+
+    /// Completes at the next signal. Cancel safe.
+    pub async fn next(&mut self) {
+        self.0.recv().await;
+    }
+}
+
+/// Soft limit of open files; `None` if there is none.
+pub fn open_files_max() -> Option<u64> {
+    getrlimit(Resource::Nofile).current
+}
+
+/// Raises the limit of open files to the maximum allowed for this process. Shells and service managers usually set it
+/// to 1024, for programs that use `select`, but each client connection needs one. If this fails, the current limit
+/// remains.
+pub fn raise_open_files() {
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let current = match maximum {
+        None if cfg!(target_os = "macos") => current.map(|current| current.max(MACOS_FILES_MAX)),
+        maximum => maximum,
+    };
+    let _given = setrlimit(Resource::Nofile, Rlimit { current, maximum });
+}
+
+/// Lets a restarted server listen before the connections of its predecessor have timed out.
+///
+/// # Errors
+/// The system refuses the option.
+pub fn allow_restart(socket: &TcpSocket) -> io::Result<()> {
+    socket.set_reuseaddr(true)
+}
+
+/// By this a change of a file is detected. The time of modification is not enough: tools that copy files keep it, and
+/// two certificates often have the same size.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FileStamp {
+    device: u64,
+    inode: u64,
+    size: u64,
+    /// Seconds and nanoseconds of the last change of content or attributes.
+    changed: (i64, i64),
+}
+
+impl FileStamp {
+    /// The present stamp; `None` if the file cannot be examined.
+    pub fn of(path: &Path) -> Option<FileStamp> {
+        let about = fs::metadata(path).ok()?;
+        Some(FileStamp {
+            device: about.dev(),
+            inode: about.ino(),
+            size: about.len(),
+            changed: (about.ctime(), about.ctime_nsec()),
+        })
+    }
+}
+
+/// The path with these bytes, which come from [`OsStr::as_encoded_bytes`].
+pub fn path_of(bytes: &[u8]) -> PathBuf {
+    OsStr::from_bytes(bytes).into()
+}
+
+/// Opens the file whose lock stands for a whole folder.
+///
+/// # Errors
+/// It cannot be opened.
+pub fn folder_lock(folder: &Path) -> io::Result<File> {
+    File::open(folder)
+}
+
+/// Gives a file to the owner of a folder.
+///
+/// # Errors
+/// This process may not do that.
+pub fn give_to_owner_of(folder: &Path, file: &File) -> io::Result<()> {
+    let owner = fs::metadata(folder)?;
+    if file.metadata()?.uid() != owner.uid() {
+        fchown(file, Some(owner.uid()), Some(owner.gid()))?;
+    }
+    Ok(())
+}
+
+/// Whether the mode of a file gives any right to others than its owner.
+pub fn is_open_to_others(about: &Metadata) -> bool {
+    about.mode() & 0o077 != 0
+}
+
+/// Whether the mode of a file lets its owner run it.
+pub fn is_executable(about: &Metadata) -> bool {
+    about.mode() & 0o100 != 0
+}
+
+/// Makes a file executable for every user who can read it, or for nobody.
+///
+/// # Errors
+/// The mode cannot be read, or the file cannot be made executable.
+pub fn set_executable(path: &Path, is_executable: bool) -> io::Result<()> {
+    let before = fs::metadata(path)?.mode();
+    let mode = if is_executable {
+        before | (before & 0o444) >> 2
+    } else {
+        before & !0o111
+    };
+    if mode == before {
+        return Ok(());
+    }
+    match fs::set_permissions(path, fs::Permissions::from_mode(mode)) {
+        // Volumes of Windows show all files as executable, and do not let that be changed.
+        Err(_) if !is_executable => Ok(()),
+        set => set,
+    }
+}
+
+/// Runs a command line of the user through the shell, with a file as its last argument.
+///
+/// # Errors
+/// The shell cannot be started.
+pub fn run_with_file(command: &str, file: &Path) -> io::Result<ExitStatus> {
+    let line = format!("{command} \"$1\"");
+    Command::new("sh").args(["-c", &line, "sh"]).arg(file).status()
+}

@@ -1,0 +1,125 @@
+//! Signals, files and the shell on Windows.
+
+use std::fs::{self, File, Metadata};
+use std::io;
+use std::os::windows::fs::MetadataExt as _;
+use std::os::windows::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitStatus};
+
+use tokio::net::TcpSocket;
+use tokio::signal::windows::{CtrlBreak, CtrlC, CtrlClose, ctrl_break, ctrl_c, ctrl_close};
+
+/// The environment variable with the folder of the user.
+pub const HOME_VARIABLE: &str = "USERPROFILE";
+
+/// The editor of users who have chosen none.
+pub const EDITOR: &str = "notepad";
+
+/// The requests to stop this process: Ctrl-C, Ctrl-Break, and closing its window.
+#[derive(Debug)]
+pub struct StopSignals(CtrlC, CtrlBreak, CtrlClose);
+
+impl StopSignals {
+    /// From now on, these events no longer end the process at once.
+    pub fn listen() -> io::Result<StopSignals> {
+        Ok(StopSignals(ctrl_c()?, ctrl_break()?, ctrl_close()?))
+    }
+
+    /// Completes at the next event. Cancel safe.
+    pub async fn next(&mut self) {
+        tokio::select! {
+            _ = self.0.recv() => {}
+            _ = self.1.recv() => {}
+            _ = self.2.recv() => {}
+        }
+    }
+}
+
+/// Windows has no SIGHUP.
+#[derive(Debug)]
+pub struct Hangups;
+
+impl Hangups {
+    /// Does nothing.
+    pub fn listen() -> io::Result<Hangups> {
+        Ok(Hangups)
+    }
+
+    /// Never completes.
+    pub async fn next(&mut self) {
+        std::future::pending().await
+    }
+}
+
+/// Windows has no such limit.
+pub fn open_files_max() -> Option<u64> {
+    None
+}
+
+/// Windows has no such limit.
+pub fn raise_open_files() {}
+
+/// Windows allows that in any case. Its `SO_REUSEADDR` would let two servers listen on one port.
+pub fn allow_restart(_: &TcpSocket) -> io::Result<()> {
+    Ok(())
+}
+
+/// By this a change of a file is detected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FileStamp {
+    size: u64,
+    created: u64,
+    written: u64,
+}
+
+impl FileStamp {
+    /// The present stamp; `None` if the file cannot be examined.
+    pub fn of(path: &Path) -> Option<FileStamp> {
+        let about = fs::metadata(path).ok()?;
+        Some(FileStamp {
+            size: about.len(),
+            created: about.creation_time(),
+            written: about.last_write_time(),
+        })
+    }
+}
+
+/// The path with these bytes, which are UTF-8 for every valid name.
+pub fn path_of(bytes: &[u8]) -> PathBuf {
+    String::from_utf8_lossy(bytes).into_owned().into()
+}
+
+/// A folder cannot be locked, so this opens an empty file in it.
+pub fn folder_lock(folder: &Path) -> io::Result<File> {
+    let mut options = File::options();
+    options.write(true).create(true).truncate(false);
+    options.open(folder.join(".lock"))
+}
+
+/// Files inherit the permissions of their folder.
+pub fn give_to_owner_of(_: &Path, _: &File) -> io::Result<()> {
+    Ok(())
+}
+
+/// Files have no mode.
+pub fn is_open_to_others(_: &Metadata) -> bool {
+    false
+}
+
+/// Files have no mode.
+pub fn is_executable(_: &Metadata) -> bool {
+    false
+}
+
+/// Files have no mode.
+pub fn set_executable(_: &Path, _: bool) -> io::Result<()> {
+    Ok(())
+}
+
+/// Runs a command line of the user through `cmd`, with a file as its last argument.
+pub fn run_with_file(command: &str, file: &Path) -> io::Result<ExitStatus> {
+    // With `/S`, `cmd` removes only the outer quotes. A path cannot contain any.
+    let line = format!("/D /S /C \"{command} \"{}\"\"", file.display());
+    Command::new("cmd").raw_arg(line).status()
+}

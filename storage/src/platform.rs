@@ -1,0 +1,29 @@
+//! The calls of the file system that differ between operating systems. `unix` and `windows` offer the same functions, and
+//! `unix` documents them. What a system lacks is left out, not imitated. Power cuts were tested only on Linux.
+
+#[cfg(target_os = "linux")]
+mod quota;
+#[cfg(unix)]
+mod unix;
+#[cfg(windows)]
+mod windows;
+
+#[cfg(unix)]
+use self::unix as system;
+#[cfg(windows)]
+use self::windows as system;
+
+pub use self::system::{FileExt, exhausted_limit, private_file, private_folder, sync_folder};
+pub(crate) use self::system::{
+    allocate, allocated_bytes, check_writable, forget_cached, is_same_file, next_data, no_file_is_free,
+    space_probe,
+};
+
+/// A limit of open files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FileLimit {
+    /// The limit of this process.
+    Process,
+    /// The limit of all processes together.
+    Machine,
+}

@@ -1,0 +1,112 @@
+//! The file system on Linux and macOS.
+
+use std::fs::{DirBuilder, File, Metadata, OpenOptions};
+use std::io;
+pub use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::path::Path;
+use std::sync::Arc;
+
+use rustix::fs::{Access, AtFlags, CWD, FallocateFlags, SeekFrom};
+use rustix::io::Errno;
+
+use super::FileLimit;
+use crate::space::{SpaceProbe, Volume};
+
+/// Makes created, renamed and deleted names in `folder` durable.
+///
+/// # Errors
+/// The folder cannot be opened, or the disk fails.
+pub fn sync_folder(folder: &Path) -> io::Result<()> {
+    File::open(folder)?.sync_all()
+}
+
+/// Creates folders that other users cannot read.
+pub fn private_folder() -> DirBuilder {
+    let mut builder = DirBuilder::new();
+    builder.mode(0o700);
+    builder
+}
+
+/// Creates files that other users cannot read.
+pub fn private_file() -> OpenOptions {
+    let mut options = OpenOptions::new();
+    options.mode(0o600);
+    options
+}
+
+/// The limit of open files that has caused an error, if that is its cause.
+pub fn exhausted_limit(error: &io::Error) -> Option<FileLimit> {
+    match Errno::from_io_error(error)? {
+        Errno::MFILE => Some(FileLimit::Process),
+        Errno::NFILE => Some(FileLimit::Machine),
+        _ => None,
+    }
+}
+
+/// Whether this process cannot open another file at present.
+pub(crate) fn no_file_is_free() -> bool {
+    File::open("/dev/null").is_err_and(|error| exhausted_limit(&error).is_some())
+}
+
+/// Checks that this process may read and write a file or folder.
+pub(crate) fn check_writable(path: &Path) -> io::Result<()> {
+    match rustix::fs::accessat(CWD, path, Access::WRITE_OK, AtFlags::EACCESS) {
+        // Some sandboxes do not offer this call.
+        Ok(()) | Err(Errno::NOSYS) => File::open(path).map(drop),
+        Err(errno) => Err(errno.into()),
+    }
+}
+
+/// Whether both describe one file, and not two files that had the same name.
+pub(crate) fn is_same_file(one: &Metadata, other: &Metadata) -> bool {
+    (one.dev(), one.ino()) == (other.dev(), other.ino())
+}
+
+/// Reserves disk space for the beginning of a file, without writing it.
+pub(crate) fn allocate(file: &File, bytes: u64) -> io::Result<()> {
+    Ok(rustix::fs::fallocate(file, FallocateFlags::empty(), 0, bytes)?)
+}
+
+/// The disk space that a file takes. Holes take none.
+pub(crate) fn allocated_bytes(metadata: &Metadata) -> u64 {
+    metadata.blocks() * 512
+}
+
+/// The first position from `position` on that is not in a hole; `None` if only a hole follows.
+pub(crate) fn next_data(file: &File, position: u64) -> Option<u64> {
+    match rustix::fs::seek(file, SeekFrom::Data(position)) {
+        Ok(data) => Some(data),
+        Err(Errno::NXIO) => None,
+        // The file system does not report holes, so everything counts as data.
+        Err(_) => Some(position),
+    }
+}
+
+/// Removes a file from the page cache, so that the next read comes from the disk.
+#[cfg(target_os = "linux")]
+pub(crate) fn forget_cached(file: &File) -> io::Result<()> {
+    Ok(rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed)?)
+}
+
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn forget_cached(_: &File) -> io::Result<()> {
+    Ok(())
+}
+
+/// Queries the file system of `folder`, and on Linux the disk quotas of this process.
+pub(crate) fn space_probe(folder: &Path) -> SpaceProbe {
+    let folder = folder.to_owned();
+    #[cfg(target_os = "linux")]
+    let quotas = super::quota::Quotas::of(&folder);
+    Arc::new(move || {
+        let stat = rustix::fs::statvfs(&folder)?;
+        let volume = Volume {
+            free_bytes: stat.f_bavail.saturating_mul(stat.f_frsize),
+            total_bytes: stat.f_blocks.saturating_mul(stat.f_frsize),
+        };
+        #[cfg(target_os = "linux")]
+        let volume = quotas.within(volume);
+        Ok(volume)
+    })
+}

@@ -1,0 +1,133 @@
+//! The file system on Windows.
+
+use std::fs::{self, DirBuilder, File, Metadata, OpenOptions};
+use std::io::{self, ErrorKind};
+use std::os::windows::ffi::OsStrExt as _;
+use std::os::windows::fs::{FileExt as _, MetadataExt as _};
+use std::path::Path;
+use std::sync::Arc;
+
+use windows_sys::Win32::Storage::FileSystem::GetDiskFreeSpaceExW;
+
+use super::FileLimit;
+use crate::space::{SpaceProbe, Volume};
+
+/// Reads and writes at an offset, with the names that Unix has. NOTE: Here they also move the cursor of the file, so a file
+/// must not be used in both ways.
+pub trait FileExt {
+    /// Reads some bytes, and returns their number.
+    fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize>;
+
+    /// Fills the buffer.
+    fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()>;
+
+    /// Writes all bytes.
+    fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
+}
+
+impl FileExt for File {
+    fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
+        self.seek_read(buffer, offset)
+    }
+
+    fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
+        let mut done = 0;
+        while let Some(rest @ [_, ..]) = buffer.get_mut(done..) {
+            match self.seek_read(rest, offset + done as u64)? {
+                0 => return Err(ErrorKind::UnexpectedEof.into()),
+                read => done += read,
+            }
+        }
+        Ok(())
+    }
+
+    fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        let mut done = 0;
+        while let Some(rest @ [_, ..]) = bytes.get(done..) {
+            match self.seek_write(rest, offset + done as u64)? {
+                0 => return Err(ErrorKind::WriteZero.into()),
+                written => done += written,
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Does nothing: Windows documents no call that syncs the names in a folder.
+pub fn sync_folder(_: &Path) -> io::Result<()> {
+    Ok(())
+}
+
+/// Creates folders, which inherit their permissions.
+pub fn private_folder() -> DirBuilder {
+    DirBuilder::new()
+}
+
+/// Creates files, which inherit their permissions.
+pub fn private_file() -> OpenOptions {
+    OpenOptions::new()
+}
+
+/// Always `None`: Windows has no such limit that an operator could raise.
+pub fn exhausted_limit(_: &io::Error) -> Option<FileLimit> {
+    None
+}
+
+pub(crate) fn no_file_is_free() -> bool {
+    false
+}
+
+/// A folder cannot be opened like a file, so it is only listed.
+pub(crate) fn check_writable(path: &Path) -> io::Result<()> {
+    if fs::metadata(path)?.is_dir() {
+        return fs::read_dir(path).map(drop);
+    }
+    File::options().read(true).write(true).open(path).map(drop)
+}
+
+/// The standard library does not give the id of a file. Windows moves no folder with an open file, so this matters less.
+pub(crate) fn is_same_file(one: &Metadata, other: &Metadata) -> bool {
+    one.creation_time() == other.creation_time()
+}
+
+pub(crate) fn allocate(_: &File, _: u64) -> io::Result<()> {
+    Err(ErrorKind::Unsupported.into())
+}
+
+/// Files have no holes unless a program asks for them.
+pub(crate) fn allocated_bytes(metadata: &Metadata) -> u64 {
+    metadata.len()
+}
+
+pub(crate) fn next_data(_: &File, position: u64) -> Option<u64> {
+    Some(position)
+}
+
+pub(crate) fn forget_cached(_: &File) -> io::Result<()> {
+    Ok(())
+}
+
+pub(crate) fn space_probe(folder: &Path) -> SpaceProbe {
+    // The name of a network share must end with a backslash.
+    let name: Vec<u16> = folder.join("").as_os_str().encode_wide().chain([0]).collect();
+    Arc::new(move || {
+        let (mut free_bytes, mut total_bytes) = (0, 0);
+        // SAFETY: The name ends with a zero, the two numbers outlive the call, and the last pointer may be null.
+        #[expect(unsafe_code, reason = "the standard library does not offer this call")]
+        let result = unsafe {
+            GetDiskFreeSpaceExW(
+                name.as_ptr(),
+                &raw mut free_bytes,
+                &raw mut total_bytes,
+                std::ptr::null_mut(),
+            )
+        };
+        if result == 0 {
+            return Err(io::Error::last_os_error());
+        }
+        Ok(Volume {
+            free_bytes,
+            total_bytes,
+        })
+    })
+}
