@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use cli::{Start, refuse};
+use cli::{Dev, Start, refuse};
 use engine::error::with_causes;
 use engine::platform::{self, StopSignals};
 use engine::settings::{Loaded, Settings};
@@ -33,12 +33,18 @@ static ALLOCATOR_SETTINGS: &[u8; 71] =
 fn main() -> ExitCode {
     platform::raise_open_files();
     match cli::start() {
-        Start::Server(loaded) => serve(*loaded),
+        Start::Server(loaded) => serve(*loaded, run),
+        Start::Dev(loaded, dev) => {
+            let code = serve(*loaded, async |_| {
+                run_dev(&dev).await.map_or_else(refuse, |()| ExitCode::SUCCESS)
+            });
+            dev.delete().map_or_else(refuse, |()| code)
+        }
         Start::End(code) => code,
     }
 }
 
-fn serve(loaded: Loaded) -> ExitCode {
+fn serve(loaded: Loaded, run: impl AsyncFnOnce(Settings) -> ExitCode) -> ExitCode {
     let Loaded {
         settings, warnings, ..
     } = loaded;
@@ -105,4 +111,31 @@ async fn run(settings: Settings) -> ExitCode {
             None => ExitCode::FAILURE,
         };
     }
+}
+
+/// Runs the server of `rnacos dev`. It is never repaired, because its data are thrown away.
+async fn run_dev(dev: &Dev) -> Result<(), String> {
+    let endings = dev.endings();
+    let mut endings = endings.map_err(|error| format!("signals cannot be received: {error}"))?;
+    // Not cancelled: a thread of the start could make the folder again after it was deleted.
+    let (server, settings) = dev.start(Server::start).await?;
+    let ready = async {
+        let prepared = server.prepared().await;
+        prepared.map_err(|error| error.to_string())?;
+        dev.announce(settings, server.http_address()).await
+    };
+    let used = async {
+        tokio::select! {
+            ready = ready => ready?,
+            ended = endings.next(true) => return ended,
+        }
+        endings.next(false).await
+    };
+    let ended = tokio::select! {
+        ended = used => ended,
+        reason = server.failed() => Err(reason),
+    };
+    // What has not ended in time would only have been deleted.
+    server.stop().await;
+    ended
 }

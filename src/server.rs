@@ -34,7 +34,7 @@ mod tuning;
 mod upkeep;
 
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use anyhow::Context;
@@ -49,7 +49,7 @@ use self::ports::Ports;
 use self::removal::Removal;
 pub use self::tuning::Tuning;
 use crate::grpc::Gateway;
-use domain::state::State;
+use domain::state::{Reader, State};
 use engine::clock;
 use engine::cluster::ClusterToken;
 use engine::consensus::{Handle, Node, NodeParts};
@@ -60,6 +60,9 @@ use engine::shutdown::Shutdown;
 /// A leader transfers leadership before it stops. Time limit for the new leader to be elected.
 const HAND_OVER_WITHIN: Duration = Duration::from_secs(3);
 
+/// Time limit for [`Server::prepared`].
+const PREPARED_WITHIN: Duration = Duration::from_secs(60);
+
 /// A running server.
 #[derive(Debug)]
 pub struct Server {
@@ -68,6 +71,9 @@ pub struct Server {
     handle: Handle,
     settings: Settings,
     verifier: Verifier,
+    reader: Weak<Reader>,
+    /// Highest feature level that this node allows.
+    feature_level: u32,
     is_repair_due: watch::Receiver<bool>,
     old_copy: watch::Receiver<Option<Boot>>,
     removed: watch::Receiver<Option<Removal>>,
@@ -155,8 +161,10 @@ impl Server {
             http_address,
             grpc_address,
             handle,
+            feature_level: settings.cluster.feature_level_max.unwrap_or(level).min(level),
             settings,
             verifier: reader.verifier().clone(),
+            reader: Arc::downgrade(&reader),
             is_repair_due,
             old_copy: connections.peers.old_copy(),
             removed,
@@ -180,6 +188,30 @@ impl Server {
     /// The raft core.
     pub fn consensus(&self) -> &Handle {
         &self.handle
+    }
+
+    /// Completes when a new cluster has done what follows its start: it has reached the feature level of this node, and has
+    /// the first administrator of the settings.
+    ///
+    /// # Errors
+    /// That has taken more than a minute.
+    #[doc(hidden)]
+    pub async fn prepared(&self) -> anyhow::Result<()> {
+        let is_prepared = |reader: Arc<Reader>| {
+            let directory = reader.access();
+            let has_logins = directory.has_begun() && directory.secret().is_some();
+            let needs_logins = self.settings.access.first_administrator.is_some();
+            reader.feature_level() >= self.feature_level && (has_logins || !needs_logins)
+        };
+        let until = clock::now() + PREPARED_WITHIN;
+        while !self.reader.upgrade().is_some_and(is_prepared) {
+            anyhow::ensure!(
+                clock::now() < until,
+                "the server is not ready after a minute: see its log"
+            );
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        Ok(())
     }
 
     /// Completes when the server can no longer work. Returns the reason and what to do about it.

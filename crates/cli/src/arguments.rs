@@ -5,6 +5,7 @@ pub(crate) mod ai;
 pub(crate) mod backup;
 pub(crate) mod cluster;
 pub(crate) mod config;
+pub(crate) mod dev;
 pub(crate) mod follow;
 pub(crate) mod import;
 pub(crate) mod naming;
@@ -28,6 +29,7 @@ use self::ai::{DocumentCommand, PromptCommand, SkillCommand};
 use self::backup::{BackupCommand, RestoreCommand};
 use self::cluster::{ClusterCommand, RecoverCommand};
 use self::config::ConfigCommand;
+use self::dev::DevCommand;
 use self::follow::FollowCommand;
 use self::import::{ExportCommand, ImportCommand};
 use self::naming::{MachineCommand, NamespaceCommand, ServiceCommand};
@@ -57,6 +59,10 @@ struct Arguments {
 
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub(crate) enum Command {
+    /// Run a throw-away server for development and tests.
+    ///
+    /// It listens on loopback, needs no logins, and deletes its data at the end. It takes settings only from flags.
+    Dev(DevCommand),
     /// Read, publish, compare and search configs.
     #[command(subcommand)]
     Config(Box<ConfigCommand>),
@@ -174,6 +180,7 @@ line in the settings file. Flags take precedence over variables, and variables o
 
 Examples:
   rnacos                                     one node, HTTP on port 8848, data in ./nacos_db
+  rnacos dev --load configs                  a throw-away server with the configs in a folder
   rnacos -e env01                            a node with the settings in the file env01
   rnacos --http-port 8849 --raft-node-id 2 --data-dir db02 \\
          --raft-node-addr 127.0.0.1:9849 --raft-join-addr 127.0.0.1:9848
@@ -194,6 +201,8 @@ Examples:
 pub(crate) enum Action {
     /// Run the server.
     Serve,
+    /// Run a throw-away server with these settings.
+    Dev(DevCommand, crate::dev::Flags),
     /// Print the settings in effect.
     PrintSettings,
     /// Carry out a command.
@@ -241,12 +250,33 @@ where
         Some((setting.name.to_owned(), value))
     });
     let file = arguments.env_file.as_deref();
+    if let Some(Command::Dev(command)) = arguments.command {
+        return read_dev(command, flags.collect(), file);
+    }
     let loaded = settings::read(flags.collect(), environment, file, read_file).map_err(Refusal::Mistakes)?;
     let action = match arguments.command {
         Some(command) => Action::Run(command),
         None if arguments.print_settings => Action::PrintSettings,
         None => Action::Serve,
     };
+    Ok(Parsed { action, loaded })
+}
+
+/// A test must get the same server on every machine, so neither the environment nor a file has a say.
+fn read_dev(command: DevCommand, flags: crate::dev::Flags, file: Option<&Path>) -> Result<Parsed, Refusal> {
+    let conflict = |why: &str| {
+        let kind = clap::error::ErrorKind::ArgumentConflict;
+        Refusal::CommandLine(clap::Error::raw(kind, format!("{why}\n")))
+    };
+    if file.is_some() {
+        return Err(conflict(
+            "`rnacos dev` reads no settings file: give the settings as flags",
+        ));
+    }
+    let flags = crate::dev::completed(&command, flags).map_err(|why| conflict(&why))?;
+    let no_file = |_: &Path| Err(io::ErrorKind::NotFound.into());
+    let loaded = settings::read(flags.clone(), BTreeMap::new(), None, no_file).map_err(Refusal::Mistakes)?;
+    let action = Action::Dev(command, flags);
     Ok(Parsed { action, loaded })
 }
 
@@ -290,6 +320,7 @@ fn flag(setting: &Setting) -> Arg {
 fn relevant_settings(command: &str) -> &'static [&'static str] {
     match command {
         "recover" | "user" | "role" | "permission" => &["RNACOS_DATA_DIR", "RNACOS_CONFIG_DB_DIR"],
+        "dev" => &["RNACOS_HTTP_PORT"],
         "restore" => &["RNACOS_DATA_DIR", "RNACOS_RAFT_NODE_ID", "RNACOS_RAFT_NODE_ADDR"],
         "cluster" => &[
             "RNACOS_RAFT_NODE_ADDR",

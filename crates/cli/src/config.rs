@@ -14,6 +14,7 @@ mod write;
 use std::path::Path;
 
 use self::edit::edit;
+pub(crate) use self::folder::load;
 use self::plan::{Desired, How, is_known, publish_noted};
 use self::text_file::read_text;
 use self::write::{Way, put_file, remove, rollback};

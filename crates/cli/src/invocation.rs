@@ -66,7 +66,7 @@ fn invocation(parsed: arguments::Parsed) -> Invocation {
     let action = match parsed.action {
         arguments::Action::Serve => Action::Serve,
         arguments::Action::PrintSettings => Action::PrintSettings,
-        arguments::Action::Run(_) => Action::Command,
+        arguments::Action::Run(_) | arguments::Action::Dev(..) => Action::Command,
     };
     Invocation {
         action,

@@ -16,6 +16,7 @@ pub mod cluster;
 mod config;
 mod confirm;
 mod context;
+mod dev;
 mod exit;
 mod export;
 mod follow;
@@ -40,6 +41,7 @@ use std::process::ExitCode;
 
 use self::arguments::{Action, Command, Refusal};
 use self::context::Context;
+pub use self::dev::{Dev, Endings};
 use self::exit::fail;
 pub use self::exit::{Exit, exit_codes_markdown, refuse};
 use self::output::Output;
@@ -53,6 +55,8 @@ use engine::terminal::print;
 pub enum Start {
     /// Run the server.
     Server(Box<Loaded>),
+    /// Run a throw-away server. The settings name neither its folder nor free ports; [`Dev`] adds them.
+    Dev(Box<Loaded>, Dev),
     /// Exit with this code.
     End(ExitCode),
 }
@@ -66,6 +70,10 @@ pub fn start() -> Start {
     let loaded = invocation.loaded;
     match invocation.action {
         Action::Serve => Start::Server(Box::new(loaded)),
+        Action::Dev(command, flags) => match Dev::new(command, flags) {
+            Ok(dev) => Start::Dev(Box::new(loaded), dev),
+            Err(reason) => Start::End(refuse(reason)),
+        },
         Action::PrintSettings => {
             let printed = Ok(Output::text(loaded.printed + "\n"));
             Start::End(end(printed, Exit::NotDone))
@@ -150,6 +158,7 @@ async fn carry_out(command: Command, settings: &Settings) -> CommandResult {
         Command::Cluster(command) => cluster::run(&command, &settings.cluster).await,
         Command::Recover(command) => recover::run(command, &settings.storage.dir),
         Command::Completions { shell } => Ok(manual::completions(shell)),
+        Command::Dev(_) => unreachable!("it is an action of its own"),
         Command::Man => manual::page(),
     }
 }

@@ -9,14 +9,16 @@ use std::path::{Path, PathBuf};
 
 use self::list::List;
 use crate::arguments::config::FolderOptions;
+use crate::arguments::server::Server;
 use crate::config::plan::{Desired, How, is_known, publish_noted};
 use crate::config::text_file::{decode, read_config};
 use crate::config::tree::{ConfigFile, Spellings, Tree, is_file_name, write_file};
 use crate::confirm::{Confirmer, confirm};
 use crate::progress::{Progress, Unit};
-use crate::{CommandResult, Context, Failure, Output};
+use crate::{CommandResult, Context, Exit, Failure, Output};
 use client::{Attributes, Listed, Route};
 use domain::model::{self, Md5};
+use engine::terminal::complain;
 
 pub(super) async fn push(
     context: Context,
@@ -70,6 +72,34 @@ pub(super) async fn push(
         yes: options.yes,
     };
     publish_noted(context, &options.namespace, wanted, how, &notes.concat()).await
+}
+
+/// Fills a namespace of `rnacos dev`. Only warnings are printed.
+pub(crate) async fn load(context: Context, dir: &Path, namespace: &str) -> Result<(), Failure> {
+    let tree = Tree::read(dir)?;
+    if tree.configs.is_empty() && !tree.misplaced.is_empty() {
+        return Err(Failure::NotDone(format!(
+            "{} has no config at GROUP/DATA_ID, such as DEFAULT_GROUP/app.yaml",
+            dir.display()
+        )));
+    }
+    let options = FolderOptions {
+        namespace: namespace.to_owned(),
+        prune: false,
+        dry_run: false,
+        yes: true,
+        server: Server::default(),
+    };
+    let pushed = push(context, dir, "", &Route::default(), &options).await?;
+    let report = String::from_utf8_lossy(&pushed.text);
+    if pushed.exit != Exit::Done {
+        return Err(Failure::NotDone(report.into_owned()));
+    }
+    report
+        .lines()
+        .filter(|line| line.starts_with('!'))
+        .for_each(complain);
+    Ok(())
 }
 
 /// What the list of a folder knows. Lists of other servers never have a key, so it is not known whether there is one.

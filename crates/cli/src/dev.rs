@@ -1,0 +1,269 @@
+//! `rnacos dev`: everything around a throw-away server, which `main` starts and stops. This module makes its folder and its
+//! settings, loads its configs, and notices when it must end.
+
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::io::{self, ErrorKind, IsTerminal as _};
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use rand::RngExt as _;
+use tempfile::TempDir;
+use tokio::sync::oneshot;
+
+use crate::arguments::HealthCommand;
+use crate::arguments::dev::DevCommand;
+use crate::arguments::server::Server;
+use crate::{Context, Failure, config, health};
+use engine::clock;
+use engine::error::with_causes;
+use engine::platform::{Hangups, StopSignals};
+use engine::settings::{self, Settings};
+use engine::terminal::{complain, print};
+
+/// Settings that differ from those of a normal server, unless a flag gives them.
+const DEFAULTS: [(&str, &str); 4] = [
+    ("RNACOS_SDK_HOST", "127.0.0.1"),
+    ("RNACOS_HTTP_CONSOLE_PORT", "0"),
+    ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
+    ("RUST_LOG", "error"),
+];
+
+/// Settings with which the server would use files or nodes that outlast it.
+const LASTING: [&str; 5] = [
+    "RNACOS_DATA_DIR",
+    "RNACOS_CONFIG_DB_DIR",
+    "RNACOS_BACKUP_DIR",
+    "RNACOS_RAFT_JOIN_ADDR",
+    "RNACOS_RAFT_MEMBERS",
+];
+
+/// HTTP ports for `--free-ports`. With their gRPC ports, they lie below those that systems give to outgoing connections.
+const PORTS: std::ops::Range<u16> = 11_000..19_000;
+
+/// Number of random ports that are tried.
+const ATTEMPTS_MAX: usize = 100;
+
+/// Time limit for the started server to take writes, in seconds.
+const READY_WITHIN_S: u64 = 60;
+
+/// Time for which the folder is deleted again and again. Threads of the database can write for a moment after the stop, and
+/// on Windows a virus scanner can hold a file.
+const DELETED_WITHIN: Duration = Duration::from_secs(5);
+
+/// Values of settings, by their names.
+pub(crate) type Flags = BTreeMap<String, String>;
+
+/// Adds the defaults to the flags of the command line.
+///
+/// # Errors
+/// A flag contradicts the purpose of the command.
+pub(crate) fn completed(command: &DevCommand, mut flags: Flags) -> Result<Flags, String> {
+    // An empty value would stand for the default of a normal server.
+    flags.retain(|_, value| !value.trim().is_empty());
+    for (name, value) in &flags {
+        let flag = settings::find(name).map_or(name.as_str(), |setting| setting.flag);
+        let is_loopback = || value.parse().is_ok_and(|host: IpAddr| host.is_loopback());
+        if name.ends_with("_HOST") && !is_loopback() {
+            return Err(format!(
+                "`rnacos dev` has no logins, so --{flag} must be a loopback address, such as 127.0.0.1. For other \
+                 machines, run `rnacos` without `dev`"
+            ));
+        }
+        if LASTING.contains(&name.as_str()) {
+            return Err(format!(
+                "`rnacos dev` is a single node that keeps no data, so it takes no --{flag}. Run `rnacos` without `dev`"
+            ));
+        }
+        if command.free_ports && ["RNACOS_HTTP_PORT", "RNACOS_GRPC_PORT"].contains(&name.as_str()) {
+            return Err(format!("--free-ports and --{flag} cannot be used together"));
+        }
+    }
+    for (name, value) in DEFAULTS {
+        flags.entry(name.to_owned()).or_insert_with(|| value.to_owned());
+    }
+    Ok(flags)
+}
+
+/// One run of `rnacos dev`.
+#[derive(Debug)]
+pub struct Dev {
+    command: DevCommand,
+    flags: Flags,
+    /// The data folder. It has a new, random name, and nothing else is ever deleted.
+    folder: TempDir,
+}
+
+impl Dev {
+    pub(crate) fn new(command: DevCommand, flags: Flags) -> Result<Dev, String> {
+        let folder = tempfile::Builder::new().prefix("rnacos-dev-").tempdir();
+        let folder = folder.map_err(|error| format!("no temporary folder can be made: {error}"))?;
+        Ok(Dev {
+            command,
+            flags,
+            folder,
+        })
+    }
+
+    /// Starts the server with `start`, and returns it with its settings. With `--free-ports`, ports are tried until the server
+    /// has opened both. A check before the start would leave time for another process to take them.
+    ///
+    /// # Errors
+    /// The reason why the server does not start.
+    pub async fn start<S, E: AsRef<dyn Error + Send + Sync>>(
+        &self,
+        start: impl AsyncFn(Settings) -> Result<S, E>,
+    ) -> Result<(S, Settings), String> {
+        let mut attempts = 0;
+        loop {
+            attempts += 1;
+            let settings = self.settings()?;
+            let error = match start(settings.clone()).await {
+                Ok(server) => return Ok((server, settings)),
+                Err(error) => error,
+            };
+            let why = with_causes(error.as_ref());
+            match (is_about_port(error.as_ref()), self.command.free_ports) {
+                (true, true) if attempts < ATTEMPTS_MAX => {}
+                (true, false) => {
+                    return Err(format!(
+                        "{why}. `rnacos dev` reads no variables: give it --http-port or --free-ports"
+                    ));
+                }
+                _ => return Err(why),
+            }
+        }
+    }
+
+    fn settings(&self) -> Result<Settings, String> {
+        let flags = self
+            .flags
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.as_str()));
+        let mut given: Vec<_> = flags.collect();
+        let port = rand::rng().random_range(PORTS).to_string();
+        if self.command.free_ports {
+            given.push(("RNACOS_HTTP_PORT", &port));
+        }
+        let mut settings = Settings::with(&given).map_err(|mistakes| mistakes.to_string())?;
+        settings.storage.dir = self.folder.path().join("data");
+        Ok(settings)
+    }
+
+    /// Loads the folders into the server at `http`, and then prints its address.
+    ///
+    /// # Errors
+    /// A config is not published, or the address cannot be printed.
+    pub async fn announce(&self, mut settings: Settings, http: SocketAddr) -> Result<(), String> {
+        settings.network.http_port = http.port();
+        let loaded = Box::pin(self.load(&settings)).await;
+        loaded.map_err(|failure| failure.to_string())?;
+        let line = if self.command.json {
+            format!("{}\n", serde_json::json!({"serverAddr": http.to_string()}))
+        } else {
+            format!("Server and console: http://{http}. Ctrl-C stops it and deletes its data.\n")
+        };
+        let printed = print(line).map(drop);
+        printed.map_err(|error| format!("the output cannot be written: {error}"))
+    }
+
+    async fn load(&self, settings: &Settings) -> Result<(), Failure> {
+        let ready = HealthCommand {
+            wait: READY_WITHIN_S,
+            server: Server::default(),
+        };
+        health::run(&ready, settings).await?;
+        for load in &self.command.load {
+            let context = Context::open(&ready.server, settings)?;
+            config::load(context, &load.folder, &load.namespace).await?;
+        }
+        Ok(())
+    }
+
+    /// Begins to listen for everything that ends the server. Needs a runtime.
+    ///
+    /// # Errors
+    /// The system refuses a signal handler or a thread.
+    pub fn endings(&self) -> io::Result<Endings> {
+        // Under `nohup` the input is no terminal, and the signal must stay without effect.
+        let hangups = io::stdin().is_terminal().then(Hangups::listen).transpose()?;
+        Ok(Endings {
+            signals: StopSignals::listen()?,
+            hangups,
+            input: self.command.json.then(end_of_input).transpose()?,
+        })
+    }
+
+    /// Deletes the data folder, after the server has stopped. Blocks.
+    ///
+    /// # Errors
+    /// The folder is still there.
+    pub fn delete(self) -> Result<(), String> {
+        let (folder, until) = (self.folder.keep(), clock::now() + DELETED_WITHIN);
+        loop {
+            match std::fs::remove_dir_all(&folder) {
+                Ok(()) => return Ok(()),
+                Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+                Err(error) if clock::now() >= until => {
+                    return Err(format!("{} cannot be deleted: {error}", folder.display()));
+                }
+                Err(_) => std::thread::sleep(DELETED_WITHIN / 100),
+            }
+        }
+    }
+}
+
+/// Whether a start has failed because a port is taken. Windows also refuses ports that it has set aside.
+fn is_about_port(error: &(dyn Error + 'static)) -> bool {
+    let mut causes = std::iter::successors(Some(error), |&error| error.source());
+    let kind = causes.find_map(|cause| cause.downcast_ref().map(io::Error::kind));
+    let is_refused = matches!(kind, Some(ErrorKind::AddrInUse | ErrorKind::PermissionDenied));
+    is_refused && error.to_string().starts_with("cannot listen on")
+}
+
+/// What ends `rnacos dev`: a signal, the end of its terminal, or with `--json` the end of its input.
+#[derive(Debug)]
+pub struct Endings {
+    signals: StopSignals,
+    hangups: Option<Hangups>,
+    /// Is closed at the end of the input.
+    input: Option<oneshot::Receiver<()>>,
+}
+
+impl Endings {
+    /// Completes when the server must end. It must not be called again after that.
+    ///
+    /// # Errors
+    /// The input has ended although the caller `is_starting`. Usually it was never connected to a pipe.
+    ///
+    /// # Cancel safety
+    /// Cancel safe.
+    pub async fn next(&mut self, is_starting: bool) -> Result<(), String> {
+        tokio::select! {
+            () = self.signals.next() => Ok(()),
+            Some(()) = optional(self.hangups.as_mut().map(Hangups::next)) => Ok(()),
+            Some(_) = optional(self.input.as_mut()) => match is_starting {
+                true => Err("with --json, the server ends when its standard input is closed: give it a pipe, and keep \
+                             that open".to_owned()),
+                false => Ok(()),
+            },
+        }
+    }
+}
+
+async fn optional<F: Future>(future: Option<F>) -> Option<F::Output> {
+    Some(future?.await)
+}
+
+/// Reads the input in a thread of its own. The runtime would wait for a blocking task at its end.
+fn end_of_input() -> io::Result<oneshot::Receiver<()>> {
+    let (open, closed) = oneshot::channel();
+    let read = move || {
+        if let Err(error) = io::copy(&mut io::stdin().lock(), &mut io::sink()) {
+            complain(format_args!("rnacos: the standard input cannot be read: {error}"));
+        }
+        drop(open);
+    };
+    std::thread::Builder::new().name("input".into()).spawn(read)?;
+    Ok(closed)
+}

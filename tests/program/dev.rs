@@ -1,0 +1,176 @@
+//! `rnacos dev`, as the tests of an application use it. The examples of its page are run by `tests/suites/dev-server`.
+
+use std::fs;
+use std::io::{BufRead as _, BufReader};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::path::Path;
+use std::process::{Child, Command, Output, Stdio};
+use std::sync::mpsc;
+
+use rustix::process::{Pid, Signal, kill_process};
+use tempfile::TempDir;
+
+use support::process::{output, output_of, program};
+use support::wait::PATIENCE;
+
+/// A working directory with configs. Its folder `tmp` is where the command makes temporary folders.
+struct Project(TempDir);
+
+impl Project {
+    fn new() -> Project {
+        let project = Project(TempDir::new().expect("a folder"));
+        project.write("configs/DEFAULT_GROUP/app.yaml", "port: 80\n");
+        project.write("tmp/rnacos-dev-other/FORMAT", "not made by this run");
+        project
+    }
+
+    fn write(&self, file: &str, text: &str) {
+        let path = self.0.path().join(file);
+        fs::create_dir_all(path.parent().expect("a folder")).expect("a folder");
+        fs::write(path, text).expect("a file");
+    }
+
+    fn rnacos(&self, arguments: &str) -> Command {
+        let mut command = Command::new(program());
+        command.args(arguments.split(' ')).current_dir(self.0.path());
+        command.env_clear().env("TMPDIR", self.0.path().join("tmp"));
+        command
+    }
+
+    /// What a successful command prints.
+    #[track_caller]
+    fn printed(&self, arguments: &str) -> String {
+        let done = output(&mut self.rnacos(arguments));
+        assert!(done.status.success(), "{done:?}");
+        String::from_utf8(done.stdout).expect("a text")
+    }
+
+    /// Waits for the end of a server whose input stays open, and checks that only its own folder is gone.
+    #[track_caller]
+    fn ended(&self, mut server: Child) -> Output {
+        let _open = server.stdin.take();
+        let done = output_of(server);
+        assert_eq!(names_in(&self.0.path().join("tmp")), ["rnacos-dev-other"]);
+        done
+    }
+}
+
+fn names_in(folder: &Path) -> Vec<String> {
+    let entries = fs::read_dir(folder).expect("a folder");
+    let names = entries.map(|entry| entry.expect("an entry").file_name().into_string());
+    names.map(|name| name.expect("a text")).collect()
+}
+
+/// If a test fails, the pipe is closed, which ends the server.
+fn spawn(command: &mut Command) -> Child {
+    let command = command.stdin(Stdio::piped()).stdout(Stdio::piped());
+    command.stderr(Stdio::piped()).spawn().expect("it starts")
+}
+
+fn address_of(server: &mut Child) -> SocketAddr {
+    let (printed, (sender, receiver)) = (server.stdout.take().expect("a pipe"), mpsc::channel());
+    std::thread::spawn(move || sender.send(BufReader::new(printed).lines().next()));
+    let Ok(Some(Ok(line))) = receiver.recv_timeout(PATIENCE) else {
+        server.kill().expect("a process");
+        panic!("{:?}", server.stderr.take().map(std::io::read_to_string));
+    };
+    let address = line.strip_prefix(r#"{"serverAddr":""#);
+    let address = address.and_then(|rest| rest.strip_suffix(r#""}"#));
+    address.and_then(|address| address.parse().ok()).expect(&line)
+}
+
+/// The local addresses of all sockets of a process, in the hexadecimal form of `/proc/net/tcp`.
+fn hosts_of(server: &Child) -> Vec<String> {
+    let files = fs::read_dir(format!("/proc/{}/fd", server.id())).expect("its files");
+    let files: Vec<_> = files
+        .filter_map(|file| fs::read_link(file.ok()?.path()).ok())
+        .collect();
+    let tables = ["tcp", "tcp6", "udp", "udp6"].map(|table| fs::read_to_string(format!("/proc/net/{table}")));
+    let rows = tables.iter().flatten().flat_map(|table| table.lines());
+    let rows = rows.map(|row| row.split_whitespace().collect::<Vec<_>>());
+    let own = rows.filter(|row| files.contains(&format!("socket:[{}]", row[9]).into()));
+    own.map(|row| row[1].split(':').next().expect("a host").to_owned())
+        .collect()
+}
+
+#[test]
+fn it_serves_its_folders_on_loopback_until_its_input_ends() {
+    let project = Project::new();
+    project.write("a=b/shop/db.properties", "user=shop");
+    project.write(".env", "RNACOS_DATA_DIR=kept\nthis line is a mistake\n");
+    let mut command = project.rnacos("dev --load configs --load test=a=b --load ./a=b --free-ports --json");
+    command
+        .env("RNACOS_ENABLE_OPEN_API_AUTH", "true")
+        .env("RNACOS_SDK_HOST", "127.0.0.2");
+    command
+        .env("RNACOS_DATA_DIR", "kept")
+        .env("RNACOS_NAMESPACE", "other")
+        .env("RNACOS_PROFILE", "none");
+    let mut server = spawn(&mut command);
+    let address = address_of(&mut server);
+    fs::remove_file(project.0.path().join(".env")).expect("a file");
+
+    let get = |name: &str| project.printed(&format!("config get {name} --url http://{address}"));
+    assert_eq!(get("app.yaml"), "port: 80\n");
+    assert_eq!(get("db.properties -g shop -n test"), "user=shop");
+    assert_eq!(get("db.properties -g shop"), "user=shop");
+    TcpStream::connect((address.ip(), address.port() + 1_000)).expect("the port that SDKs use");
+    let hosts = hosts_of(&server);
+    assert!(
+        hosts.len() >= 2 && hosts.iter().all(|host| host == "0100007F"),
+        "{hosts:?}"
+    );
+    assert_eq!(names_in(&project.0.path().join("tmp")).len(), 2);
+
+    drop(server.stdin.take());
+    let done = project.ended(server);
+    assert!(done.status.success(), "{done:?}");
+    assert!(!project.0.path().join("kept").exists());
+}
+
+#[test]
+fn flags_can_require_logins_and_a_signal_ends_it() {
+    let project = Project::new();
+    let logins = "--enable-open-api-auth true --init-admin-password only-for-tests";
+    let mut server = spawn(&mut project.rnacos(&format!("dev --load configs --free-ports --json {logins}")));
+    let get = format!("config get app.yaml --url http://{}", address_of(&mut server));
+    assert_eq!(
+        project.printed(&format!("{get} --user nacos --password only-for-tests")),
+        "port: 80\n"
+    );
+    assert!(!output(&mut project.rnacos(&get)).status.success());
+    kill_process(Pid::from_child(&server), Signal::INT).expect("it runs");
+    let done = project.ended(server);
+    assert!(done.status.success(), "{done:?}");
+}
+
+#[test]
+fn a_failed_start_prints_no_address_and_leaves_nothing() {
+    let project = Project::new();
+    project.write("flat/app.yaml", "port: 80\n");
+    let taken = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let taken = format!(
+        "--http-port {} --grpc-port 0",
+        taken.local_addr().expect("an address").port()
+    );
+    for (flags, code, reason) in [
+        ("--free-ports --load missing", 1, "missing"),
+        ("--free-ports --load flat", 1, "GROUP/DATA_ID"),
+        (&taken, 1, "--free-ports"),
+        ("--sdk-host 0.0.0.0", 2, "loopback"),
+        ("--console-host ::", 2, "loopback"),
+        ("--data-dir configs", 2, "keeps no data"),
+        ("--raft-join-addr 127.0.0.1:1", 2, "single node"),
+        ("--free-ports --http-port 1", 2, "together"),
+        ("-e configs/DEFAULT_GROUP/app.yaml", 2, "flags"),
+    ] {
+        let done = project.ended(spawn(&mut project.rnacos(&format!("dev --json {flags}"))));
+        assert_eq!(done.status.code(), Some(code), "{flags}: {done:?}");
+        assert!(
+            String::from_utf8_lossy(&done.stderr).contains(reason),
+            "{flags}: {done:?}"
+        );
+        assert!(done.stdout.is_empty(), "{flags}: {done:?}");
+    }
+    assert_eq!(names_in(&project.0.path().join("configs")), ["DEFAULT_GROUP"]);
+}
