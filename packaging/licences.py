@@ -1,0 +1,64 @@
+"""Prints the work of others that is in the program, with its licences.
+
+    licences.py TARGET...
+
+It lists the crates for these targets and the packages of the web console. The licence files of the crates follow.
+"""
+
+import json
+import re
+import subprocess
+import sys
+from collections import defaultdict
+from pathlib import Path
+from typing import Any
+
+ROOT = Path(__file__).resolve().parents[1]
+FEATURES = ["--locked", "--features", "mysql,sqlite"]
+LICENCE_FILE = re.compile(r"(licen[cs]e|copying|copyright|notice|unlicense)", re.IGNORECASE)
+
+Package = dict[str, Any]
+
+
+def main(targets: list[str]) -> None:
+    print("rnacos contains the standard library of Rust (MIT OR Apache-2.0), and the following work of others.")
+    print("\nCrates (https://crates.io)\n")
+    users_of_text = defaultdict(list)
+    for crate in crates(targets):
+        name = f"{crate['name']} {crate['version']}"
+        if not crate["license"]:
+            sys.exit(f"{name} names no licence")
+        print(f"{name}: {crate['license']}")
+        for text in licence_texts(Path(crate["manifest_path"]).parent):
+            users_of_text[text].append(name)
+    print("\nPackages of the web console (https://www.npmjs.com)\n")
+    for path, package in json.loads((ROOT / "console/package-lock.json").read_text())["packages"].items():
+        if path and not package.get("dev") and not package.get("devOptional"):
+            print(f"{path.rpartition('node_modules/')[2]} {package['version']}: {package['license']}")
+    for text, names in users_of_text.items():
+        print(f"\n{'=' * 80}\n{', '.join(dict.fromkeys(names))}\n\n{text}")
+
+
+def crates(targets: list[str]) -> list[Package]:
+    """The crates of others. `cargo metadata` alone would also name those of tests."""
+    flags = [f"--target={target}" for target in targets]
+    tree = cargo("tree", "--package=rnacos", "--edges=normal", "--prefix=none", *FEATURES, *flags)
+    used = {tuple(line.split()[:2]) for line in tree.splitlines()}
+    flags = [f"--filter-platform={target}" for target in targets]
+    known = json.loads(cargo("metadata", "--format-version=1", *FEATURES, *flags))["packages"]
+    found = [crate for crate in known if crate["source"] and (crate["name"], f"v{crate['version']}") in used]
+    return sorted(found, key=lambda crate: (crate["name"], crate["version"]))
+
+
+def licence_texts(folder: Path) -> list[str]:
+    """Subfolders count too: they hold the libraries in C that a crate brings along."""
+    files = (file for file in sorted(folder.rglob("*")) if LICENCE_FILE.match(file.name) and file.is_file())
+    return [file.read_text(encoding="utf-8", errors="replace").strip() for file in files if file.suffix != ".rs"]
+
+
+def cargo(*arguments: str) -> str:
+    return subprocess.run(["cargo", *arguments], cwd=ROOT, check=True, stdout=subprocess.PIPE, encoding="utf-8").stdout
+
+
+if __name__ == "__main__":
+    main(sys.argv[1:])
