@@ -1,31 +1,9 @@
-# A cluster of three nodes. Before: kubectl create secret generic rnacos --from-literal=cluster-token=... --from-literal=password=...
-# docs/install.md tells how to grow it, and what happens when a pod moves or loses its disk.
-apiVersion: v1
-kind: Service
-metadata:
-  name: rnacos
-  labels: { app: rnacos }
-spec:
-  # The nodes find one another by name, also before they serve.
-  clusterIP: None
-  publishNotReadyAddresses: true
-  selector: { app: rnacos }
-  ports:
-    - { name: http, port: 8848 }
-    - { name: grpc, port: 9848 }
+# A cluster of three nodes. docs/install.md, "Without Helm", tells how to use this file.
+# It is made from the chart in packaging/helm: REWRITE=1 cargo test --workspace --test project chart
+# Checksum of the chart and of the text below: 30e03ad4
 ---
-# What applications connect to.
-apiVersion: v1
-kind: Service
-metadata:
-  name: nacos
-  labels: { app: rnacos }
-spec:
-  selector: { app: rnacos }
-  ports:
-    - { name: http, port: 8848 }
-    - { name: grpc, port: 9848 }
----
+# Source: rnacos/templates/disruption-budget.yaml
+# When machines are drained, one node stops at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -35,11 +13,42 @@ spec:
   selector:
     matchLabels: { app: rnacos }
 ---
+# Source: rnacos/templates/services.yaml
+# The nodes find one another by name, also before they serve.
+apiVersion: v1
+kind: Service
+metadata:
+  name: rnacos
+  labels: { app: rnacos, app.kubernetes.io/name: rnacos, app.kubernetes.io/component: nodes }
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: { app: rnacos }
+  ports:
+    - { name: http, port: 8848 }
+    - { name: grpc, port: 9848 }
+---
+# Source: rnacos/templates/services.yaml
+# What applications connect to.
+apiVersion: v1
+kind: Service
+metadata:
+  name: nacos
+  labels: { app: rnacos }
+spec:
+  type: ClusterIP
+  selector: { app: rnacos }
+  ports:
+    - { name: http, port: 8848 }
+    - { name: grpc, port: 9848 }
+---
+# Source: rnacos/templates/statefulset.yaml
+# The nodes.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: rnacos
-  labels: { app: rnacos }
+  labels: { app: rnacos, app.kubernetes.io/name: rnacos }
 spec:
   serviceName: rnacos
   replicas: 3
@@ -49,14 +58,16 @@ spec:
     matchLabels: { app: rnacos }
   template:
     metadata:
-      labels: { app: rnacos }
+      labels:
+        app: rnacos
       annotations:
-        prometheus.io/scrape: "true"
         prometheus.io/port: "8848"
+        prometheus.io/scrape: "true"
     spec:
       terminationGracePeriodSeconds: 30
       # Otherwise a Service named rnacos-http would set the variable RNACOS_HTTP_PORT.
       enableServiceLinks: false
+      automountServiceAccountToken: false
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -65,32 +76,41 @@ spec:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
                   matchLabels: { app: rnacos }
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: { app: rnacos }
       securityContext:
+        fsGroup: 65532
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        seccompProfile: { type: RuntimeDefault }
+        seccompProfile:
+          type: RuntimeDefault
       containers:
         - name: rnacos
-          image: rnacos
+          image: "rnacos:0.4.0"
+          imagePullPolicy: IfNotPresent
           env:
             - name: POD_NAME
               valueFrom:
                 fieldRef: { fieldPath: metadata.name }
             - { name: RNACOS_RAFT_NODE_ID, value: $(POD_NAME) }
             - { name: RNACOS_RAFT_NODE_ADDR, value: "$(POD_NAME).rnacos:9848" }
-            # Those that begin together. More replicas join by themselves; the list may stay as it is, unless it has one node.
+            # One address for each replica. A cluster is founded only if all of these answer, and none has data.
             - { name: RNACOS_RAFT_MEMBERS, value: "rnacos-0.rnacos:9848,rnacos-1.rnacos:9848,rnacos-2.rnacos:9848" }
             - name: RNACOS_CLUSTER_TOKEN
               valueFrom:
-                secretKeyRef: { name: rnacos, key: cluster-token }
+                secretKeyRef: { name: "rnacos", key: cluster-token }
             - name: RNACOS_INIT_ADMIN_PASSWORD
               valueFrom:
-                secretKeyRef: { name: rnacos, key: password }
+                secretKeyRef: { name: "rnacos", key: password }
           ports:
             - { name: http, containerPort: 8848 }
             - { name: grpc, containerPort: 9848 }
+            - { name: console, containerPort: 10848 }
           # A node waits for the others before it serves, and a new one takes the data over first.
           startupProbe:
             httpGet: { path: /nacos/v2/console/health/readiness, port: http }
@@ -108,8 +128,11 @@ spec:
             preStop:
               sleep: { seconds: 5 }
           resources:
-            requests: { cpu: 500m, memory: 256Mi }
-            limits: { memory: 2Gi }
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 500m
+              memory: 256Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

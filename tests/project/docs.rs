@@ -4,7 +4,7 @@
 mod constants;
 mod limits;
 mod links;
-mod pages;
+pub(crate) mod pages;
 mod versions;
 
 use std::fs;

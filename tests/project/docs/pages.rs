@@ -5,28 +5,30 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::RwLock;
 
+use sha2::{Digest, Sha256};
+
 /// Folders that tools fill. They are not part of the repository.
 const GENERATED: [&str; 4] = [".git", "target", "node_modules", "nacos_db"];
 
 /// With `REWRITE=1`, one test writes pages while others read them. They must not see half of a page.
 static FILES: RwLock<()> = RwLock::new(());
 
-pub(super) fn root() -> &'static Path {
+pub(crate) fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-pub(super) fn read(file: impl AsRef<Path>) -> String {
+pub(crate) fn read(file: impl AsRef<Path>) -> String {
     let (file, _reading) = (file.as_ref(), FILES.read());
     fs::read_to_string(root().join(file)).unwrap_or_else(|error| panic!("{}: {error}", file.display()))
 }
 
-pub(super) fn write(file: &str, text: &str) {
+pub(crate) fn write(file: &str, text: &str) {
     let _writing = FILES.write();
     fs::write(root().join(file), text).unwrap_or_else(|error| panic!("{file}: {error}"));
 }
 
 /// All text files of the repository with their contents. Paths start at its root.
-pub(super) fn text_files() -> BTreeMap<PathBuf, String> {
+pub(crate) fn text_files() -> BTreeMap<PathBuf, String> {
     let _reading = FILES.read();
     let mut files = BTreeMap::new();
     let mut folders = vec![PathBuf::new()];
@@ -46,6 +48,12 @@ pub(super) fn text_files() -> BTreeMap<PathBuf, String> {
         }
     }
     files
+}
+
+/// Eight hexadecimal digits that change when the text changes.
+pub(crate) fn checksum(text: &str) -> String {
+    let digest = Sha256::digest(text);
+    digest.iter().take(4).map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// All pages in Markdown, without their code blocks.

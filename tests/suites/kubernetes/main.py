@@ -1,4 +1,4 @@
-"""Checks the manifests, then runs what they start: pods with names, new addresses, and an empty disk."""
+"""Checks the chart and its manifest, then runs what they start: pods with names, new addresses, and an empty disk."""
 
 import argparse
 import http.client
@@ -20,9 +20,10 @@ from typing import Any
 import kubernetes_validate
 import yaml
 
+import chart
+
 ROOT = Path(__file__).resolve().parents[3]
 MANIFEST = ROOT / "packaging/kubernetes/rnacos.yaml"
-VERSION = "1.32"
 BRIDGE = "rnk8s"
 NETWORK = ipaddress.IPv4Network("10.213.0.0/16")
 SECRETS = {"cluster-token": "a secret of this test alone", "password": "correct horse battery"}
@@ -147,8 +148,12 @@ class Pods:
 
 def check(manifest: list[dict[str, Any]]) -> None:
     for one in manifest:
-        kubernetes_validate.validate(one, VERSION, strict=True)
-        print(f"{one['kind']} {one['metadata']['name']}: as Kubernetes {VERSION} wants it")
+        kubernetes_validate.validate(one, chart.VERSION, strict=True)
+        print(f"{one['kind']} {one['metadata']['name']}: as Kubernetes {chart.VERSION} wants it")
+    if shutil.which("helm"):
+        chart.check()
+    else:
+        print("the chart: SKIPPED, there is no helm")
 
 
 def read_everywhere(pods: Pods, count: int, content: str) -> None:

@@ -1,0 +1,168 @@
+{{- include "rnacos.checkValues" . }}
+{{- include "rnacos.checkName" . }}
+{{- include "rnacos.checkStorage" . }}
+{{- include "rnacos.checkMembers" . }}
+{{- $name := .Values.name }}
+{{- $env := .Values.env | default dict }}
+{{- $members := list }}
+{{- range until (int .Values.replicas) }}{{ $members = append $members (printf "%s-%d.%s:9848" $name . $name) }}{{ end -}}
+# The nodes.
+{{- /*
+IMPORTANT: Kubernetes does not let `serviceName`, `podManagementPolicy`, `selector` and `volumeClaimTemplates` change. They must
+stay as in all earlier versions of the chart and of the plain manifest.
+*/}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: { app: {{ $name }}, app.kubernetes.io/name: {{ .Chart.Name }} }
+spec:
+  serviceName: {{ $name }}
+  replicas: {{ .Values.replicas }}
+  # The first start needs all of them at once.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: { app: {{ $name }} }
+  template:
+    metadata:
+      labels:
+        app: {{ $name }}
+        {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      terminationGracePeriodSeconds: {{ include "rnacos.gracePeriod" $env }}
+      # Otherwise a Service named rnacos-http would set the variable RNACOS_HTTP_PORT.
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      {{- with .Values.image.pullSecrets }}
+      imagePullSecrets:
+        {{- range . }}
+        - name: {{ quote . }}
+        {{- end }}
+      {{- end }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
+      {{- with .Values.nodeSelector }}
+      nodeSelector: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.tolerations }}
+      tolerations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      affinity:
+        {{- with .Values.affinity }}{{ toYaml . | nindent 8 }}{{ else }}
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: { app: {{ $name }} }
+        {{- end }}
+      topologySpreadConstraints:
+        {{- with .Values.topologySpreadConstraints }}{{ toYaml . | nindent 8 }}{{ else }}
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: { app: {{ $name }} }
+        {{- end }}
+      {{- with .Values.podSecurityContext }}
+      securityContext: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      containers:
+        - name: rnacos
+          image: {{ printf "%s:%s" .Values.image.repository (include "rnacos.text" (.Values.image.tag | default .Chart.AppVersion)) | quote }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: { fieldPath: metadata.name }
+            - { name: RNACOS_RAFT_NODE_ID, value: $(POD_NAME) }
+            - { name: RNACOS_RAFT_NODE_ADDR, value: "$(POD_NAME).{{ $name }}:9848" }
+            # One address for each replica. A cluster is founded only if all of these answer, and none has data.
+            - { name: RNACOS_RAFT_MEMBERS, value: {{ join "," $members | quote }} }
+            - name: RNACOS_CLUSTER_TOKEN
+              valueFrom:
+                secretKeyRef: { name: {{ quote .Values.existingSecret }}, key: cluster-token }
+            - name: RNACOS_INIT_ADMIN_PASSWORD
+              valueFrom:
+                secretKeyRef: { name: {{ quote .Values.existingSecret }}, key: password }
+            {{- if .Values.tls.secretName }}
+            - { name: RNACOS_GRPC_TLS_CERT_FILE, value: /tls/tls.crt }
+            - { name: RNACOS_GRPC_TLS_KEY_FILE, value: /tls/tls.key }
+            {{- end }}
+            {{- if .Values.backup.existingClaim }}
+            - { name: RNACOS_BACKUP_DIR, value: /backup }
+            - { name: RNACOS_BACKUP_EVERY, value: {{ quote .Values.backup.every }} }
+            - { name: RNACOS_BACKUP_KEEP, value: {{ include "rnacos.text" .Values.backup.keep | quote }} }
+            {{- end }}
+            {{- range $setting, $value := $env }}
+            {{- if kindIs "map" $value }}
+            - { name: {{ quote $setting }}, valueFrom: {{ toJson $value }} }
+            {{- else if not (kindIs "invalid" $value) }}
+            - { name: {{ quote $setting }}, value: {{ include "rnacos.text" $value | quote }} }
+            {{- end }}
+            {{- end }}
+          ports:
+            - { name: http, containerPort: 8848 }
+            - { name: grpc, containerPort: 9848 }
+            - { name: console, containerPort: 10848 }
+          {{- $readiness := "httpGet: { path: /nacos/v2/console/health/readiness, port: http }" }}
+          {{- $liveness := "httpGet: { path: /nacos/v2/console/health/liveness, port: http }" }}
+          {{- /* The kubelet has no client certificate, and clear text is then accepted only from inside the pod. */}}
+          {{- if eq (toString $env.RNACOS_HTTP_TLS_REQUIRED) "true" }}
+            {{- $readiness = "exec: { command: [rnacos, health] }\ntimeoutSeconds: 5" }}
+            {{- $liveness = "tcpSocket: { port: http }" }}
+          {{- end }}
+          # A node waits for the others before it serves, and a new one takes the data over first.
+          startupProbe: {{- $readiness | nindent 12 }}
+            periodSeconds: 2
+            failureThreshold: 900
+          readinessProbe: {{- $readiness | nindent 12 }}
+            periodSeconds: 5
+          livenessProbe: {{- $liveness | nindent 12 }}
+            periodSeconds: 10
+            failureThreshold: 6
+          # The services forget the pod in this time, so that no request reaches a server that has stopped.
+          lifecycle:
+            preStop:
+              sleep: { seconds: 5 }
+          {{- with .Values.resources }}
+          resources: {{- toYaml . | nindent 12 }}
+          {{- end }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            {{- if .Values.tls.secretName }}
+            - { name: tls, mountPath: /tls, readOnly: true }
+            {{- end }}
+            {{- if .Values.backup.existingClaim }}
+            - { name: backup, mountPath: /backup }
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+      {{- if or .Values.tls.secretName .Values.backup.existingClaim .Values.extraVolumes }}
+      volumes:
+        {{- with .Values.tls.secretName }}
+        - { name: tls, secret: { secretName: {{ quote . }} } }
+        {{- end }}
+        {{- with .Values.backup.existingClaim }}
+        - { name: backup, persistentVolumeClaim: { claimName: {{ quote . }} } }
+        {{- end }}
+        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
+      {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: { storage: {{ .Values.storage.size }} }

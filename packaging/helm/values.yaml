@@ -1,0 +1,98 @@
+# All values of the chart, with their defaults. values.schema.json refuses others.
+
+# Name of the StatefulSet, and so of the pods and their volumes. It cannot change later.
+# A second cluster in the same namespace needs another `name` and another `service.name`.
+name: rnacos
+
+# Number of nodes. Three tolerate the loss of one, five the loss of two.
+replicas: 3
+
+image:
+  repository: rnacos
+  # Empty: the version of the chart.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # Names of secrets with logins for the registry.
+  pullSecrets: []
+
+# Secret with the keys `cluster-token` and `password` (of the first administrator). Create it before you install.
+# The chart makes none: tools that render the chart again would change the token each time.
+existingSecret: rnacos
+
+# The limits for clients and instances follow from the memory limit: docs/operations.md, "Capacity".
+resources:
+  requests: { cpu: 500m, memory: 256Mi }
+  limits: { memory: 2Gi }
+
+# The data volume of each node. `helm uninstall` keeps these volumes.
+storage:
+  size: 10Gi
+  # Empty: the default class. It cannot change later.
+  className: ""
+
+tls:
+  # Secret with `tls.crt` and `tls.key`, which is mounted at /tls. All ports then accept TLS as well as clear text.
+  secretName: ""
+
+backup:
+  # PersistentVolumeClaim for scheduled backups. All pods mount it, so it needs the mode ReadWriteMany. Empty: no backups.
+  existingClaim: ""
+  every: 24h
+  # Number of files that each node keeps.
+  keep: 7
+
+# The Service that applications connect to, with the ports 8848 and 9848.
+service:
+  name: nacos
+  type: ClusterIP
+  annotations: {}
+  # With the type NodePort: the port for HTTP. gRPC gets this port + 1000, where SDKs look for it.
+  nodePort: 30848
+  # With the type LoadBalancer: the networks that may connect. Empty: all.
+  loadBalancerSourceRanges: []
+
+# An Ingress for the web console. It does not lead to the API of applications.
+ingress:
+  enabled: false
+  host: ""
+  className: ""
+  annotations: {}
+  # Secret with the certificate for `host`. Empty: no TLS.
+  tlsSecretName: ""
+
+# A ServiceMonitor for the Prometheus Operator. The job is called `rnacos`, as the alarms expect.
+serviceMonitor:
+  enabled: false
+  labels: {}
+  # Further fields of its endpoint, such as `interval`, `scheme` or `tlsConfig`.
+  endpoint: {}
+
+# Settings of the server (docs/settings.md), except those that the chart sets: members, ports and data folder.
+#   RNACOS_ENABLE_OPEN_API_AUTH: true
+#   RNACOS_LDAP_BIND_PASSWORD: { secretKeyRef: { name: ldap, key: password } }
+# With RNACOS_DNS_PORT, the Service gets that port too.
+env: {}
+
+# For files that settings name, such as RNACOS_LDAP_CA_FILE.
+extraVolumes: []
+extraVolumeMounts: []
+
+nodeSelector: {}
+tolerations: []
+# Empty: pods prefer different machines.
+affinity: {}
+# Empty: pods spread over zones as far as possible.
+topologySpreadConstraints: []
+priorityClassName: ""
+
+podLabels: {}
+podAnnotations:
+  prometheus.io/scrape: "true"
+  prometheus.io/port: "8848"
+# On OpenShift, which assigns the ids itself, set the three numbers to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  seccompProfile: { type: RuntimeDefault }

@@ -1,0 +1,73 @@
+//! The Helm chart is the only source of the plain manifest for Kubernetes.
+//!
+//! The manifest names a checksum of the chart and of its own text. So a change of either is noticed without Helm.
+
+use std::io::ErrorKind;
+use std::process::Command;
+
+use crate::docs::pages::{checksum, read, root, text_files, write};
+
+const CHART: &str = "packaging/helm";
+const MANIFEST: &str = "packaging/kubernetes/rnacos.yaml";
+
+const HEAD: &str = "\
+# A cluster of three nodes. docs/install.md, \"Without Helm\", tells how to use this file.
+# It is made from the chart in packaging/helm: REWRITE=1 cargo test --workspace --test project chart
+# Checksum of the chart and of the text below: ";
+
+#[test]
+fn the_plain_manifest_is_the_output_of_the_chart() {
+    let manifest = read(MANIFEST);
+    let advice = format!(
+        "{MANIFEST} is not the output of {CHART}. Change only the chart. Then, with `helm` on the PATH, run: \
+         REWRITE=1 cargo test --workspace --test project chart"
+    );
+    let Some(objects) = rendered() else {
+        println!("SKIPPED: there is no helm, so only the checksum is compared");
+        let objects = manifest.find("---\n").map_or("", |start| &manifest[start..]);
+        return assert!(manifest == with_head(objects), "{advice}");
+    };
+    if std::env::var_os("REWRITE").is_some() {
+        return write(MANIFEST, &with_head(&objects));
+    }
+    assert!(manifest == with_head(&objects), "{advice}");
+}
+
+#[test]
+fn the_chart_has_the_version_of_the_server() {
+    let chart = read(format!("{CHART}/Chart.yaml"));
+    for field in ["version", "appVersion"] {
+        let line = format!("{field}: {}", env!("CARGO_PKG_VERSION"));
+        assert!(
+            chart.lines().any(|it| it == line),
+            "write `{line}` in {CHART}/Chart.yaml"
+        );
+    }
+}
+
+/// The objects that Helm makes with the defaults, or `None` if Helm is not installed.
+fn rendered() -> Option<String> {
+    let mut helm = Command::new("helm");
+    helm.args(["template", "nacos", CHART, "--kube-version", "1.30.0"]);
+    let output = match helm.current_dir(root()).output() {
+        Err(error) if error.kind() == ErrorKind::NotFound => return None,
+        output => output.expect("helm starts"),
+    };
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    let text = String::from_utf8(output.stdout).expect("UTF-8");
+    // Versions of Helm differ in their empty lines.
+    let lines = text.lines().filter(|line| !line.is_empty());
+    Some(lines.map(|line| format!("{line}\n")).collect())
+}
+
+fn with_head(objects: &str) -> String {
+    let chart = text_files()
+        .into_iter()
+        .filter(|(path, _)| path.starts_with(CHART));
+    let all: String = chart.map(|(_, text)| text).chain([objects.to_owned()]).collect();
+    format!("{HEAD}{}\n{objects}", checksum(&all))
+}

@@ -1,0 +1,124 @@
+"""Checks what the Helm chart makes of its values, and which values it refuses. Needs no cluster."""
+
+import json
+import subprocess
+from pathlib import Path
+from typing import Any
+
+import kubernetes_validate
+import yaml
+
+CHART = Path(__file__).resolve().parents[3] / "packaging/helm"
+VERSION = "1.32"
+
+EVERYTHING: dict[str, Any] = {
+    "name": "shop",
+    "replicas": 5,
+    "image": {"repository": "registry.example.com:5000/rnacos", "tag": 20260101, "pullSecrets": ["registry"]},
+    "existingSecret": "shop-secret",
+    "resources": {"limits": {"memory": "8Gi"}},
+    "storage": {"size": "1.5Ti", "className": "fast"},
+    "tls": {"secretName": "certificate"},
+    "backup": {"existingClaim": "backups", "every": "6h", "keep": 28},
+    "service": {"type": "LoadBalancer", "annotations": {"a": "b"}, "loadBalancerSourceRanges": ["10.0.0.0/8"]},
+    "ingress": {"enabled": True, "host": "nacos.example.com", "className": "nginx", "tlsSecretName": "console"},
+    "serviceMonitor": {"enabled": True, "labels": {"release": "prometheus"}, "endpoint": {"interval": "15s"}},
+    "env": {
+        "RNACOS_CONFIG_MAX_CONTENT": 10485760,
+        "RNACOS_COMPRESS": False,
+        "RNACOS_CLUSTER_COLOUR": "#ff0000",
+        "RNACOS_CLUSTER_NAME": '上海: {"a", b}',
+        "RNACOS_DNS_PORT": 5353,
+        "RNACOS_HTTP_TLS_REQUIRED": True,
+        "RNACOS_SHUTDOWN_TIMEOUT_SECOND": 60,
+        "RNACOS_LDAP_BIND_PASSWORD": {"secretKeyRef": {"name": "ldap", "key": "password"}},
+    },
+    "extraVolumes": [{"name": "ldap", "configMap": {"name": "ldap"}}],
+    "extraVolumeMounts": [{"name": "ldap", "mountPath": "/ldap"}],
+    "nodeSelector": {"disk": "ssd"},
+    "tolerations": [{"key": "dedicated", "operator": "Exists"}],
+    "affinity": {"nodeAffinity": {}},
+    "topologySpreadConstraints": [{"topologyKey": "rack", "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule"}],
+    "priorityClassName": "high",
+    "podLabels": {"team": "shop"},
+    "podAnnotations": {"a": "b"},
+    "podSecurityContext": {"runAsUser": None},
+}
+
+# Values, and a part of the message that refuses them.
+REFUSED: list[tuple[dict[str, Any], str]] = [
+    ({"replicaCount": 3}, "replicaCount"),
+    ({"replicas": 0}, "replicas"),
+    ({"storage": {"class": "fast"}}, "class"),
+    ({"storage": {"size": "10"}}, "size"),
+    ({"existingSecret": ""}, "existingSecret"),
+    ({"name": "nacos"}, "must differ"),
+    ({"ingress": {"enabled": True}}, "ingress.host"),
+    ({"podLabels": {"app": "other"}}, "Remove `app`"),
+    ({"env": {"RNACOS_RAFT_AUTO_INIT": True}}, "follow from `replicas`"),
+    ({"env": {"RNACOS_DATA_DIR": "/tmp"}}, "must stay on the volume"),
+    ({"env": {"RNACOS_BACKUP_KEEP": 3}, "backup": {"existingClaim": "backups"}}, "follows from `backup`"),
+    ({"env": {"RNACOS_MEMORY": {"value": "1GiB"}}}, "RNACOS_MEMORY"),
+]
+
+
+def helm(values: dict[str, Any]) -> subprocess.CompletedProcess[str]:
+    command = ["helm", "template", "nacos", str(CHART), "--kube-version", VERSION, "--values", "-"]
+    return subprocess.run(command, input=json.dumps(values), capture_output=True, text=True, check=False)
+
+
+def render(values: dict[str, Any]) -> dict[str, Any]:
+    """The objects, by kind and name. Each is checked against the schema of Kubernetes, if that has one for it."""
+    result = helm(values)
+    assert result.returncode == 0, result.stderr
+    objects = {f"{one['kind']}/{one['metadata']['name']}": one for one in yaml.safe_load_all(result.stdout)}
+    for one in objects.values():
+        if one["kind"] != "ServiceMonitor":
+            kubernetes_validate.validate(one, VERSION, strict=True)
+    return objects
+
+
+def all_values_arrive() -> None:
+    assert EVERYTHING.keys() == yaml.safe_load((CHART / "values.yaml").read_text()).keys()
+    objects = render(EVERYTHING)
+    pod = objects["StatefulSet/shop"]["spec"]["template"]["spec"]
+    for name in ("nodeSelector", "tolerations", "affinity", "topologySpreadConstraints", "priorityClassName"):
+        assert pod[name] == EVERYTHING[name], name
+    assert "runAsUser" not in pod["securityContext"]
+    assert pod["terminationGracePeriodSeconds"] == 80
+    container = pod["containers"][0]
+    assert container["image"] == "registry.example.com:5000/rnacos:20260101"
+    assert {one["name"] for one in container["volumeMounts"]} == {"data", *(one["name"] for one in pod["volumes"])}
+    settings = {one["name"]: one.get("value", one.get("valueFrom")) for one in container["env"]}
+    assert settings["RNACOS_RAFT_MEMBERS"] == ",".join(f"shop-{number}.shop:9848" for number in range(5))
+    for name, value in EVERYTHING["env"].items():
+        assert settings[name] == (json.dumps(value) if isinstance(value, int) else value), name
+    ports = [(one["port"], one.get("protocol", "TCP")) for one in objects["Service/nacos"]["spec"]["ports"]]
+    assert ports == [(8848, "TCP"), (9848, "TCP"), (5353, "UDP"), (5353, "TCP")]
+
+    # Prometheus would scrape a node twice if two Services matched.
+    monitor = objects["ServiceMonitor/shop"]["spec"]
+    services = [one["metadata"] for one in objects.values() if one["kind"] == "Service"]
+    (scraped,) = (one for one in services if monitor["selector"]["matchLabels"].items() <= one["labels"].items())
+    assert scraped["labels"][monitor["jobLabel"]] == "rnacos"
+
+
+def other_values_change_no_fixed_field() -> None:
+    """Only `name` and `storage` reach the fixed fields of a StatefulSet. An upgrade refuses to change these two."""
+    released = yaml.safe_load_all((CHART.parents[1] / "tests/suites/install/kubernetes-0.3.yaml").read_text())
+    before = next(one for one in released if one["kind"] == "StatefulSet")["spec"]
+    after = render({name: value for name, value in EVERYTHING.items() if name not in ("name", "storage")})
+    spec = after["StatefulSet/rnacos"]["spec"]
+    assert {name for name in before | spec if before.get(name) != spec.get(name)} == {"replicas", "template"}
+    assert not [name for name in after if name.startswith(("Secret/", "PersistentVolumeClaim/"))]
+
+
+def check() -> None:
+    subprocess.run(["helm", "lint", "--strict", "--quiet", "--kube-version", VERSION, str(CHART)], check=True)
+    all_values_arrive()
+    other_values_change_no_fixed_field()
+    for values, said in REFUSED:
+        result = helm(values)
+        assert result.returncode != 0, values
+        assert said in result.stderr, result.stderr
+    print(f"the chart uses all its values, and refuses {len(REFUSED)} wrong ones")
