@@ -38,12 +38,15 @@ fn links_lead_to_files_and_headings() {
 
 #[test]
 fn the_readme_links_to_every_page_of_the_manual() {
-    let readme = read("README.md");
-    let pages = pages().into_keys().filter(|page| page.starts_with("docs"));
-    let missing: Vec<_> = pages
-        .filter(|page| !readme.contains(&format!("]({})", page.display())))
-        .collect();
-    assert!(missing.is_empty(), "README.md has no link to {missing:?}");
+    for (name, folder) in [("README.md", "docs"), ("README.zh.md", "docs/zh")] {
+        let readme = read(name);
+        let missing: Vec<_> = pages()
+            .into_keys()
+            .filter(|page| page.parent() == Some(Path::new(folder)))
+            .filter(|page| !readme.contains(&format!("]({})", page.display())))
+            .collect();
+        assert!(missing.is_empty(), "{name} has no link to {missing:?}");
+    }
 }
 
 /// Messages and comments name a page and put its heading, or the beginning of it, in quotes.
