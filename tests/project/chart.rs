@@ -23,7 +23,7 @@ fn the_plain_manifest_is_the_output_of_the_chart() {
          REWRITE=1 cargo test --workspace --test project chart"
     );
     let Some(objects) = rendered() else {
-        println!("SKIPPED: there is no helm, so only the checksum is compared");
+        eprintln!("SKIPPED: there is no helm, so only the checksum is compared");
         let objects = manifest.find("---\n").map_or("", |start| &manifest[start..]);
         return assert!(manifest == with_head(objects), "{advice}");
     };
