@@ -9,6 +9,7 @@ mod ascii;
 mod attributes;
 mod config_key;
 mod config_type;
+pub mod dns;
 mod endpoint;
 mod md5;
 mod named;

@@ -20,6 +20,7 @@ mod bucket;
 pub(crate) mod bugs;
 mod changes;
 mod checker;
+mod dns;
 mod expiry;
 mod followed;
 mod health;
@@ -44,6 +45,7 @@ mod withdraw;
 pub use bucket::{Bucket, PAGE_COUNT};
 pub use changes::{BUCKETS, Digest, bucket_of};
 pub use checker::{Checker, HttpCheck, WrongChecker};
+pub use dns::{DnsEntry, DnsService, Host, Placed, Target, Targets, Unreachable, part_for};
 pub use followed::Sides;
 #[cfg(test)]
 pub(crate) use followed::beside_copy;

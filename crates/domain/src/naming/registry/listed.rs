@@ -6,6 +6,7 @@ use std::ops::Bound;
 
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
 
+use super::super::dns::DnsIndex;
 use super::super::service::{InstanceView, Service};
 use super::super::view::Tally;
 use super::Registry;
@@ -19,11 +20,16 @@ pub(in crate::naming) struct Listed {
     /// Approximate memory of the instances of all services, including those that readers do not see.
     pub(in crate::naming) entry_bytes: usize,
     count: usize,
+    /// The same services by their names in DNS; `None` on a node that does not answer it.
+    pub(in crate::naming) dns: Option<Box<DnsIndex>>,
 }
 
 impl Listed {
     /// Sets whether a service appears in lists.
     pub(super) fn set(&mut self, key: &ServiceKey, listed: bool) {
+        if let Some(dns) = &mut self.dns {
+            dns.set(key, listed);
+        }
         if listed {
             let groups = self.services.entry(key.namespace().into()).or_default();
             let services = groups.entry(key.group().into()).or_default();
@@ -42,6 +48,13 @@ impl Listed {
         }
         if groups.is_empty() {
             self.services.remove(key.namespace());
+        }
+    }
+
+    /// Takes note that readers see a change of a service.
+    pub(super) fn changed(&mut self, key: &ServiceKey) {
+        if let Some(dns) = &mut self.dns {
+            dns.changed(key);
         }
     }
 

@@ -99,6 +99,7 @@ impl Registry {
     /// Raises the stamp of a service after a visible change and emits the event.
     pub(in crate::naming) fn changed(&mut self, now_ms: u64, key: &ServiceKey, at_least: Stamp) {
         if let Some(service) = self.services.get_mut(key) {
+            self.listed.changed(key);
             let restamped = (!self.is_alone).then_some(&mut self.restamped);
             self.events.push(raised(
                 &mut self.clocks.lists,
@@ -171,6 +172,7 @@ impl Shown<'_> {
             self.listed.set(&service.key, service.is_listed());
         }
         if edited.differs {
+            self.listed.changed(&service.key);
             let restamped = self.restamped.as_deref_mut();
             self.events
                 .push(raised(self.clock, now_ms, service, stamp, restamped));

@@ -1,0 +1,155 @@
+//! Names in DNS: which texts it can hold, the names of addresses, and the namespaces that it shows.
+
+use std::fmt;
+use std::io::Write as _;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
+use super::NamespaceId;
+
+/// Maximum length of a name with its dots, without the final one (RFC 1035, 2.3.4).
+pub const NAME_MAX: usize = 253;
+/// Maximum length of a label, the text between two dots.
+const LABEL_MAX: usize = 63;
+/// The label above the names of addresses, as in `10-0-0-7.addr`.
+pub const ADDRESSES: &str = "addr";
+
+/// Whether a byte may stand in a label. DNS itself allows any, but resolvers of programs refuse the others.
+pub fn is_of_label(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_')
+}
+
+/// Whether a text consists of labels with dots between them. Its whole length is not checked.
+pub fn is_labels(text: &str) -> bool {
+    let is_label = |label: &str| (1..=LABEL_MAX).contains(&label.len()) && label.bytes().all(is_of_label);
+    text.split('.').all(is_label)
+}
+
+/// What stands before `.addr`; `None` if the name ends otherwise.
+pub fn below_addresses(name: &str) -> Option<&str> {
+    name.strip_suffix(ADDRESSES)?.strip_suffix('.')
+}
+
+/// The label of an address: `10-0-0-7`, or 32 hexadecimal digits for IPv6.
+#[derive(Clone, Copy, Debug)]
+pub struct AddressLabel {
+    bytes: [u8; 32],
+    len: usize,
+}
+
+impl AddressLabel {
+    /// The label of this address.
+    pub fn of(address: IpAddr) -> AddressLabel {
+        let mut bytes = [0; 32];
+        let mut rest = &mut bytes[..];
+        let written = match address {
+            IpAddr::V4(address) => {
+                let [a, b, c, d] = address.octets();
+                write!(rest, "{a}-{b}-{c}-{d}")
+            }
+            IpAddr::V6(address) => write!(rest, "{:032x}", address.to_bits()),
+        };
+        assert!(written.is_ok(), "the label of an address has at most 32 bytes");
+        let len = 32 - rest.len();
+        AddressLabel { bytes, len }
+    }
+
+    /// The address whose label this is.
+    pub fn parse(label: &str) -> Option<IpAddr> {
+        let address = match label.len() {
+            32 => IpAddr::V6(Ipv6Addr::from_bits(u128::from_str_radix(label, 16).ok()?)),
+            _ => {
+                let mut numbers = label.split('-').map(str::parse);
+                let mut next = || numbers.next()?.ok();
+                IpAddr::V4(Ipv4Addr::new(next()?, next()?, next()?, next()?))
+            }
+        };
+        // Each address has one label: this refuses signs, leading zeros and further numbers.
+        (AddressLabel::of(address).as_bytes() == label.as_bytes()).then_some(address)
+    }
+
+    /// Its text.
+    pub fn as_bytes(&self) -> &[u8] {
+        &self.bytes[..self.len]
+    }
+}
+
+/// The namespaces whose services have names in DNS.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Namespaces {
+    /// All, also those that are created later.
+    All,
+    /// Only these.
+    Only(Vec<NamespaceId>),
+}
+
+impl Namespaces {
+    /// Whether a namespace is among them. The id of the default namespace is empty.
+    pub fn contains(&self, id: &str) -> bool {
+        match self {
+            Namespaces::All => true,
+            Namespaces::Only(ids) => ids.iter().any(|one| one.as_str() == id),
+        }
+    }
+}
+
+impl fmt::Display for Namespaces {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Namespaces::All => f.write_str("all namespaces"),
+            Namespaces::Only(ids) => {
+                let ids: Vec<&str> = ids.iter().map(NamespaceId::as_public_str).collect();
+                let plural = if ids.len() == 1 { "" } else { "s" };
+                write!(f, "namespace{plural} {}", ids.join(", "))
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_has_exactly_one_label() {
+        for (address, label) in [
+            ("10.0.0.7", "10-0-0-7"),
+            ("255.255.255.255", "255-255-255-255"),
+            ("2001:db8::1", "20010db8000000000000000000000001"),
+        ] {
+            let address: IpAddr = address.parse().unwrap();
+            assert_eq!(AddressLabel::of(address).as_bytes(), label.as_bytes());
+            assert_eq!(AddressLabel::parse(label), Some(address));
+        }
+        let signed = format!("+{}", "0".repeat(31));
+        for label in [
+            "",
+            "10-0-0",
+            "10-0-0-7-1",
+            "10-0-0-07",
+            "10-0-0-256",
+            "10.0.0.7",
+            &signed,
+        ] {
+            assert_eq!(AddressLabel::parse(label), None, "{label}");
+        }
+    }
+
+    #[test]
+    fn labels_have_1_to_63_usual_characters() {
+        for text in ["a", "DEFAULT_GROUP", "com.shop.Orders-2", &"a".repeat(63)] {
+            assert!(is_labels(text), "{text}");
+        }
+        for text in [
+            "",
+            "a.",
+            ".a",
+            "a..b",
+            "providers:a",
+            "订单",
+            "a b",
+            &"a".repeat(64),
+        ] {
+            assert!(!is_labels(text), "{text}");
+        }
+    }
+}

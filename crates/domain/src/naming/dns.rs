@@ -1,0 +1,149 @@
+//! What a name in DNS means, and which name a service has. Names are in lower case here, and without the suffix.
+//!
+//! A service has up to three names. If a name fits several services, the first form in this list wins:
+//! 1. `SERVICE.GROUP.NAMESPACE`
+//! 2. `SERVICE.GROUP`, in the default namespace
+//! 3. `SERVICE`, in the default group of the default namespace
+
+mod index;
+mod targets;
+
+use std::sync::Arc;
+
+use crate::model::ServiceKey;
+use crate::model::dns::{self, Namespaces};
+
+pub(super) use self::index::DnsIndex;
+use self::index::{Form, Meaning, Unfit};
+pub use self::targets::{DnsService, Host, Placed, Target, Targets, part_for};
+use super::registry::Registry;
+
+/// What stands before the name of a service in a question for SRV records (RFC 2782), and the name between the two.
+const SERVICE_AND_PROTOCOL: &str = "_http._tcp.";
+const PROTOCOL: &str = "_tcp.";
+
+/// What a name means.
+#[derive(Clone, Debug)]
+pub enum DnsEntry {
+    /// The name of a service. It has addresses and SRV records.
+    Service(Arc<DnsService>),
+    /// `_http._tcp.` and the name of a service. It has only SRV records.
+    Ports(Arc<DnsService>),
+    /// A name without records, but with other names below it. A resolver that asks label by label would give up on all
+    /// of those if this one were missing (RFC 8020).
+    Above,
+    /// No such name.
+    Missing,
+}
+
+/// Why a service has no name in DNS.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Unreachable {
+    /// Its namespace is not served.
+    Namespace,
+    /// Its name, group or namespace has a character that DNS cannot hold, or an empty or too long label.
+    Characters,
+    /// The whole name is too long.
+    Length,
+    /// Its group, or the end of all its names, is `addr`.
+    Reserved,
+    /// Other services differ from it only in case, and it is not the one in lower case.
+    Case,
+    /// Each of its names means another service; this is one of them.
+    Taken(ServiceKey),
+    /// The service does not exist.
+    Unknown,
+}
+
+impl Registry {
+    /// Gives names to the services of these namespaces, now and from now on. Later calls have no effect. Without this
+    /// call no name exists, and the registry spends nothing on them.
+    pub fn keep_dns_names(&mut self, namespaces: &Namespaces) {
+        if self.listed.dns.is_some() {
+            return;
+        }
+        let mut index = DnsIndex::new(namespaces.clone());
+        for key in self.services.names().iter().filter(|key| self.is_listed(key)) {
+            index.set(key, true);
+        }
+        self.listed.dns = Some(Box::new(index));
+    }
+
+    /// What a name means. This visits the instances of a service only for the first question after a change.
+    pub fn dns_entry(&mut self, name: &str) -> DnsEntry {
+        if let Some(rest) = name.strip_prefix(SERVICE_AND_PROTOCOL)
+            && let DnsEntry::Service(service) = self.plain_entry(rest)
+        {
+            return DnsEntry::Ports(service);
+        }
+        match (self.plain_entry(name), name.strip_prefix(PROTOCOL)) {
+            (DnsEntry::Missing, Some(rest)) if matches!(self.plain_entry(rest), DnsEntry::Service(_)) => {
+                DnsEntry::Above
+            }
+            (entry, _) => entry,
+        }
+    }
+
+    fn plain_entry(&mut self, name: &str) -> DnsEntry {
+        let (services, index) = (&self.services, self.listed.dns.as_deref_mut());
+        let Some(index) = index.filter(|_| dns::below_addresses(name).is_none()) else {
+            return DnsEntry::Missing;
+        };
+        let (mut is_above, mut is_disputed) = (false, false);
+        for form in Form::ALL {
+            let (meaning, has_below) = index.meaning(name, form, services);
+            is_above |= has_below;
+            match meaning {
+                Meaning::Service(service) if !is_disputed => return DnsEntry::Service(service),
+                Meaning::Disputed => is_disputed = true,
+                Meaning::Service(_) | Meaning::Nobody => {}
+            }
+        }
+        if is_above {
+            DnsEntry::Above
+        } else {
+            DnsEntry::Missing
+        }
+    }
+
+    /// The shortest name that means this service, if it has at most `length_max` bytes.
+    ///
+    /// # Errors
+    /// Why there is no such name.
+    pub fn dns_name(&self, key: &ServiceKey, length_max: usize) -> Result<String, Unreachable> {
+        let index = self.listed.dns.as_deref().ok_or(Unreachable::Namespace)?;
+        index.admits(key).map_err(|unfit| match unfit {
+            Unfit::Namespace => Unreachable::Namespace,
+            Unfit::Characters => Unreachable::Characters,
+            Unfit::Reserved => Unreachable::Reserved,
+        })?;
+        if !self.is_listed(key) {
+            return Err(Unreachable::Unknown);
+        }
+        let names = Form::ALL.into_iter().rev().filter_map(|form| form.name_of(key));
+        let mut why = Unreachable::Length;
+        for name in names.filter(|name| name.len() <= length_max) {
+            let is_reserved = dns::below_addresses(&name).is_some();
+            let ports_of = name.strip_prefix(SERVICE_AND_PROTOCOL);
+            let other = ports_of.and_then(|rest| index.owner(rest));
+            why = match other.or_else(|| index.owner(&name)) {
+                _ if is_reserved => Unreachable::Reserved,
+                Some(owner) if owner == key => return Ok(name),
+                Some(owner) if !owner.as_bytes().eq_ignore_ascii_case(key.as_bytes()) => {
+                    Unreachable::Taken(owner.clone())
+                }
+                _ => Unreachable::Case,
+            };
+        }
+        Err(why)
+    }
+
+    /// The other services whose names differ from that of this one only in case.
+    pub fn dns_rivals<'a>(&'a self, key: &'a ServiceKey) -> impl Iterator<Item = &'a ServiceKey> {
+        let same = self.listed.dns.iter().flat_map(|index| index.with_name_of(key));
+        same.filter(move |other| *other != key && other.as_bytes().eq_ignore_ascii_case(key.as_bytes()))
+    }
+}
+
+#[cfg(test)]
+mod tests;

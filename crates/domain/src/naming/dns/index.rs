@@ -1,0 +1,263 @@
+//! The listed services by their full names in DNS, and the names above them.
+
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+use std::hash::{BuildHasher as _, RandomState};
+use std::sync::Arc;
+
+use xxhash_rust::xxh3::xxh3_128_with_seed;
+
+use crate::model::dns::{self, Namespaces};
+use crate::model::{NamespaceId, ServiceKey};
+
+use super::super::service_table::{Seeded, ServiceTable};
+use super::super::view::Filter;
+use super::targets::DnsService;
+
+/// The longest text that completes a name to a full one.
+const DEFAULTS: &str = ".default_group.public";
+/// The map releases memory when it uses less than this fraction (1/4) of its capacity.
+const ROOM_MAX: usize = 4;
+
+#[derive(Debug)]
+pub(in crate::naming) struct DnsIndex {
+    namespaces: Namespaces,
+    /// Secret, so that nobody can construct two names with the same hash.
+    seed: u64,
+    /// By a 128-bit hash of the name. With the names as keys, each question would wait for memory once more, and the map
+    /// would read all names whenever it grows.
+    nodes: HashMap<u128, Node, Seeded>,
+}
+
+/// A name. It exists while it has services, or names below it.
+#[derive(Debug, Default)]
+struct Node {
+    /// Number of services with a longer name that ends in this one.
+    below: usize,
+    /// Services with this full name, sorted. There is nearly always one at most.
+    services: Vec<ServiceKey>,
+    /// What the last question found, until one of the services changes. The second is for [`Form::Service`], which only
+    /// services of the default group have.
+    known: [Option<Meaning>; 2],
+}
+
+/// The parts of a service that a name contains.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Form {
+    Full,
+    Group,
+    Service,
+}
+
+/// Whom a name of one form means.
+#[derive(Clone, Debug)]
+pub(super) enum Meaning {
+    Service(Arc<DnsService>),
+    /// Several services that differ only in case, none of them in lower case.
+    Disputed,
+    Nobody,
+}
+
+/// Why a service is not in the index.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Unfit {
+    Namespace,
+    Characters,
+    Reserved,
+}
+
+impl DnsIndex {
+    pub(super) fn new(namespaces: Namespaces) -> DnsIndex {
+        DnsIndex {
+            namespaces,
+            seed: RandomState::new().hash_one(0),
+            nodes: HashMap::default(),
+        }
+    }
+
+    /// Checks that a service belongs in the index.
+    pub(super) fn admits(&self, key: &ServiceKey) -> Result<(), Unfit> {
+        if !self.namespaces.contains(key.namespace()) {
+            return Err(Unfit::Namespace);
+        }
+        let namespace = public_id(key);
+        if namespace.contains('.')
+            || ![key.name(), key.group(), namespace]
+                .into_iter()
+                .all(dns::is_labels)
+        {
+            return Err(Unfit::Characters);
+        }
+        if key.group().eq_ignore_ascii_case(dns::ADDRESSES) {
+            return Err(Unfit::Reserved);
+        }
+        Ok(())
+    }
+
+    /// Sets whether a service exists.
+    pub(in crate::naming) fn set(&mut self, key: &ServiceKey, exists: bool) {
+        if self.admits(key).is_err() {
+            return;
+        }
+        let name = full_name(key);
+        let mut is_change = true;
+        self.edit(&name, |node| {
+            node.known = Default::default();
+            match (node.services.binary_search(key), exists) {
+                (Err(place), true) => {
+                    if node.services.is_empty() {
+                        node.services.reserve_exact(1);
+                    }
+                    node.services.insert(place, key.clone());
+                }
+                (Ok(place), false) => drop(node.services.remove(place)),
+                (Ok(_), true) | (Err(_), false) => is_change = false,
+            }
+        });
+        if !is_change {
+            return;
+        }
+        for (dot, _) in name.match_indices('.') {
+            self.edit(&name[dot + 1..], |node| {
+                node.below = if exists { node.below + 1 } else { node.below - 1 };
+            });
+        }
+        if self.nodes.len() < self.nodes.capacity() / ROOM_MAX {
+            self.nodes.shrink_to(self.nodes.len() * 2);
+        }
+    }
+
+    fn edit(&mut self, name: &str, edit: impl FnOnce(&mut Node)) {
+        let mut node = match self.nodes.entry(self.hash(name.as_bytes())) {
+            Entry::Occupied(node) => node,
+            Entry::Vacant(free) => free.insert_entry(Node::default()),
+        };
+        edit(node.get_mut());
+        if node.get().below == 0 && node.get().services.is_empty() {
+            node.remove();
+        }
+    }
+
+    /// Takes note that readers see a change of this service.
+    pub(in crate::naming) fn changed(&mut self, key: &ServiceKey) {
+        if let Some(node) = self.nodes.get_mut(&self.hash(full_name(key).as_bytes())) {
+            node.known = Default::default();
+        }
+    }
+
+    /// Whom a name of this form means, and whether there are names below it.
+    pub(super) fn meaning(&mut self, name: &str, form: Form, services: &ServiceTable) -> (Meaning, bool) {
+        let hash = self.hash_as(name, form);
+        let Some(node) = hash.and_then(|hash| self.nodes.get_mut(&hash)) else {
+            return (Meaning::Nobody, false);
+        };
+        let known = node.known[usize::from(form == Form::Service)].get_or_insert_with(|| {
+            match winner(&node.services, form).map(|key| services.get(key?)) {
+                Ok(Some(service)) => {
+                    let view = service.view(&Filter::default());
+                    Meaning::Service(Arc::new(DnsService::new(service.key.clone(), view)))
+                }
+                Ok(None) => Meaning::Nobody,
+                Err(Disputed) => Meaning::Disputed,
+            }
+        });
+        (known.clone(), node.below > 0)
+    }
+
+    /// The service that a name means in any form, without a look at its instances.
+    pub(super) fn owner(&self, name: &str) -> Option<&ServiceKey> {
+        let mut winners = Form::ALL.into_iter().filter_map(|form| {
+            let node = self.nodes.get(&self.hash_as(name, form)?)?;
+            winner(&node.services, form).transpose()
+        });
+        winners.next()?.ok()
+    }
+
+    /// All services with the same full name as this one.
+    pub(super) fn with_name_of(&self, key: &ServiceKey) -> &[ServiceKey] {
+        let node = self.nodes.get(&self.hash(full_name(key).as_bytes()));
+        node.map_or(&[], |node| &node.services)
+    }
+
+    /// The hash of the full name that a name of this form stands for; `None` if the name is too long for DNS.
+    fn hash_as(&self, name: &str, form: Form) -> Option<u128> {
+        let mut buffer = [0; dns::NAME_MAX + DEFAULTS.len()];
+        let omitted = form.omitted();
+        let full = buffer.get_mut(..name.len() + omitted.len())?;
+        let (start, end) = full.split_at_mut(name.len());
+        start.copy_from_slice(name.as_bytes());
+        end.copy_from_slice(omitted.as_bytes());
+        Some(self.hash(full))
+    }
+
+    fn hash(&self, name: &[u8]) -> u128 {
+        xxh3_128_with_seed(name, self.seed)
+    }
+
+    /// Number of names.
+    #[cfg(test)]
+    pub(super) fn len(&self) -> usize {
+        self.nodes.len()
+    }
+}
+
+impl Form {
+    /// In the order of precedence.
+    pub(super) const ALL: [Form; 3] = [Form::Full, Form::Group, Form::Service];
+
+    /// The end of the full name that this form leaves out.
+    fn omitted(self) -> &'static str {
+        match self {
+            Form::Full => "",
+            Form::Group => ".public",
+            Form::Service => DEFAULTS,
+        }
+    }
+
+    fn fits(self, key: &ServiceKey) -> bool {
+        match self {
+            Form::Full => true,
+            Form::Group => key.namespace().is_empty(),
+            Form::Service => key.namespace().is_empty() && key.group() == ServiceKey::DEFAULT_GROUP,
+        }
+    }
+
+    /// The name of a service in this form, if it has one.
+    pub(super) fn name_of(self, key: &ServiceKey) -> Option<String> {
+        let full = full_name(key);
+        let name = full.strip_suffix(self.omitted()).filter(|_| self.fits(key))?;
+        Some(name.to_owned())
+    }
+}
+
+/// No service wins.
+struct Disputed;
+
+/// Chooses among services with the same full name. `a.b.c` is first the service `a` of the group `b.c`, and then `a.b` of
+/// `c`. The remaining ones differ only in case. The winner is in lower case wherever they differ, so `DEFAULT_GROUP` is no
+/// obstacle.
+fn winner(services: &[ServiceKey], form: Form) -> Result<Option<&ServiceKey>, Disputed> {
+    let fitting = services.iter().filter(|key| form.fits(key));
+    let Some(first) = fitting.clone().min_by_key(|key| key.name().len()) else {
+        return Ok(None);
+    };
+    let mut rivals = fitting.filter(|key| key.name().len() == first.name().len());
+    let parts: [fn(&ServiceKey) -> &str; 3] = [ServiceKey::namespace, ServiceKey::group, ServiceKey::name];
+    let differing = parts.map(|part| rivals.clone().any(|key| part(key) != part(first)).then_some(part));
+    let is_lower = |text: &str| !text.bytes().any(|byte| byte.is_ascii_uppercase());
+    let winner = rivals.find(|key| differing.iter().flatten().all(|part| is_lower(part(key))));
+    winner.map(Some).ok_or(Disputed)
+}
+
+fn full_name(key: &ServiceKey) -> String {
+    let mut name = [key.name(), key.group(), public_id(key)].join(".");
+    name.make_ascii_lowercase();
+    name
+}
+
+fn public_id(key: &ServiceKey) -> &str {
+    match key.namespace() {
+        "" => NamespaceId::PUBLIC,
+        id => id,
+    }
+}

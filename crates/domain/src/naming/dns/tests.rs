@@ -1,0 +1,337 @@
+//! Tests of the names of services: cases one by one, and random histories against a model that scans all services.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom as _;
+use rand::{RngExt as _, SeedableRng as _};
+
+use super::*;
+use crate::model::{Endpoint, NamespaceId};
+use crate::naming::{Instance, Origin, Owner, ServiceMetadata, StampClock};
+
+const DEFAULT: &str = ServiceKey::DEFAULT_GROUP;
+
+fn key(namespace: &str, group: &str, name: &str) -> ServiceKey {
+    ServiceKey::new(&NamespaceId::new(namespace), group, name)
+}
+
+fn empty() -> Registry {
+    let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
+    registry.set_alone(true);
+    registry
+}
+
+fn served() -> Namespaces {
+    Namespaces::Only(["public", "b", "B", "addr"].map(NamespaceId::new).into())
+}
+
+fn with(services: &[&ServiceKey]) -> Registry {
+    let mut registry = empty();
+    registry.keep_dns_names(&served());
+    for service in services {
+        registry.set_service(0, service, Some(ServiceMetadata::default()));
+    }
+    registry
+}
+
+fn add(registry: &mut Registry, service: &ServiceKey, place: Endpoint, weight: f64, healthy: bool) {
+    let instance = Instance {
+        weight,
+        ..Instance::default()
+    };
+    assert_eq!(
+        registry.register(0, &Owner::Beats, service, &place, instance, healthy),
+        Ok(())
+    );
+}
+
+fn meaning(registry: &mut Registry, name: &str) -> String {
+    match registry.dns_entry(name) {
+        DnsEntry::Service(service) => service.key.to_string(),
+        DnsEntry::Ports(service) => format!("ports of {}", service.key),
+        DnsEntry::Above => "above".to_owned(),
+        DnsEntry::Missing => "missing".to_owned(),
+    }
+}
+
+fn service(registry: &mut Registry, name: &str) -> Arc<DnsService> {
+    match registry.dns_entry(name) {
+        DnsEntry::Service(service) => service,
+        other => panic!("{name} is {other:?}"),
+    }
+}
+
+#[test]
+fn a_service_has_three_names_and_the_names_above_them_exist() {
+    let hidden = key("secret", "g", "s");
+    let mut registry = with(&[&key("", DEFAULT, "Orders"), &key("b", "shop.eu", "pay"), &hidden]);
+    for (name, expected) in [
+        ("orders", "public/DEFAULT_GROUP@@Orders"),
+        ("orders.default_group", "public/DEFAULT_GROUP@@Orders"),
+        ("orders.default_group.public", "public/DEFAULT_GROUP@@Orders"),
+        ("_http._tcp.orders", "ports of public/DEFAULT_GROUP@@Orders"),
+        ("pay.shop.eu.b", "b/shop.eu@@pay"),
+        ("_tcp.orders", "above"),
+        ("default_group", "above"),
+        ("public", "above"),
+        ("shop.eu.b", "above"),
+        ("eu.b", "above"),
+        ("b", "above"),
+        ("_ldap._tcp.orders", "missing"),
+        ("pay.shop.eu", "missing"),
+        ("s.g.secret", "missing"),
+        ("secret", "missing"),
+    ] {
+        assert_eq!(meaning(&mut registry, name), expected, "{name}");
+    }
+    assert_eq!(registry.dns_name(&hidden, 200), Err(Unreachable::Namespace));
+}
+
+#[test]
+fn a_group_comes_before_a_dot_in_the_name() {
+    let (grouped, dotted) = (key("", "b", "a"), key("", DEFAULT, "a.b"));
+    let mut registry = with(&[&dotted, &grouped]);
+    assert_eq!(meaning(&mut registry, "a.b"), "public/b@@a");
+    assert_eq!(
+        registry.dns_name(&dotted, 200).as_deref(),
+        Ok("a.b.default_group")
+    );
+    assert_eq!(
+        registry.dns_name(&dotted, 10),
+        Err(Unreachable::Taken(grouped.clone()))
+    );
+    registry.set_service(0, &grouped, None);
+    assert_eq!(meaning(&mut registry, "a.b"), "public/DEFAULT_GROUP@@a.b");
+}
+
+#[test]
+fn of_services_that_differ_in_case_the_lower_one_wins_or_none() {
+    let [lower, title, upper] = ["pay", "Pay", "PAY"].map(|name| key("", DEFAULT, name));
+    let mut registry = with(&[&upper, &lower, &title]);
+    assert_eq!(meaning(&mut registry, "pay"), "public/DEFAULT_GROUP@@pay");
+    assert_eq!(registry.dns_name(&title, 200), Err(Unreachable::Case));
+    assert_eq!(registry.dns_rivals(&lower).collect::<Vec<_>>(), [&upper, &title]);
+    registry.set_service(0, &lower, None);
+    assert_eq!(meaning(&mut registry, "pay"), "missing");
+    registry.set_service(0, &upper, None);
+    assert_eq!(registry.dns_name(&title, 200).as_deref(), Ok("pay"));
+}
+
+#[test]
+fn some_services_have_no_name() {
+    for (service, why) in [
+        (key("", DEFAULT, "providers:a.B::"), Unreachable::Characters),
+        (key("", "a:b", "s"), Unreachable::Characters),
+        (key("", DEFAULT, &"a".repeat(64)), Unreachable::Characters),
+        (key("", DEFAULT, &["abcd"; 60].join(".")), Unreachable::Length),
+        (key("", "ADDR", "s"), Unreachable::Reserved),
+        (key("addr", "g", "s"), Unreachable::Reserved),
+    ] {
+        assert_eq!(with(&[&service]).dns_name(&service, 247), Err(why), "{service}");
+    }
+    assert_eq!(
+        with(&[]).dns_name(&key("", "g", "s"), 247),
+        Err(Unreachable::Unknown)
+    );
+}
+
+#[test]
+fn targets_are_the_instances_that_an_sdk_would_choose_from() {
+    let (mut registry, orders) = (with(&[]), key("", DEFAULT, "orders"));
+    for (host, port, cluster, weight, healthy) in [
+        ("10.0.0.1", 80, "", 1.0, true),
+        ("10.0.0.1", 81, "", 0.01, true),
+        ("::ffff:10.0.0.1", 80, "other", 2.5, true),
+        ("[2001:db8:0:0:0:0:0:1]", 80, "", 10_000.0, true),
+        ("db.example.", 80, "", 1.0, true),
+        ("数据库.example", 80, "", 1.0, true),
+        ("10.0.0.2", 80, "", 0.0, true),
+        ("10.0.0.3", 80, "", 1.0, false),
+    ] {
+        add(
+            &mut registry,
+            &orders,
+            Endpoint::new(host, port, cluster),
+            weight,
+            healthy,
+        );
+    }
+    let found = service(&mut registry, "orders");
+    let Targets { v4, v6, ports } = found.targets();
+    assert_eq!(format!("{v4:?} {v6:?}"), "[10.0.0.1] [2001:db8::1]");
+    let ports = ports.iter().map(|one| (one.host.clone(), one.port, one.weight));
+    let expected = [
+        ("10.0.0.1", 80, 250),
+        ("10.0.0.1", 81, 1),
+        ("2001:db8::1", 80, 65_535),
+        ("db.example", 80, 100),
+    ];
+    let mut ports: Vec<_> = ports.collect();
+    ports.sort();
+    assert_eq!(
+        ports,
+        expected.map(|(host, port, weight)| (Host::parse(host).unwrap(), port, weight))
+    );
+    assert!(
+        Arc::ptr_eq(&found, &service(&mut registry, "orders")),
+        "made once"
+    );
+
+    let protected = ServiceMetadata {
+        ephemeral: true,
+        protect_threshold: 0.9,
+        ..ServiceMetadata::default()
+    };
+    registry.set_service(0, &orders, Some(protected));
+    let addresses = service(&mut registry, "orders").targets().v4.to_vec();
+    let addresses: BTreeSet<String> = addresses.iter().map(ToString::to_string).collect();
+    assert_eq!(addresses, ["10.0.0.1", "10.0.0.3"].map(str::to_owned).into());
+}
+
+#[test]
+fn a_change_moves_at_most_one_instance_into_the_part_of_an_asker() {
+    let (mut registry, wide) = (with(&[]), key("", DEFAULT, "wide"));
+    let part = |registry: &mut Registry, asker: u8| -> BTreeSet<u16> {
+        let found = service(registry, "wide");
+        let ports = &found.targets().ports;
+        let places = part_for(IpAddr::from([10, 1, 1, asker]), ports).take(20);
+        places.map(|place| ports[place].port).collect()
+    };
+    let mut before = BTreeSet::new();
+    for port in 1..=300 {
+        add(
+            &mut registry,
+            &wide,
+            Endpoint::new("10.0.0.1", port, ""),
+            1.0,
+            true,
+        );
+        let now = part(&mut registry, 1);
+        assert!(now.difference(&before).all(|new| *new == port));
+        before = now;
+    }
+    let reached: BTreeSet<u16> = (0..=255).flat_map(|asker| part(&mut registry, asker)).collect();
+    assert_eq!(reached.len(), 300, "different askers get different parts");
+}
+
+/// The services that exist, with the ports of their instances.
+type Model = BTreeMap<ServiceKey, BTreeSet<u16>>;
+
+/// All names of a service in the order of precedence, as docs/dns.md gives them.
+fn names_of(key: &ServiceKey) -> [Option<String>; 3] {
+    let (name, group, namespace) = (key.name(), key.group(), key.namespace_id());
+    let names = [
+        Some(format!("{name}.{group}.{namespace}")),
+        namespace.is_default().then(|| format!("{name}.{group}")),
+        (namespace.is_default() && group == DEFAULT).then(|| name.to_owned()),
+    ];
+    let is_served = served().contains(key.namespace()) && group != "addr";
+    names.map(|name| name.filter(|_| is_served).map(|name| name.to_lowercase()))
+}
+
+fn expected<'a>(model: &'a Model, name: &str) -> Option<&'a ServiceKey> {
+    let named = |form: usize| {
+        let keys = model.keys();
+        keys.filter(|key| names_of(key)[form].as_deref() == Some(name))
+            .collect::<Vec<_>>()
+    };
+    let mut all = (0..3)
+        .map(named)
+        .find(|all| !all.is_empty() && !name.ends_with(".addr"))?;
+    let shortest = all.iter().map(|key| key.name().len()).min()?;
+    all.retain(|key| key.name().len() == shortest);
+    let beats = |one: &str, other: &str| one == other || one == one.to_lowercase();
+    all.iter().copied().find(|one| {
+        all.iter().all(|other| {
+            beats(one.name(), other.name())
+                && beats(one.group(), other.group())
+                && beats(one.namespace(), other.namespace())
+        })
+    })
+}
+
+fn compare(registry: &mut Registry, model: &Model, names: &BTreeSet<String>, seed: u64) {
+    for name in names {
+        let Some(key) = expected(model, name) else {
+            assert!(
+                !matches!(registry.dns_entry(name), DnsEntry::Service(_)),
+                "seed {seed}: {name}"
+            );
+            continue;
+        };
+        let found = service(registry, name);
+        let ports: BTreeSet<u16> = found.targets().ports.iter().map(|one| one.port).collect();
+        assert_eq!((&found.key, &ports), (key, &model[key]), "seed {seed}: {name}");
+        for (dot, _) in name.match_indices('.') {
+            assert_ne!(
+                meaning(registry, &name[dot + 1..]),
+                "missing",
+                "seed {seed}: above {name}"
+            );
+        }
+    }
+    for key in model.keys() {
+        let mut own = names_of(key).into_iter().rev().flatten();
+        let shortest = own.find(|name| expected(model, name) == Some(key));
+        assert_eq!(registry.dns_name(key, 247).ok(), shortest, "seed {seed}: {key}");
+    }
+}
+
+/// Few names, so that they collide in all ways. The index is begun at a random step, and must be empty at the end.
+#[test]
+fn names_follow_the_model_through_random_histories() {
+    for seed in 0..60 {
+        let random = &mut StdRng::seed_from_u64(seed);
+        let (mut registry, mut model, mut names) = (empty(), Model::new(), BTreeSet::new());
+        let begin_at = random.random_range(0..10);
+        for step in 0..40 {
+            let namespace = ["", "", "", "b", "B", "secret", "addr"].choose(random).unwrap();
+            let group = [DEFAULT, DEFAULT, "default_group", "b", "B", "b.b", "addr"]
+                .choose(random)
+                .unwrap();
+            let name = ["a", "A", "a.b", "A.b", "a.B", "a.b.b", "a.addr"]
+                .choose(random)
+                .unwrap();
+            let known = model
+                .keys()
+                .collect::<Vec<_>>()
+                .choose(random)
+                .map(|key| (*key).clone());
+            let service = known
+                .filter(|_| random.random())
+                .unwrap_or_else(|| key(namespace, group, name));
+            names.extend(names_of(&service).into_iter().flatten());
+            let (port, now_ms) = (random.random_range(1..=2), step * 1_000_000);
+            let place = Endpoint::new("10.0.0.1", port, "");
+            if random.random_bool(0.6) {
+                let done =
+                    registry.register(now_ms, &Owner::Beats, &service, &place, Instance::default(), true);
+                assert_eq!(done, Ok(()));
+                model.entry(service).or_default().insert(port);
+            } else if model.get_mut(&service).is_some_and(|ports| ports.remove(&port)) {
+                registry.deregister(now_ms, &service, &place);
+            }
+            if random.random_bool(0.3) {
+                registry.sweep(now_ms + 900_000);
+                model.retain(|_, ports| !ports.is_empty());
+            }
+            if step >= begin_at {
+                registry.keep_dns_names(&served());
+                compare(&mut registry, &model, &names, seed);
+            }
+        }
+        for (service, ports) in &model {
+            for port in ports {
+                registry.deregister(50_000_000, service, &Endpoint::new("10.0.0.1", *port, ""));
+            }
+        }
+        registry.sweep(60_000_000);
+        assert_eq!(
+            registry.listed.dns.as_ref().map(|index| index.len()),
+            Some(0),
+            "seed {seed}"
+        );
+    }
+}
