@@ -34,9 +34,9 @@ pub mod settings {
     #[cfg(feature = "cli")]
     pub use cli::invocation::{Action, Invocation, Refusal, from_process, read};
     pub use engine::settings::{
-        Access, Backups, CONTENT_BYTES_MAX, Cluster, Company, Config, Consistency, GRPC_PORT_OFFSET, Guarded,
-        HealthChecks, LogFormat, Mistake, Mistakes, Naming, Network, Operation, SETTINGS, Secret, Setting,
-        Settings, Storage, ValueSource, find,
+        Access, Backups, CONTENT_BYTES_MAX, Cluster, Company, Config, Consistency, Dns, GRPC_PORT_OFFSET,
+        Guarded, HealthChecks, LogFormat, Mistake, Mistakes, Naming, Network, Operation, SETTINGS, Secret,
+        Setting, Settings, Storage, ValueSource, find,
     };
     // The name in version 0.1.
     #[doc(hidden)]
@@ -78,6 +78,8 @@ pub mod grpc;
 pub mod http;
 #[doc(hidden)]
 pub mod service;
+
+mod dns;
 
 #[cfg(test)]
 use watchdog as _;

@@ -153,7 +153,7 @@ impl Server {
         let starting = parts::start(&services, &foundation, committed);
         let is_repair_due = ports.during(starting).await?;
         let (http_address, grpc_address) = (ports.http_address, ports.grpc_address);
-        ports.serve_http(&services, &clients);
+        ports.serve(&services, &clients);
         tracing::info!(http = %http_address, grpc = %grpc_address, node = identity.id.0, boot = identity.boot.0, "serving");
         service_manager::say_ready();
         node.spawn_while_running(service_manager::say_alive());

@@ -4,6 +4,7 @@
 mod backup;
 mod bundle;
 mod cluster;
+mod dns;
 mod files;
 mod find;
 mod follow;
@@ -24,6 +25,7 @@ use super::routes::Route;
 pub(super) static ROWS: &[&[Route]] = &[
     backup::ROWS,
     cluster::ROWS,
+    dns::ROWS,
     files::ROWS,
     find::ROWS,
     follow::ROWS,

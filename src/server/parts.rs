@@ -20,6 +20,7 @@ use crate::service::cluster::capacity::Gauges;
 use crate::service::cluster::expiry::Notices;
 use crate::service::cluster::server_list::ServerList;
 use crate::service::config::Configs;
+use crate::service::dns::Dns;
 use crate::service::follow::{self, Follow, FollowerParts};
 use crate::service::imports::{Importer, Jobs};
 use crate::service::locks::Locks;
@@ -99,6 +100,7 @@ pub(super) fn services(from: &Foundation<'_>, company: CompanyLogins) -> Arc<Ser
         },
         namespaces: Namespaces::new(&shared),
         naming: Naming {
+            dns: dns(from, &shared, &access, &registry),
             health: HealthReports::new(&shared, Arc::clone(&registry), observers.checks.probes()),
             subscribers: subscribers(from, &shared, &registry),
             registry,
@@ -188,6 +190,24 @@ fn registry(from: &Foundation<'_>, shared: &Shared) -> Arc<ServiceRegistry> {
         Arc::clone(&from.observers.board),
         from.settings.naming.clone(),
     ))
+}
+
+fn dns(
+    from: &Foundation<'_>,
+    shared: &Shared,
+    access: &Arc<Access>,
+    registry: &Arc<ServiceRegistry>,
+) -> Option<Dns> {
+    let (settings, counters) = (from.settings.dns.clone()?, from.ports.dns.as_ref()?.counters());
+    let dns = Dns::new(
+        shared,
+        settings,
+        counters,
+        Arc::clone(access),
+        Arc::clone(registry),
+    );
+    tracing::info!("this node answers DNS: {}", dns.summary());
+    Some(dns)
 }
 
 fn subscribers(from: &Foundation<'_>, shared: &Shared, registry: &Arc<ServiceRegistry>) -> Arc<Subscribers> {

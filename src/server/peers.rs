@@ -220,6 +220,9 @@ impl Peers {
             shares: services
                 .as_ref()
                 .map_or_else(Vec::new, |services| services.cluster.notices.gauges.shares()),
+            dns: services
+                .as_ref()
+                .and_then(|services| Some(services.naming.dns.as_ref()?.summary())),
             divergences: services.map_or_else(Vec::new, |services| services.cluster.divergences()),
         }))
     }

@@ -9,6 +9,7 @@ use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 
 use super::certificates::Certificates;
+use crate::dns::DnsPort;
 use crate::http::{Entrance, Port, Startup};
 use crate::service::Services;
 use engine::capacity::Capacity;
@@ -17,12 +18,13 @@ use engine::open_files::OpenFiles;
 use engine::settings::{Network, Settings};
 use engine::shutdown::Shutdown;
 
-/// The HTTP ports, and what the ports have in common.
+/// The ports for HTTP and DNS, and what the ports have in common.
 #[derive(Debug)]
 pub(super) struct Ports {
     http: Entrance,
     /// The separate port of the console.
     console: Option<Entrance>,
+    pub(super) dns: Option<DnsPort>,
     /// What probes are told until the server has started.
     pub(super) startup: Startup,
     pub(super) http_address: SocketAddr,
@@ -62,6 +64,7 @@ impl Ports {
         let ports = Ports {
             http: Entrance::new(http, Port::Main),
             console: console.map(|console| Entrance::new(console, Port::Console)),
+            dns: open_dns(settings).await?,
             startup: Startup::default(),
             http_address,
             grpc_address,
@@ -91,9 +94,12 @@ impl Ports {
         }
     }
 
-    /// Answers HTTP requests until `stopping` begins.
-    pub(super) fn serve_http(self, services: &Arc<Services>, stopping: &Shutdown) {
+    /// Answers HTTP requests and DNS questions until `stopping` begins.
+    pub(super) fn serve(self, services: &Arc<Services>, stopping: &Shutdown) {
         self.startup.finish();
+        if let Some(dns) = self.dns {
+            dns.serve(services, stopping);
+        }
         for entrance in self.console.into_iter().chain([self.http]) {
             let serving = crate::http::serve(
                 entrance,
@@ -110,6 +116,19 @@ impl Ports {
 async fn bind_http(address: SocketAddr) -> anyhow::Result<TcpListener> {
     TcpListener::bind(address).await.with_context(|| {
         format!("cannot listen on {address} (HTTP port): stop the process that listens there, or set RNACOS_HTTP_PORT")
+    })
+}
+
+async fn open_dns(settings: &Settings) -> anyhow::Result<Option<DnsPort>> {
+    let Some(dns) = &settings.dns else {
+        return Ok(None);
+    };
+    let port = DnsPort::open(dns, &settings.cluster.node_address).await;
+    port.map(Some).with_context(|| {
+        format!(
+            "cannot listen on {} (DNS, over UDP and TCP): set another RNACOS_DNS_PORT or RNACOS_DNS_HOST",
+            dns.address
+        )
     })
 }
 

@@ -5,7 +5,7 @@ mod nacos;
 
 use super::services::Services;
 use engine::clock;
-use engine::metrics::{Buckets, Page, names, process};
+use engine::metrics::{Buckets, Dns, Page, names, process};
 
 impl Services {
     /// The page in the text format of Prometheus; `None` if metrics are disabled.
@@ -59,6 +59,7 @@ impl Services {
         );
         self.naming.subscribers.naming_page(&mut page);
         self.push_page(&mut page);
+        Dns::render(self.naming.dns.as_ref().map(|dns| &*dns.counters), &mut page);
         page.count(&names::REFUSABLE, &[], self.access.observed.refusable());
         page.count(&names::REFUSED, &[], self.access.observed.refused());
         let most = self.clients.busiest.most_per_second(clock::now());

@@ -16,6 +16,7 @@ pub mod caller;
 pub mod clients;
 pub mod cluster;
 pub mod config;
+pub mod dns;
 mod documents;
 pub mod failure_log;
 pub mod follow;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::metrics::Metrics;
 use super::node::ThisNode;
 use super::{
-    access, ai, backup, clients, cluster, config, follow, imports, locks, namespace, naming, proposals,
+    access, ai, backup, clients, cluster, config, dns, follow, imports, locks, namespace, naming, proposals,
     webhooks,
 };
 
@@ -53,6 +53,8 @@ pub struct Migration {
 /// Service discovery.
 #[derive(Debug)]
 pub struct Naming {
+    /// Names of services in DNS; `None` if this node has no DNS port.
+    pub dns: Option<dns::Dns>,
     /// Why instances fail.
     pub health: naming::health::HealthReports,
     /// Services and their instances.

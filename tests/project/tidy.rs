@@ -62,6 +62,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "access",
             "local_command",
             "http",
+            "dns",
             "grpc",
             "listener",
             "service",
@@ -133,8 +134,15 @@ const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "dns",
+        &[
+            "service", "zone", "naming", "model", "metrics", "settings", "clock", "shutdown",
+        ],
+    ),
+    (
         "service",
         &[
+            "zone",
             "shared_json",
             "capacity",
             "kinds",
@@ -181,6 +189,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "tls",
         ],
     ),
+    ("zone", &["naming", "model", "metrics"]),
     ("probe", &["naming", "model", "clock"]),
     (
         "push",
@@ -277,6 +286,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "clients",
             "cluster",
             "config",
+            "dns",
             "follow",
             "imports",
             "locks",
@@ -299,6 +309,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ),
     ("service::release", &["access", "proposals", "syntax"]),
     ("service::proposals", &["access", "syntax"]),
+    ("service::dns", &["access", "naming"]),
     ("service::naming", &["access", "clients"]),
     ("service::syntax", &["namespace"]),
     ("service::quota", &[]),

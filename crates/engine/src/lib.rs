@@ -22,6 +22,7 @@ pub mod shutdown;
 pub mod telemetry;
 pub mod terminal;
 pub mod tls;
+pub mod zone;
 
 #[cfg(test)]
 use watchdog as _;

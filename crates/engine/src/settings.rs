@@ -6,6 +6,7 @@
 
 mod access;
 mod company;
+mod dns;
 mod env_file;
 mod nacos;
 mod proxy;
@@ -28,6 +29,7 @@ pub use self::access::{Access, Guarded};
 pub use self::company::{
     CALLBACKS, Company, GroupRoles, Ldap, LdapLogin, LdapUrl, Oidc, Provider, StoredSecret,
 };
+pub use self::dns::Dns;
 pub use self::env_file::{EnvFile, Malformed, parse as parse_env_file, unquoted};
 pub use self::nacos::nacos_markdown;
 pub use self::proxy::{DirectHosts, Proxy};
@@ -59,6 +61,8 @@ pub struct Settings {
     pub config: Config,
     /// Services.
     pub naming: Naming,
+    /// The DNS port; `None` if there is none.
+    pub dns: Option<Dns>,
     /// Logins and permissions.
     pub access: Access,
     /// Logs, deadlines, metrics.

@@ -527,6 +527,9 @@ pub struct Status {
     /// How much of each limit the node uses. Versions before 0.4 send none.
     #[prost(message, repeated, tag = "22")]
     pub shares: ::prost::alloc::vec::Vec<Share>,
+    /// Where the node answers DNS, and for what, in words; empty: it has no DNS port.
+    #[prost(string, tag = "23")]
+    pub dns: ::prost::alloc::string::String,
 }
 /// The use of one limit.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

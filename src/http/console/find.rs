@@ -165,7 +165,7 @@ fn services(call: Call<'_>) -> Result<Answer> {
                 .subscribers
                 .lost
                 .seen_by(&visible, &namespaces, wanted.of_names());
-        let found = PageJson::lazy(&found, service);
+        let found = PageJson::lazy(&found, |listed| service(services, listed));
         list.reply(SummaryJson {
             found: WithLost::new(found, &lost, lost_count, &configs),
             troubled,
@@ -188,8 +188,8 @@ struct SummaryJson<Found> {
     out: usize,
 }
 
-fn service(listed: &Listed) -> Value {
-    json!({
+fn service(services: &Services, listed: &Listed) -> Value {
+    let mut shown = json!({
         "namespaceId": listed.service.namespace_id().as_public_str(),
         "groupName": listed.service.group(),
         "name": listed.service.name(),
@@ -200,7 +200,12 @@ fn service(listed: &Listed) -> Value {
         "failing": listed.tally.failing(),
         "out": listed.tally.out,
         "isProtected": listed.is_protected(),
-    })
+    });
+    let dns = services.naming.dns.as_ref();
+    if dns.is_some_and(|dns| dns.is_unreachable(&listed.service)) {
+        shown["lacksDnsName"] = true.into();
+    }
+    shown
 }
 
 /// Instances of all services at an address. With `exact=true` a part of an address matches nothing. With `out=true` only

@@ -65,6 +65,7 @@ pub(crate) fn rows() -> Vec<Row> {
         vec![unreadable("fromMs=x", "long")],
     );
     row("GET", "/v3/console/rnacos/services/neighbours", services(""));
+    row("GET", "/v3/console/rnacos/services/dns", services(""));
     let notes = vec![
         missing("services"),
         case("services=x", 400, "services is not a JSON list"),

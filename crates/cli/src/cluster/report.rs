@@ -85,6 +85,8 @@ pub struct MemberView {
     pub state: String,
     /// How much of each limit it uses; empty if it does not report that.
     pub shares: Vec<Share>,
+    /// Where it answers DNS, and for what; `None` if it has no DNS port.
+    pub dns: Option<String>,
 }
 
 /// Asks one member, then the leader it reports, then all members.
@@ -344,6 +346,7 @@ fn member_view(
         feature_level: heard.map(|report| report.identity.feature_level),
         state: state(report, seen, in_snapshot, differs),
         shares: heard.map(|report| report.shares.clone()).unwrap_or_default(),
+        dns: heard.and_then(|report| report.dns.clone()),
     }
 }
 
@@ -429,9 +432,12 @@ impl fmt::Display for View {
         )?;
         let rows: Vec<_> = self.members.iter().map(MemberView::row).collect();
         f.write_str(&table_of(HEAD, &rows, |row| row.each_ref().map(String::as_str)))?;
-        let uses: Vec<String> = self.members.iter().filter_map(MemberView::uses).collect();
-        if !uses.is_empty() {
-            writeln!(f, "\n{}", uses.join("\n"))?;
+        let uses = self.members.iter().filter_map(MemberView::uses);
+        let lines: Vec<String> = uses
+            .chain(self.members.iter().filter_map(MemberView::dns))
+            .collect();
+        if !lines.is_empty() {
+            writeln!(f, "\n{}", lines.join("\n"))?;
         }
         if !(self.attention.is_empty() && self.notices.is_empty()) {
             writeln!(f)?;
@@ -464,6 +470,10 @@ impl MemberView {
         let percent = |share: &Share| format!("{} {:.0} %", share.of, share.part() * 100.0);
         let shares: Vec<String> = self.shares.iter().map(percent).collect();
         (!shares.is_empty()).then(|| format!("node {} uses: {}", self.id, shares.join(", ")))
+    }
+
+    fn dns(&self) -> Option<String> {
+        Some(format!("node {} answers DNS: {}", self.id, self.dns.as_ref()?))
     }
 
     fn row(&self) -> [String; HEAD.len()] {

@@ -284,6 +284,15 @@ fn the_use_of_each_limit_is_shown_and_whether_a_node_may_fail() {
     assert!(text.contains(expected), "{text}");
 }
 
+#[test]
+fn members_with_a_dns_port_have_a_line() {
+    let (leader, mut follower) = (report(1, RoleKind::Leader), report(2, RoleKind::Follower));
+    follower.dns = Some("*.nacos at 10.0.0.2:5353, for namespace public".to_owned());
+    let text = view(&leader, &leader, &heard([leader.clone(), follower])).to_string();
+    let expected = "\n\nnode 2 answers DNS: *.nacos at 10.0.0.2:5353, for namespace public\n";
+    assert!(text.ends_with(expected), "{text}");
+}
+
 fn obstacle(kind: ObstacleKind, sentence: &str) -> Obstacle {
     let sentence = sentence.to_owned();
     Obstacle { kind, sentence }
@@ -374,6 +383,7 @@ fn report(id: u64, role: RoleKind) -> StatusReport {
         failure: None,
         warnings: Vec::new(),
         notices: Vec::new(),
+        dns: None,
         shares: Vec::new(),
         left_behind: None,
         divergences: Vec::new(),

@@ -99,6 +99,8 @@ pub struct StatusReport {
     pub notices: Vec<String>,
     /// How much of each limit it uses. Versions before 0.4 report none.
     pub shares: Vec<Share>,
+    /// Where it answers DNS, and for what, in words; `None` if it has no DNS port.
+    pub dns: Option<String>,
     /// Set when another node reported that it was recovered as a new cluster, while this node still belongs to the
     /// previous cluster. Contains the report as a sentence.
     pub left_behind: Option<String>,
@@ -326,6 +328,7 @@ fn status_to_proto(report: &StatusReport) -> pb::Status {
         shares: shares
             .map(|Share { of, used, max }| pb::Share { of, used, max })
             .collect(),
+        dns: report.dns.clone().unwrap_or_default(),
         left_behind: report.left_behind.clone().unwrap_or_default(),
         divergences: report.divergences.iter().map(Divergence::to_proto).collect(),
     }
@@ -370,6 +373,7 @@ fn status_from_proto(status: pb::Status) -> Result<StatusReport, CallDecodeError
         shares: shares
             .map(|pb::Share { of, used, max }| Share { of, used, max })
             .collect(),
+        dns: (!status.dns.is_empty()).then_some(status.dns),
         left_behind: (!status.left_behind.is_empty()).then_some(status.left_behind),
         divergences,
     })

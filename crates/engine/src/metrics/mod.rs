@@ -4,6 +4,7 @@
 //! Log positions and queue lengths are not copied into metrics when they change. They are read from their owners when
 //! the metrics are requested (`service::metrics`).
 
+mod dns;
 mod grpc;
 mod histogram;
 mod http;
@@ -12,6 +13,7 @@ pub mod process;
 mod push;
 mod render;
 
+pub use dns::{Dns, DnsOutcome};
 pub use grpc::{Grpc, Pushes};
 pub use histogram::{Buckets, Histogram};
 pub use http::Http;

@@ -171,6 +171,9 @@ families! {
     NAMING_SUBSCRIBERS_REFUSED = Counter "rnacos_naming_subscriptions_refused_total" "Subscriptions refused because there were too many.";
     NAMING_PUSH_DELAY = Histogram "rnacos_naming_push_delay_seconds" "Time from a change of a service on this node to the push.";
     NAMING_PUSH_COST = Histogram "rnacos_naming_push_cost_seconds" "Time from the push of a service to its acknowledgement.";
+    DNS_QUESTIONS = Counter "rnacos_dns_questions_total" "Messages to the DNS port, by `transport` and `result`. docs/dns.md explains the results.";
+    DNS_CONNECTIONS = Gauge "rnacos_dns_connections" "Open TCP connections to the DNS port.";
+    DNS_EVICTED = Counter "rnacos_dns_connections_evicted_total" "TCP connections to the DNS port that were closed to make room for new ones.";
     NACOS_MONITOR = Gauge "nacos_monitor" "Metrics of this node under their names in Nacos (labels `module` and `name`), for dashboards made for Nacos.";
     NACOS_CONFIG_SUBSCRIBER = Gauge "nacos_config_subscriber" "Clients of this node that listen to configs, as in Nacos: by long polls (`version=\"v1\"`) or over gRPC (`v2`).";
     NACOS_HTTP = Summary "http_server_requests_seconds" "Answered HTTP requests, by route, as in Nacos.";

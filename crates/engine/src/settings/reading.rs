@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::{
     Backups, CONTENT_BYTES_MAX, Cluster, Config, Consistency, DEFAULT_FOLDER, GRPC_PORT_OFFSET, HealthChecks,
-    LogFormat, Naming, Network, Operation, Settings, Sources, Storage, access, nacos, value,
+    LogFormat, Naming, Network, Operation, Settings, Sources, Storage, access, dns, nacos, value,
 };
 use crate::capacity;
 use crate::tls::peer::PeerTls;
@@ -32,6 +32,7 @@ impl Settings {
         let cluster = cluster(sources, &network);
         let config = config(sources);
         let naming = naming(sources);
+        let dns = dns::read(sources, &network);
         let access = access::read(sources, network.host.is_loopback());
         let operation = operation(sources, memory_bytes);
         let nacos = nacos::carried(|name| sources.value(name));
@@ -48,6 +49,7 @@ impl Settings {
             cluster,
             config,
             naming,
+            dns,
             access,
             operation,
             carried,

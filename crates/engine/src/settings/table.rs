@@ -36,6 +36,7 @@ const STORAGE: &str = "Storage";
 const CLUSTER: &str = "Cluster";
 const CONFIG: &str = "Configuration store";
 const NAMING: &str = "Service registry";
+const DNS: &str = "DNS";
 const ACCESS: &str = "Logins and permissions";
 const COMPANY: &str = "Logins with accounts of the company";
 const OPERATION: &str = "Operation";
@@ -464,6 +465,51 @@ pub const SETTINGS: &[Setting] = &[
         "BOOL",
         "false",
         "Keep services that were created explicitly or have settings when they have no instance. By default they are removed with their settings after 60 s without an instance, as in Nacos.",
+    ),
+    row(
+        DNS,
+        "0.4.0",
+        "RNACOS_DNS_PORT",
+        "dns-port",
+        "PORT",
+        "0",
+        "Port on which this node answers DNS questions for services, over UDP and TCP, such as 5353. 0 switches it off.",
+    ),
+    row(
+        DNS,
+        "0.4.0",
+        "RNACOS_DNS_HOST",
+        "dns-host",
+        "IP",
+        "127.0.0.1",
+        "Address that the DNS port listens on. Whoever reaches it can look up the served namespaces without a login.",
+    ),
+    row(
+        DNS,
+        "0.4.0",
+        "RNACOS_DNS_NAMESPACES",
+        "dns-namespaces",
+        "LIST",
+        "public; none if applications need logins",
+        "Ids of the namespaces whose services have DNS names, such as `public,dev`, or `*` for all.",
+    ),
+    row(
+        DNS,
+        "0.4.0",
+        "RNACOS_DNS_TTL",
+        "dns-ttl",
+        "SECONDS",
+        "5",
+        "Time for which resolvers may cache a DNS answer. At most 3600.",
+    ),
+    row(
+        DNS,
+        "0.4.0",
+        "RNACOS_DNS_SUFFIX",
+        "dns-suffix",
+        "DOMAIN",
+        "nacos",
+        "Domain in which the DNS names of services end.",
     ),
     row(
         ACCESS,

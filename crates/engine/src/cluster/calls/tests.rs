@@ -122,6 +122,7 @@ fn replies() -> Vec<CallReply> {
             warnings: vec!["two processes run as node 2".to_owned()],
             notices: vec!["a certificate ends".to_owned()],
             shares: vec![Share::new(Share::CONNECTIONS, 3, 4)],
+            dns: Some("*.nacos at 127.0.0.1:5353, for namespace public".to_owned()),
             left_behind: Some("node 3 has left".to_owned()),
             divergences: vec![Divergence {
                 node: NodeId(2),

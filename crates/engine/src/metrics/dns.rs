@@ -1,0 +1,80 @@
+//! Counters of the DNS port.
+
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use super::{Page, names};
+
+/// What became of a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DnsOutcome {
+    /// The answer has records.
+    Answered,
+    /// The name exists, but has no record of this kind.
+    Empty,
+    /// The name does not exist.
+    Unknown,
+    /// Not all SRV records fit, and the asker is told to use TCP.
+    Truncated,
+    /// The asker's address has used up its budget for large answers, and is told to use TCP.
+    Limited,
+    /// This node starts or stops.
+    Unavailable,
+    /// The question is for another zone, or of a kind that is not served.
+    Refused,
+    /// The message was dropped because it is no question.
+    Malformed,
+    /// The message was dropped because this node is under pressure.
+    Shed,
+}
+
+/// The labels of the outcomes, in their order.
+const RESULTS: [&str; 9] = [
+    "answered",
+    "empty",
+    "unknown",
+    "truncated",
+    "limited",
+    "unavailable",
+    "refused",
+    "malformed",
+    "shed",
+];
+
+/// Counters of the DNS port.
+#[derive(Debug, Default)]
+pub struct Dns {
+    udp: [AtomicU64; RESULTS.len()],
+    tcp: [AtomicU64; RESULTS.len()],
+    /// Open TCP connections.
+    pub connections: AtomicU64,
+    /// TCP connections that were closed to make room for new ones.
+    pub evicted: AtomicU64,
+}
+
+impl Dns {
+    /// Counts a message over UDP.
+    pub fn count_udp(&self, outcome: DnsOutcome) {
+        self.udp[outcome as usize].fetch_add(1, Relaxed);
+    }
+
+    /// Counts a message over TCP.
+    pub fn count_tcp(&self, outcome: DnsOutcome) {
+        self.tcp[outcome as usize].fetch_add(1, Relaxed);
+    }
+
+    /// Writes the metrics. A node without a DNS port has no `counters`, and no time series.
+    pub fn render(counters: Option<&Dns>, page: &mut Page) {
+        let Some(counters) = counters else {
+            let families = [names::DNS_QUESTIONS, names::DNS_CONNECTIONS, names::DNS_EVICTED];
+            return families.iter().for_each(|family| page.head(family));
+        };
+        for (transport, counts) in [("udp", &counters.udp), ("tcp", &counters.tcp)] {
+            for (result, count) in RESULTS.into_iter().zip(counts) {
+                let labels = [("transport", transport), ("result", result)];
+                page.count(&names::DNS_QUESTIONS, &labels, count.load(Relaxed));
+            }
+        }
+        page.count(&names::DNS_CONNECTIONS, &[], counters.connections.load(Relaxed));
+        page.count(&names::DNS_EVICTED, &[], counters.evicted.load(Relaxed));
+    }
+}

@@ -1,0 +1,136 @@
+//! Settings of the DNS port.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+use super::{Network, Sources, value};
+use domain::model::NamespaceId;
+use domain::model::dns::{self, Namespaces};
+
+/// Maximum length of the suffix. The names of services and of addresses need the rest.
+const SUFFIX_MAX: usize = 100;
+
+/// The DNS port.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Dns {
+    /// Where it listens, for UDP and TCP.
+    pub address: SocketAddr,
+    /// The namespaces that the operator has named. `None`: the default namespace, while applications need no login.
+    pub namespaces: Option<Namespaces>,
+    /// Time for which an answer may be cached, seconds.
+    pub ttl_s: u32,
+    /// Name of the zone, in lower case and without dots at its ends.
+    pub suffix: String,
+}
+
+/// Reads them; `None` if there is no DNS port.
+pub(super) fn read(sources: &mut Sources, network: &Network) -> Option<Dns> {
+    let port = sources.take("RNACOS_DNS_PORT", value::port, || 0);
+    let host = sources.take("RNACOS_DNS_HOST", value::ip, || IpAddr::V4(Ipv4Addr::LOCALHOST));
+    let namespaces = sources.take_optional("RNACOS_DNS_NAMESPACES", namespaces);
+    let ttl_s = sources.take("RNACOS_DNS_TTL", |text| value::within(text, 0, 3_600), || 5);
+    let suffix = sources.take("RNACOS_DNS_SUFFIX", suffix, || "nacos".to_owned());
+    if port == 0 {
+        let others = [
+            "RNACOS_DNS_HOST",
+            "RNACOS_DNS_NAMESPACES",
+            "RNACOS_DNS_TTL",
+            "RNACOS_DNS_SUFFIX",
+        ];
+        let given = others.into_iter().find(|name| sources.has(name));
+        if let Some(name) = given.filter(|_| !sources.has("RNACOS_DNS_PORT")) {
+            sources.warn(format!("{name} has no effect: set RNACOS_DNS_PORT to answer DNS"));
+        }
+        return None;
+    }
+    if [network.http_port, network.grpc_port].contains(&port) {
+        sources.mistake(
+            "RNACOS_DNS_PORT",
+            "a port other than those of HTTP and gRPC is expected",
+        );
+    }
+    Some(Dns {
+        address: SocketAddr::new(host, port),
+        namespaces,
+        ttl_s: u32::try_from(ttl_s).unwrap_or(u32::MAX),
+        suffix,
+    })
+}
+
+fn namespaces(text: &str) -> value::Parsed<Namespaces> {
+    if text == "*" {
+        return Ok(Namespaces::All);
+    }
+    let id = |id: &str| {
+        match dns::is_labels(id) && !id.contains('.') {
+        true => Ok(NamespaceId::new(id)),
+        false => Err("`*` or ids of namespaces such as public,dev are expected, each of at most 63 letters, digits, `-` \
+                      and `_`"
+            .to_owned()),
+    }
+    };
+    let ids = text.split(',').map(str::trim).map(id);
+    ids.collect::<Result<_, _>>().map(Namespaces::Only)
+}
+
+fn suffix(text: &str) -> value::Parsed<String> {
+    let name = text.strip_prefix('.').unwrap_or(text);
+    let name = name.strip_suffix('.').unwrap_or(name);
+    if name.len() > SUFFIX_MAX || !dns::is_labels(name) {
+        return Err(format!(
+            "a domain such as nacos or services.example.com is expected, of at most {SUFFIX_MAX} characters"
+        ));
+    }
+    Ok(name.to_ascii_lowercase())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::Settings;
+    use super::*;
+
+    fn with(name: &str, text: &str) -> Option<Dns> {
+        let settings = Settings::with(&[("RNACOS_DNS_PORT", "5353"), (name, text)]);
+        settings.ok()?.dns
+    }
+
+    #[test]
+    fn the_port_is_off_by_default_and_then_on_loopback() {
+        assert_eq!(Settings::with(&[]).unwrap().dns, None);
+        let expected = Dns {
+            address: "127.0.0.1:5353".parse().unwrap(),
+            namespaces: None,
+            ttl_s: 5,
+            suffix: "nacos".to_owned(),
+        };
+        assert_eq!(with("RNACOS_SDK_HOST", "0.0.0.0"), Some(expected));
+    }
+
+    #[test]
+    fn values_are_checked() {
+        assert_eq!(
+            with("RNACOS_DNS_SUFFIX", ".Svc.Example.").unwrap().suffix,
+            "svc.example"
+        );
+        let named = Namespaces::Only(vec![NamespaceId::default(), NamespaceId::new("Dev")]);
+        assert_eq!(
+            with("RNACOS_DNS_NAMESPACES", "public, Dev").unwrap().namespaces,
+            Some(named)
+        );
+        assert_eq!(
+            with("RNACOS_DNS_NAMESPACES", "*").unwrap().namespaces,
+            Some(Namespaces::All)
+        );
+        for (name, text) in [
+            ("RNACOS_DNS_SUFFIX", "."),
+            ("RNACOS_DNS_SUFFIX", "a..b"),
+            ("RNACOS_DNS_SUFFIX", &"a.".repeat(60)),
+            ("RNACOS_DNS_NAMESPACES", "dev,"),
+            ("RNACOS_DNS_NAMESPACES", "dev,*"),
+            ("RNACOS_DNS_NAMESPACES", "a.b"),
+            ("RNACOS_DNS_TTL", "3601"),
+            ("RNACOS_HTTP_PORT", "5353"),
+        ] {
+            assert_eq!(with(name, text), None, "{name}={text}");
+        }
+    }
+}

@@ -1,0 +1,295 @@
+//! Writes an answer (RFC 1035, 4.1): the question as it was asked, then records in the order of their sections.
+
+use std::net::IpAddr;
+
+use hickory_proto::op::{Header, HeaderCounts, Metadata, ResponseCode};
+use hickory_proto::rr::{DNSClass, RecordType};
+use hickory_proto::serialize::binary::{BinEncodable as _, BinEncoder};
+
+use super::question::{Edns, Question};
+use super::{Outcome, QUESTION_BYTES_MAX, Zone};
+use domain::model::dns::{self, AddressLabel};
+use domain::naming::Host;
+
+/// Size of the header. The name of the question follows it.
+const HEADER_BYTES: usize = 12;
+/// Size of a record without its data, if its name is a pointer.
+pub(super) const RECORD_BYTES: usize = 12;
+/// Size of an OPT record without options.
+const OPT_BYTES: usize = 11;
+/// A pointer reaches the names that begin below this offset.
+pub(super) const POINTER_END: usize = 0x4000;
+/// Time for which resolvers may remember that a name or a record does not exist, seconds (RFC 2308, 5).
+const NEGATIVE_TTL_S: u32 = 1;
+/// Serial, refresh, retry and expire of the SOA record. Only servers that copy a zone read them, and none can copy this one.
+const SOA_TIMES: [u32; 4] = [1, 3_600, 600, 86_400];
+
+/// An answer while it is written.
+pub(super) struct Reply<'a> {
+    bytes: &'a mut Vec<u8>,
+    header: Header,
+    edns: Option<Edns>,
+    bytes_max: usize,
+    /// Offset of the zone's name within the question, after [`Reply::enter`].
+    zone_at: usize,
+    /// Offset of the first record.
+    records_at: usize,
+}
+
+impl<'a> Reply<'a> {
+    /// Repeats the question in its own case, which resolvers vary in order to recognize forged answers.
+    pub(super) fn begin(question: &Question, bytes_max: u16, bytes: &'a mut Vec<u8>) -> Reply<'a> {
+        let query = &question.query;
+        bytes.resize(HEADER_BYTES, 0);
+        push_name(bytes, query.name().iter());
+        bytes.extend(u16::from(query.query_type()).to_be_bytes());
+        bytes.extend(u16::from(query.query_class()).to_be_bytes());
+        Reply {
+            header: Header {
+                metadata: Metadata::response_from_request(&question.metadata),
+                counts: HeaderCounts {
+                    queries: 1,
+                    ..HeaderCounts::default()
+                },
+            },
+            edns: question.edns,
+            bytes_max: usize::from(bytes_max),
+            zone_at: HEADER_BYTES,
+            records_at: bytes.len(),
+            bytes,
+        }
+    }
+
+    /// Returns whether the question is in the zone. If so, `name` becomes the part before the zone, in lower case. A byte that
+    /// no name of a service contains, such as a dot within a label, becomes `?`.
+    pub(super) fn enter(&mut self, zone: &[u8], name: &mut String) -> bool {
+        name.clear();
+        let name_end = self.records_at - 4;
+        let mut rest = self.bytes.get(HEADER_BYTES..name_end).unwrap_or_default();
+        // The length of a label is below the code of any letter, so it is compared exactly.
+        while !rest.eq_ignore_ascii_case(zone) {
+            let split = rest.split_first();
+            let Some((label, after)) =
+                split.and_then(|(length, rest)| rest.split_at_checked(usize::from(*length)))
+            else {
+                return false;
+            };
+            name.extend(label.iter().map(|byte| match dns::is_of_label(*byte) {
+                true => char::from(byte.to_ascii_lowercase()),
+                false => '?',
+            }));
+            name.push('.');
+            rest = after;
+        }
+        name.pop();
+        self.zone_at = name_end - rest.len();
+        self.header.metadata.authoritative = true;
+        true
+    }
+
+    /// Offset of the next byte.
+    pub(super) fn offset(&self) -> usize {
+        self.bytes.len()
+    }
+
+    /// Size that the message has if it is finished now.
+    pub(super) fn size_bytes(&self) -> usize {
+        self.bytes.len() + self.edns.map_or(0, |_| OPT_BYTES)
+    }
+
+    /// Space that is left for records.
+    pub(super) fn room_bytes(&self) -> usize {
+        self.bytes_max.saturating_sub(self.size_bytes())
+    }
+
+    pub(super) fn has_answers(&self) -> bool {
+        self.header.counts.answers > 0
+    }
+
+    pub(super) fn answer_address(&mut self, address: IpAddr, ttl_s: u32) {
+        self.header.counts.answers += 1;
+        self.pointer(HEADER_BYTES);
+        self.address(address, ttl_s);
+    }
+
+    /// Writes an SRV record, and returns the offset of its target. Targets are never compressed (RFC 2782).
+    pub(super) fn answer_srv(&mut self, zone: &Zone, host: &Host, port: u16, weight: u16) -> usize {
+        self.header.counts.answers += 1;
+        self.pointer(HEADER_BYTES);
+        self.fields(RecordType::SRV, zone.ttl_s, 6 + host_bytes(zone, host));
+        let priority = 1;
+        for number in [priority, weight, port] {
+            self.bytes.extend(number.to_be_bytes());
+        }
+        let target_at = self.offset();
+        self.host(zone, host);
+        target_at
+    }
+
+    pub(super) fn answer_ns(&mut self, zone: &Zone) {
+        self.header.counts.answers += 1;
+        self.pointer(HEADER_BYTES);
+        self.fields(RecordType::NS, zone.ttl_s, host_bytes(zone, &zone.server));
+        let target_at = self.offset();
+        self.host(zone, &zone.server);
+        if let Host::Address(address) = zone.server {
+            self.add_address(Some(target_at), address, zone.ttl_s);
+        }
+    }
+
+    pub(super) fn answer_soa(&mut self) {
+        self.header.counts.answers += 1;
+        self.soa();
+    }
+
+    /// Writes the address of a target into the additional section. Its name is a pointer to `name_at`, or is spelled out.
+    pub(super) fn add_address(&mut self, name_at: Option<usize>, address: IpAddr, ttl_s: u32) {
+        self.header.counts.additionals += 1;
+        if name_at.is_none() {
+            self.address_labels(address);
+        }
+        self.pointer(name_at.unwrap_or(self.zone_at));
+        self.address(address, ttl_s);
+    }
+
+    /// Says that the name, or a record of this kind, does not exist.
+    pub(super) fn deny(&mut self, code: ResponseCode) -> Outcome {
+        self.header.metadata.response_code = code;
+        self.header.counts.authorities += 1;
+        self.soa();
+        match code {
+            ResponseCode::NXDomain => Outcome::Unknown,
+            _ => Outcome::Empty,
+        }
+    }
+
+    /// Says nothing about the name.
+    pub(super) fn refuse(&mut self, code: ResponseCode) -> Outcome {
+        self.header.metadata.response_code = code;
+        self.header.metadata.authoritative = false;
+        match code {
+            ResponseCode::ServFail => Outcome::Unavailable,
+            _ => Outcome::Refused,
+        }
+    }
+
+    /// Tells the asker to repeat the question over TCP.
+    pub(super) fn mark_truncated(&mut self) {
+        self.header.metadata.truncation = true;
+    }
+
+    /// Leaves only the question, and the truncation mark.
+    pub(super) fn drop_records(&mut self) {
+        self.bytes.truncate(self.records_at);
+        let counts = &mut self.header.counts;
+        (counts.answers, counts.authorities, counts.additionals) = (0, 0, 0);
+        self.mark_truncated();
+    }
+
+    /// Writes the OPT record and the header.
+    pub(super) fn finish(mut self) {
+        if let Some(edns) = self.edns {
+            self.header.counts.additionals += 1;
+            let code = u16::from(self.header.metadata.response_code.high()) << 8;
+            self.bytes.push(0);
+            for number in [
+                RecordType::OPT.into(),
+                QUESTION_BYTES_MAX as u16,
+                code,
+                edns.flags,
+                0,
+            ] {
+                self.bytes.extend(number.to_be_bytes());
+            }
+        }
+        assert!(
+            self.bytes.len() <= self.bytes_max,
+            "records are written only if they fit"
+        );
+        let written = self.header.emit(&mut BinEncoder::new(self.bytes));
+        assert!(written.is_ok(), "the header has its place");
+    }
+
+    fn soa(&mut self) {
+        const MAILBOX: &[u8] = b"hostmaster";
+        self.pointer(self.zone_at);
+        self.fields(RecordType::SOA, NEGATIVE_TTL_S, 2 + 1 + MAILBOX.len() + 2 + 5 * 4);
+        self.pointer(self.zone_at);
+        push_label(self.bytes, MAILBOX);
+        self.pointer(self.zone_at);
+        for number in SOA_TIMES.into_iter().chain([NEGATIVE_TTL_S]) {
+            self.bytes.extend(number.to_be_bytes());
+        }
+    }
+
+    /// An A or AAAA record after its name.
+    fn address(&mut self, address: IpAddr, ttl_s: u32) {
+        match address {
+            IpAddr::V4(address) => {
+                self.fields(RecordType::A, ttl_s, 4);
+                self.bytes.extend(address.octets());
+            }
+            IpAddr::V6(address) => {
+                self.fields(RecordType::AAAA, ttl_s, 16);
+                self.bytes.extend(address.octets());
+            }
+        }
+    }
+
+    /// What stands between the name and the data of a record.
+    fn fields(&mut self, kind: RecordType, ttl_s: u32, data_bytes: usize) {
+        self.bytes.extend(u16::from(kind).to_be_bytes());
+        self.bytes.extend(u16::from(DNSClass::IN).to_be_bytes());
+        self.bytes.extend(ttl_s.to_be_bytes());
+        self.bytes.extend((data_bytes as u16).to_be_bytes());
+    }
+
+    fn host(&mut self, zone: &Zone, host: &Host) {
+        match host {
+            Host::Address(address) => {
+                self.address_labels(*address);
+                self.bytes.extend_from_slice(&zone.name);
+            }
+            Host::Name(name) => push_name(self.bytes, name.split('.').map(str::as_bytes)),
+        }
+    }
+
+    fn address_labels(&mut self, address: IpAddr) {
+        push_label(self.bytes, AddressLabel::of(address).as_bytes());
+        push_label(self.bytes, dns::ADDRESSES.as_bytes());
+    }
+
+    fn pointer(&mut self, offset: usize) {
+        assert!(offset < POINTER_END, "a pointer has 14 bits");
+        self.bytes.extend((0xC000 | offset as u16).to_be_bytes());
+    }
+}
+
+/// Size of the name of a host without compression.
+pub(super) fn host_bytes(zone: &Zone, host: &Host) -> usize {
+    match host {
+        Host::Address(address) => address_labels_bytes(*address) + zone.name.len(),
+        Host::Name(name) => name.len() + 2,
+    }
+}
+
+/// Size of the two labels that stand before the zone in the name of an address.
+pub(super) fn address_labels_bytes(address: IpAddr) -> usize {
+    let digits = |number: u8| number.checked_ilog10().unwrap_or(0) as usize + 1;
+    let label = match address {
+        IpAddr::V4(address) => address.octets().into_iter().map(digits).sum::<usize>() + 3,
+        IpAddr::V6(_) => 32,
+    };
+    1 + label + 1 + dns::ADDRESSES.len()
+}
+
+/// Writes a whole name without compression.
+pub(super) fn push_name<'l>(bytes: &mut Vec<u8>, labels: impl Iterator<Item = &'l [u8]>) {
+    labels.for_each(|label| push_label(bytes, label));
+    bytes.push(0);
+}
+
+fn push_label(bytes: &mut Vec<u8>, label: &[u8]) {
+    bytes.push(label.len() as u8);
+    bytes.extend_from_slice(label);
+}

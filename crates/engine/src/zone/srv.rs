@@ -1,0 +1,92 @@
+//! Chooses the SRV records that fit into an answer, each with the address of its target.
+//!
+//! HAProxy takes a missing record for a dead server, also in a truncated answer. So the choice depends only on the asker,
+//! and the records are shuffled after it.
+
+use std::collections::HashSet;
+use std::net::IpAddr;
+
+use rand::seq::SliceRandom as _;
+
+use super::Zone;
+use super::reply::{POINTER_END, RECORD_BYTES, Reply, address_labels_bytes, host_bytes};
+use domain::naming::{Host, Target, part_for};
+
+/// Memory that is reused for each answer. The size of a message limits it.
+#[derive(Debug, Default)]
+pub(super) struct Scratch {
+    chosen: Vec<Chosen>,
+    /// Addresses of the chosen records. Several instances may share one, and it is written once.
+    addresses: HashSet<IpAddr>,
+}
+
+#[derive(Debug)]
+struct Chosen {
+    /// Position among the targets.
+    place: usize,
+    /// The address that this record brings into the additional section.
+    address: Option<IpAddr>,
+    /// Offset of its target once it is written, if a pointer is sure to reach it.
+    target_at: Option<usize>,
+}
+
+impl Scratch {
+    /// Writes as many records as fit. Returns whether these are all.
+    pub(super) fn write(
+        &mut self,
+        zone: &Zone,
+        targets: &[Target],
+        asker: IpAddr,
+        reply: &mut Reply<'_>,
+    ) -> bool {
+        let near = self.choose(zone, targets, asker, reply);
+        // The records that pointers reach stay in front. Otherwise the size of the message would depend on the order.
+        let (front, back) = self.chosen.split_at_mut(near);
+        front.shuffle(&mut rand::rng());
+        back.shuffle(&mut rand::rng());
+        for (number, chosen) in self.chosen.iter_mut().enumerate() {
+            if let Some(Target { host, port, weight }) = targets.get(chosen.place) {
+                let target_at = reply.answer_srv(zone, host, *port, *weight);
+                chosen.target_at = (number < near).then_some(target_at);
+            }
+        }
+        for chosen in &self.chosen {
+            if let Some(address) = chosen.address {
+                reply.add_address(chosen.target_at, address, zone.ttl_s);
+            }
+        }
+        self.chosen.len() == targets.len()
+    }
+
+    /// Fills `chosen`. Returns the number of records at its beginning that end within the reach of pointers.
+    fn choose(&mut self, zone: &Zone, targets: &[Target], asker: IpAddr, reply: &Reply<'_>) -> usize {
+        self.chosen.clear();
+        self.addresses.clear();
+        let (mut room_bytes, mut end, mut near) = (reply.room_bytes(), reply.offset(), 0);
+        for place in part_for(asker, targets) {
+            let Some(target) = targets.get(place) else { break };
+            let record_bytes = RECORD_BYTES + 6 + host_bytes(zone, &target.host);
+            end += record_bytes;
+            let is_near = end <= POINTER_END;
+            let address = match target.host {
+                Host::Address(address) => self.addresses.insert(address).then_some(address),
+                Host::Name(_) => None,
+            };
+            let address_bytes = address.map_or(0, |address| {
+                let name_bytes = if is_near { 0 } else { address_labels_bytes(address) };
+                name_bytes + RECORD_BYTES + if address.is_ipv4() { 4 } else { 16 }
+            });
+            let Some(left) = room_bytes.checked_sub(record_bytes + address_bytes) else {
+                break;
+            };
+            room_bytes = left;
+            near += usize::from(is_near);
+            self.chosen.push(Chosen {
+                place,
+                address,
+                target_at: None,
+            });
+        }
+        near
+    }
+}

@@ -1,0 +1,135 @@
+//! Questions over TCP (RFC 7766). Each message follows its length, and a connection may carry many.
+
+use std::io;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{Answerer, ERROR_PAUSE};
+use engine::clock;
+use engine::metrics::DnsOutcome;
+use engine::shutdown::Shutdown;
+use engine::zone::{QUESTION_BYTES_MAX, Scratch, Transport};
+
+/// Maximum number of connections. A further one replaces the one that has been silent for the longest time, so that idle
+/// connections never keep an asker out. Their files are among those that the node reserves for itself.
+const CONNECTIONS_MAX: usize = 256;
+/// Time within which the next question must arrive and its answer must be taken.
+const EXCHANGE_WITHIN: Duration = Duration::from_secs(10);
+
+/// Accepts connections; never returns.
+pub(super) async fn serve(listener: TcpListener, answerer: Arc<Answerer>, tasks: Shutdown) {
+    let began = clock::now();
+    let mut open: Vec<(Arc<AtomicU64>, JoinHandle<()>)> = Vec::new();
+    loop {
+        let (stream, asker) = match listener.accept().await {
+            Ok(accepted) => accepted,
+            Err(error) => {
+                tracing::debug!(%error, "a DNS connection was not accepted");
+                sleep(ERROR_PAUSE).await;
+                continue;
+            }
+        };
+        open.retain(|(_, task)| !task.is_finished());
+        if open.len() >= CONNECTIONS_MAX
+            && let Some(silent) = (0..open.len()).min_by_key(|place| open[*place].0.load(Relaxed))
+        {
+            let (_, task) = open.swap_remove(silent);
+            task.abort();
+            // Its file is closed before the next one is opened.
+            let _aborted = task.await;
+            answerer.counters.evicted.fetch_add(1, Relaxed);
+        }
+        let connection = Connection::new(stream, asker.ip(), began, Arc::clone(&answerer));
+        let (heard_us, stopped) = (Arc::clone(&connection.heard_us), tasks.begun());
+        let task = tasks.spawn(async move {
+            tokio::select! {
+                () = stopped => {}
+                error = connection.serve() => tracing::debug!(%error, %asker, "a DNS connection has ended"),
+            }
+        });
+        open.push((heard_us, task));
+    }
+}
+
+/// A connection. It is counted while this exists.
+struct Connection {
+    stream: TcpStream,
+    asker: IpAddr,
+    /// When the port was opened.
+    began: Instant,
+    /// Time from `began` to the last question, or to the beginning of the connection.
+    heard_us: Arc<AtomicU64>,
+    answerer: Arc<Answerer>,
+}
+
+impl Connection {
+    fn new(stream: TcpStream, asker: IpAddr, began: Instant, answerer: Arc<Answerer>) -> Connection {
+        answerer.counters.connections.fetch_add(1, Relaxed);
+        let connection = Connection {
+            stream,
+            asker,
+            began,
+            heard_us: Arc::default(),
+            answerer,
+        };
+        connection.hear();
+        connection
+    }
+
+    fn hear(&self) {
+        let since = clock::now() - self.began;
+        self.heard_us.store(since.as_micros() as u64, Relaxed);
+    }
+
+    /// Returns why the connection ends.
+    async fn serve(mut self) -> io::Error {
+        if let Err(error) = self.stream.set_nodelay(true) {
+            return error;
+        }
+        loop {
+            match timeout(EXCHANGE_WITHIN, self.exchange()).await {
+                // A large answer takes a fraction of a millisecond, and an asker may send thousands of questions at once.
+                Ok(Ok(())) => tokio::task::yield_now().await,
+                Ok(Err(error)) => return error,
+                Err(late) => return late.into(),
+            }
+        }
+    }
+
+    async fn exchange(&mut self) -> io::Result<()> {
+        let length = usize::from(self.stream.read_u16().await?);
+        let mut buffer = [0; QUESTION_BYTES_MAX];
+        let Some(message) = buffer.get_mut(..length) else {
+            self.answerer.counters.count_tcp(DnsOutcome::Malformed);
+            return Err(io::Error::other("the message is too large"));
+        };
+        self.stream.read_exact(message).await?;
+        self.hear();
+        let framed = self.answer(message)?;
+        self.stream.write_all(&framed).await
+    }
+
+    /// The answer after its length. An idle connection keeps no memory for answers.
+    fn answer(&self, message: &[u8]) -> io::Result<Vec<u8>> {
+        let scratch = &mut Scratch::default();
+        let outcome = self.answerer.answer(message, self.asker, Transport::Tcp, scratch);
+        self.answerer.counters.count_tcp(outcome);
+        match u16::try_from(scratch.answer().len()) {
+            Ok(length @ 1..) => Ok([&length.to_be_bytes(), scratch.answer()].concat()),
+            _ => Err(io::Error::other("the message is no question")),
+        }
+    }
+}
+
+impl Drop for Connection {
+    fn drop(&mut self) {
+        self.answerer.counters.connections.fetch_sub(1, Relaxed);
+    }
+}

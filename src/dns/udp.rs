@@ -1,0 +1,44 @@
+//! Questions over UDP. One task answers them in turn, so a flood occupies one worker at most. Their queue is the buffer of
+//! the socket, and the system drops what does not fit.
+
+use std::io::ErrorKind;
+use std::sync::Arc;
+
+use tokio::net::UdpSocket;
+use tokio::time::sleep;
+
+use super::{Answerer, ERROR_PAUSE};
+use engine::clock;
+use engine::zone::{Budgets, Scratch, Transport};
+
+/// Any datagram fits into the buffer, because Windows reports an error for one that does not.
+const DATAGRAM_BYTES_MAX: usize = 1 << 16;
+
+/// Never returns.
+pub(super) async fn serve(socket: UdpSocket, answerer: Arc<Answerer>) {
+    let (mut buffer, mut scratch) = (vec![0; DATAGRAM_BYTES_MAX], Scratch::default());
+    let (mut budgets, began) = (Budgets::default(), clock::now());
+    loop {
+        let (length, asker) = match socket.recv_from(&mut buffer).await {
+            Ok(received) => received,
+            // Windows reports here that an earlier asker has closed its port.
+            Err(error) if error.kind() == ErrorKind::ConnectionReset => continue,
+            Err(error) => {
+                tracing::debug!(%error, "a DNS question was not received");
+                sleep(ERROR_PAUSE).await;
+                continue;
+            }
+        };
+        let transport = Transport::Udp {
+            budgets: &mut budgets,
+            now_ms: (clock::now() - began).as_millis() as u64,
+        };
+        let outcome = answerer.answer(&buffer[..length], asker.ip(), transport, &mut scratch);
+        answerer.counters.count_udp(outcome);
+        if !scratch.answer().is_empty()
+            && let Err(error) = socket.send_to(scratch.answer(), asker).await
+        {
+            tracing::debug!(%error, %asker, "a DNS answer was not sent");
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! The name of a service in DNS, or why it has none.
+
+use serde_json::{Value, json};
+
+use crate::http::answer::Answer;
+use crate::http::routes::{Call, Route, rows};
+use domain::access::{Kind, Resource};
+use domain::model::ServiceKey;
+use domain::naming::Unreachable;
+use engine::error::Result;
+
+#[rustfmt::skip]
+pub(super) static ROWS: &[Route] = rows! {
+    Get "/v3/console/rnacos/services/dns" NamingRead Registry V3 name;
+};
+
+fn name(call: Call<'_>) -> Result<Answer> {
+    let service = call.service()?;
+    let Some(dns) = &call.services.naming.dns else {
+        return call.reply(json!({"reason": "off", "others": []}));
+    };
+    let reach = dns.reach(&service);
+    let owner = match &reach.name {
+        Err(Unreachable::Taken(owner)) => Some(owner),
+        _ => None,
+    };
+    let visible = call.rights().readable(Kind::Naming);
+    let others = owner.into_iter().chain(&reach.rivals);
+    let others = others.filter(|other| visible.shows(&Resource::service(other)));
+    call.reply(json!({
+        "address": dns.settings.address,
+        "name": reach.name.as_ref().ok(),
+        "reason": reach.name.as_ref().err().map(reason),
+        "others": others.map(other).collect::<Vec<_>>(),
+    }))
+}
+
+fn reason(why: &Unreachable) -> &'static str {
+    match why {
+        Unreachable::Namespace => "namespace",
+        Unreachable::Characters => "characters",
+        Unreachable::Length => "length",
+        Unreachable::Reserved => "reserved",
+        Unreachable::Case => "case",
+        Unreachable::Taken(_) => "taken",
+        Unreachable::Unknown => "unknown",
+    }
+}
+
+fn other(key: &ServiceKey) -> Value {
+    json!({"namespaceId": key.namespace_id().as_public_str(), "groupName": key.group(), "name": key.name()})
+}

@@ -1,0 +1,148 @@
+//! Services for programs without an SDK: decides whether this node may tell what a name in DNS means.
+
+use std::sync::Arc;
+
+use super::access::{Access, Area};
+use super::naming::ServiceRegistry;
+use super::readiness::Readiness;
+use super::shared::Shared;
+use domain::model::dns::{NAME_MAX, Namespaces};
+use domain::model::{NamespaceId, ServiceKey};
+use domain::naming::{DnsEntry, Registry, Unreachable};
+use engine::discovery;
+use engine::metrics;
+use engine::settings;
+use engine::shutdown::Shutdown;
+use engine::zone::Lookup;
+
+/// Maximum number of services that are named as differing from another one only in case.
+const RIVALS_MAX: usize = 10;
+
+/// The names of services in DNS. It exists only on a node with a DNS port.
+#[derive(Debug)]
+pub struct Dns {
+    /// Address, suffix and TTL.
+    pub settings: settings::Dns,
+    /// Counters of the port.
+    pub(super) counters: Arc<metrics::Dns>,
+    /// The namespaces that are served unless [`Dns::is_closed`].
+    namespaces: Namespaces,
+    access: Arc<Access>,
+    registry: Arc<ServiceRegistry>,
+    readiness: Arc<Readiness>,
+    stopping: Shutdown,
+}
+
+/// How a service is reached by DNS.
+#[derive(Debug)]
+pub struct Reach {
+    /// Its shortest name with the suffix, or why it has none.
+    pub name: Result<String, Unreachable>,
+    /// Some of the services that differ from it only in case.
+    pub rivals: Vec<ServiceKey>,
+}
+
+impl Dns {
+    /// Gives names to the services that the registry holds.
+    pub fn new(
+        shared: &Shared,
+        settings: settings::Dns,
+        counters: Arc<metrics::Dns>,
+        access: Arc<Access>,
+        registry: Arc<ServiceRegistry>,
+    ) -> Dns {
+        let public = || Namespaces::Only(vec![NamespaceId::default()]);
+        let dns = Dns {
+            namespaces: settings.namespaces.clone().unwrap_or_else(public),
+            settings,
+            counters,
+            access,
+            registry,
+            readiness: Arc::clone(&shared.readiness),
+            stopping: shared.stopping.clone(),
+        };
+        dns.with_names(|_| ());
+        dns
+    }
+
+    /// True while no namespace is served. DNS has no logins, so it must not show by default what a login protects.
+    pub fn is_closed(&self) -> bool {
+        self.settings.namespaces.is_none() && self.access.guards(Area::Applications)
+    }
+
+    /// What a name means. It is in lower case, and without the suffix.
+    pub fn look_up(&self, name: &str) -> Lookup {
+        if self.is_closed() {
+            return Lookup::Closed;
+        }
+        // Asked before and after: the registry may become complete in between, or begin anew.
+        let was_complete = self.is_complete();
+        let entry = self.with_names(|registry| registry.dns_entry(name));
+        let is_certain = (was_complete && self.is_complete()) || self.is_certain_early(&entry);
+        // A node that stops closes the connections of its clients, and loses their instances.
+        if !is_certain || self.stopping.has_begun() {
+            return Lookup::Unavailable;
+        }
+        Lookup::Found(entry)
+    }
+
+    /// True if this node knows all services. Only then may it say that a name does not exist.
+    fn is_complete(&self) -> bool {
+        self.readiness.is_current() && self.registry.discovery.readiness() == discovery::Readiness::Ready
+    }
+
+    /// Whether a node that starts may tell this already. It answers for the same services as over gRPC.
+    fn is_certain_early(&self, entry: &DnsEntry) -> bool {
+        match entry {
+            _ if self.readiness.is_loading() => false,
+            DnsEntry::Service(service) | DnsEntry::Ports(service) => {
+                self.registry.is_ready_for(&service.key).is_ok()
+            }
+            DnsEntry::Above => self.registry.is_ready().is_ok(),
+            DnsEntry::Missing => false,
+        }
+    }
+
+    /// How a service is reached.
+    pub fn reach(&self, service: &ServiceKey) -> Reach {
+        if self.is_closed() {
+            return Reach {
+                name: Err(Unreachable::Namespace),
+                rivals: Vec::new(),
+            };
+        }
+        let suffix = &self.settings.suffix;
+        self.with_names(|registry| {
+            let name = registry.dns_name(service, NAME_MAX - 1 - suffix.len());
+            Reach {
+                name: name.map(|name| format!("{name}.{suffix}")),
+                rivals: registry.dns_rivals(service).take(RIVALS_MAX).cloned().collect(),
+            }
+        })
+    }
+
+    /// True if a service has no name although its namespace is served.
+    pub fn is_unreachable(&self, service: &ServiceKey) -> bool {
+        let name = self.reach(service).name;
+        !matches!(name, Ok(_) | Err(Unreachable::Namespace | Unreachable::Unknown))
+    }
+
+    /// Where this node answers, and for what. For operators.
+    pub fn summary(&self) -> String {
+        let settings::Dns { address, suffix, .. } = &self.settings;
+        let served = match self.is_closed() {
+            true => "no namespace, because applications need logins: name them in RNACOS_DNS_NAMESPACES"
+                .to_owned(),
+            false => self.namespaces.to_string(),
+        };
+        format!("*.{suffix} at {address}, for {served}")
+    }
+
+    /// The registry has no names at first, and none after it has begun anew.
+    fn with_names<T>(&self, read: impl FnOnce(&mut Registry) -> T) -> T {
+        self.registry.discovery.update(|registry, _| {
+            registry.keep_dns_names(&self.namespaces);
+            read(registry)
+        })
+    }
+}
