@@ -287,6 +287,8 @@ export interface ServiceHit {
   /** Those that were taken out of service. */
   out: number;
   isProtected: boolean;
+  /** Its namespace is served by DNS, but no name there means this service. */
+  lacksDnsName?: boolean;
 }
 
 /** A service that lost its last instance without being told so: somebody or something has ended it. */

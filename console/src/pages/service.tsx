@@ -17,6 +17,7 @@ import { TimeOut, secondsOf } from '../ui/timeout';
 import { Noticed, WhoCalls } from './service/callers';
 import { Cause, failingSince } from './service/cause';
 import { Changes } from './service/changes';
+import { DnsName } from './service/dns';
 import { WhenLost } from './service/lost';
 import { MetadataField, ServiceSettings, metadataOf } from './service/settings';
 import { servicePath } from './services';
@@ -57,6 +58,7 @@ export function ServicePage() {
         }
         about={all.length > 0 && t('{{some}} of {{all}} instances take traffic.', { some: all.filter(takesTraffic).length, all: all.length })}
       />
+      <DnsName service={service} saysOff={tab === 'settings'} />
       <Tabs
         label={t('This service')}
         tabs={[

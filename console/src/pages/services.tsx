@@ -128,6 +128,7 @@ export function Services() {
                           </span>
                         )}
                         {one.isProtected && <span className="tag">{t('protected: callers get all')}</span>}
+                        {one.lacksDnsName && <span className="tag">{t('not reachable by DNS')}</span>}
                       </td>
                       <td className="n no-phone second">{told?.[at]?.subscribers}</td>
                     </tr>

@@ -1,0 +1,64 @@
+// The name of a service in DNS, or why it has none.
+
+import { useQuery } from '@tanstack/react-query';
+import { useTranslation } from 'react-i18next';
+import { Link } from 'react-router';
+import { get } from '../../api';
+import type { ServiceName } from '../../lib/instances';
+import { punct } from '../../lib/punctuation';
+import { CopyButton } from '../../ui/copy';
+import { Missing } from '../../ui/loaded';
+import { servicePath } from '../services';
+
+type Reason = 'off' | 'namespace' | 'characters' | 'length' | 'reserved' | 'case' | 'taken' | 'unknown';
+
+interface Reach {
+  name?: string | null;
+  reason: Reason | null;
+  /** The service that has its name, and those that differ from it only in case. */
+  others: { namespaceId: string; groupName: string; name: string }[];
+}
+
+/** `saysOff`: most servers have no DNS port, so only one tab mentions that. */
+export function DnsName({ service, saysOff }: { service: ServiceName; saysOff: boolean }) {
+  const { t } = useTranslation();
+  const query = useQuery({
+    queryKey: ['dns', service],
+    queryFn: () => get<Reach>('v3/console/rnacos/services/dns', { ...service }),
+    refetchInterval: ({ state }) => state.data?.reason !== 'off' && 10_000,
+    retry: false,
+  });
+  if (!query.data) return saysOff && <Missing query={query}>{t('The DNS name of this service is unknown.')}</Missing>;
+  const { name, reason, others } = query.data;
+  if (reason === 'off' && !saysOff) return null;
+  const reasons: Record<Reason, string> = {
+    off: t('This node has no DNS port. RNACOS_DNS_PORT opens one.'),
+    namespace: t('This namespace is not served. Add it to RNACOS_DNS_NAMESPACES.'),
+    characters: t('DNS names have only ASCII letters, digits, - and _, and 1 to 63 of them between two dots.'),
+    length: t('The name would have more than 253 characters.'),
+    reserved: t('The name addr is reserved for the addresses of instances.'),
+    case: t('DNS ignores case, and prefers the name in lower case.'),
+    taken: t('Its name means another service.'),
+    unknown: t('It gets a name with its first instance.'),
+  };
+  return (
+    <p className="bar second dns">
+      {name ? (
+        <>
+          {t('DNS name')} <code>{name}</code> <CopyButton text={name} />
+        </>
+      ) : (
+        <>
+          <strong>{t('Not reachable by DNS.')}</strong> {reason && reasons[reason]}
+        </>
+      )}
+      {others.length > 0 && ` ${name ? t('Not reachable by DNS, because only the case differs:') : t('Services with the same DNS name:')} `}
+      {others.map((one, at) => (
+        <span key={servicePath(one.namespaceId, one.groupName, one.name)}>
+          {at > 0 && punct(', ')}
+          <Link to={servicePath(one.namespaceId, one.groupName, one.name)}>{[one.namespaceId, one.groupName, one.name].join(' / ')}</Link>
+        </span>
+      ))}
+    </p>
+  );
+}
