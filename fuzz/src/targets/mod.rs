@@ -5,6 +5,7 @@ pub mod backup_file;
 pub mod cluster_frame;
 pub mod command;
 pub mod data_folder;
+pub mod dns_message;
 pub mod grpc_payload;
 pub mod log_codec;
 pub mod mark;
@@ -66,6 +67,7 @@ targets! {
     cluster_frame 4_000,
     command 6_000,
     data_folder 500,
+    dns_message 2_000,
     grpc_payload 2_000,
     log_codec 6_000,
     mark 6_000,

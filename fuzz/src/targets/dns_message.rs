@@ -1,0 +1,157 @@
+//! `engine::zone`: any bytes at the DNS port, over UDP and TCP.
+//!
+//! * The message is dropped, or its answer is well-formed and repeats its id and its question.
+//! * An answer is never answered, and nothing offers recursion.
+//! * An answer over UDP fits into what the asker has offered. Once an address has used up its budget, it is at most three
+//!   times as large as the question.
+//! * The memory is limited, whatever the message claims to contain.
+
+use std::cell::RefCell;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
+use domain::model::dns::Namespaces;
+use domain::model::{Endpoint, NamespaceId, ServiceKey};
+use domain::naming::{Host, Instance, Origin, Owner, Registry, StampClock};
+use engine::zone::{Budgets, FREE_FACTOR, Lookup, Scratch, Transport, Zone};
+use hickory_proto::op::{Edns, Header, Message, MessageType, OpCode, Query};
+use hickory_proto::rr::rdata::opt::EdnsOption;
+use hickory_proto::rr::{Name, RData, Record, RecordType};
+use hickory_proto::serialize::binary::{BinDecodable as _, BinDecoder};
+
+use crate::alloc::bounded;
+
+const ASKER: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
+/// Memory for one answer, including the first look at the widest service.
+const MEMORY_BYTES_MAX: usize = 128 << 10;
+
+struct Site {
+    zone: Zone,
+    registry: Registry,
+    /// Budgets of which that of [`ASKER`] is used up.
+    spent: Budgets,
+}
+
+thread_local! {
+    static SITE: RefCell<Site> = RefCell::new(Site::new());
+}
+
+/// Checks the guarantees of this module.
+pub fn check(data: &[u8]) {
+    SITE.with_borrow_mut(
+        |Site {
+             zone,
+             registry,
+             spent,
+         }| {
+            let mut ask = |transport: Transport<'_>| answer(zone, registry, data, transport);
+            let over_tcp = ask(Transport::Tcp);
+            let over_udp = ask(udp(&mut Budgets::default()));
+            let limited = ask(udp(spent));
+            if over_tcp.is_empty() {
+                return assert!(over_udp.is_empty() && limited.is_empty());
+            }
+            assert!(limited.len() <= FREE_FACTOR * data.len());
+            if let Ok(question) = Message::from_vec(data) {
+                assert!(over_udp.len() <= usize::from(question.max_payload()));
+            }
+            assert!(!read(data, &over_tcp).truncation);
+            read(data, &over_udp);
+            read(data, &limited);
+            assert_eq!(answer(zone, registry, &over_udp, Transport::Tcp), [0; 0]);
+        },
+    );
+}
+
+fn udp(budgets: &mut Budgets) -> Transport<'_> {
+    Transport::Udp { budgets, now_ms: 0 }
+}
+
+fn answer(zone: &Zone, registry: &mut Registry, message: &[u8], transport: Transport<'_>) -> Vec<u8> {
+    bounded("an answer", MEMORY_BYTES_MAX, || {
+        let scratch = &mut Scratch::default();
+        let look_up = |name: &str| Lookup::Found(registry.dns_entry(name));
+        zone.answer(message, ASKER, transport, scratch, look_up);
+        scratch.answer().to_vec()
+    })
+}
+
+/// Reads an answer, and compares it with its question.
+fn read(question: &[u8], answer: &[u8]) -> Message {
+    let decoder = &mut BinDecoder::new(question);
+    let header = Header::read(decoder).expect("an answered message has a header");
+    let query = Query::read(decoder).expect("an answered message has a question");
+    let answer = Message::from_vec(answer).expect("the answer is well-formed");
+    assert_eq!(
+        (answer.id, answer.message_type),
+        (header.id, MessageType::Response)
+    );
+    assert!(!answer.recursion_available);
+    assert!(answer.queries[0].name().eq_case(query.name()));
+    assert_eq!(answer.queries, [query]);
+    answer
+}
+
+impl Site {
+    fn new() -> Site {
+        let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
+        registry.keep_dns_names(&Namespaces::All);
+        let few = ["10.0.0.1", "::1", "db.example"].map(|host| ("", "s", host.to_owned()));
+        let wide = (0..40).map(|number| ("g", "wide", Ipv6Addr::from_bits(number).to_string()));
+        for (group, name, host) in few.into_iter().chain(wide) {
+            let service = ServiceKey::of_client(&NamespaceId::default(), group, name);
+            let place = Endpoint::new(&host, 80, "");
+            let done = registry.register(0, &Owner::Beats, &service, &place, Instance::default(), true);
+            assert_eq!(done, Ok(()));
+        }
+        let (zone, mut spent) = (Zone::new("nacos", 5, Host::Address(ASKER)), Budgets::default());
+        // The answer to the second question exceeds the free size by one byte, so nothing of the budget is left.
+        for (name, kind) in [("wide.g.nacos.", RecordType::AAAA), ("nacos.", RecordType::SOA)] {
+            let message = bytes(&question(name, kind));
+            while answer(&zone, &mut registry, &message, udp(&mut spent)).len() > message.len() {}
+        }
+        Site {
+            zone,
+            registry,
+            spent,
+        }
+    }
+}
+
+fn question(name: &str, kind: RecordType) -> Message {
+    let mut message = Message::new(7, MessageType::Query, OpCode::Query);
+    message.add_query(Query::query(Name::from_ascii(name).expect("a name"), kind));
+    message
+}
+
+fn bytes(message: &Message) -> Vec<u8> {
+    message.to_vec().expect("a message")
+}
+
+/// Questions for each kind of name, and messages with further records.
+pub fn seeds() -> Vec<(String, Vec<u8>)> {
+    let mut with_edns = question("wide.g.nacos.", RecordType::SRV);
+    let mut edns = Edns::new();
+    edns.set_max_payload(1_232).set_dnssec_ok(true);
+    edns.options_mut().insert(EdnsOption::Unknown(10, vec![7; 8]));
+    with_edns.set_edns(edns);
+    let mut update = question("nacos.", RecordType::SOA);
+    update.metadata.op_code = OpCode::Update;
+    let name = Name::from_ascii("s.nacos.").expect("a name");
+    update.add_authority(Record::from_rdata(name, 5, RData::A(Ipv4Addr::LOCALHOST.into())));
+    let longest = format!("{}nacos.", format!("{}.", "a".repeat(60)).repeat(4));
+    let seeds = [
+        ("a", question("S.nAcOs.", RecordType::A)),
+        ("aaaa", question("wide.g.public.nacos.", RecordType::AAAA)),
+        ("srv", question("_http._tcp.s.nacos.", RecordType::SRV)),
+        ("address", question("10-0-0-1.addr.nacos.", RecordType::ANY)),
+        ("above", question("g.nacos.", RecordType::A)),
+        ("ns", question("nacos.", RecordType::NS)),
+        ("other-zone", question("s.example.", RecordType::A)),
+        ("longest", question(&longest, RecordType::A)),
+        ("edns", with_edns),
+        ("update", update),
+    ];
+    seeds
+        .map(|(name, message)| (format!("seed-{name}"), bytes(&message)))
+        .into()
+}
