@@ -176,7 +176,7 @@ fn subscription(service: &str) -> SubscribeServiceRequest<'_> {
 }
 
 /// Sets the instances of a client in a service. `described` is the value of their only metadata, unless it is empty.
-async fn register(
+pub(crate) async fn register(
     client: &mut Sdk,
     service: &str,
     numbers: std::ops::Range<usize>,

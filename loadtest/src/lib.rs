@@ -18,6 +18,7 @@
 //! - [`capacity`]: memory and bytes at the largest sizes; [`company`]: many applications through a working day;
 //! - [`comeback`]: thousands of clients that return at once, under load;
 //! - [`follow`]: the costs of following another registry, and what subscribers see while applications move;
+//! - [`dns`]: the cost of a DNS question beside that of a UDP echo;
 //! - [`footprint`]: memory and disk space of a node with many configs;
 //! - [`naming`]: instances, the time until subscribers are notified of them, and their costs;
 //! - [`run`]: closed and open loops; [`figures`]: their results as text and JSON;
@@ -31,6 +32,7 @@ pub mod comeback;
 pub mod company;
 pub mod compare;
 pub mod content;
+pub mod dns;
 pub mod fanout;
 pub mod figures;
 pub mod fleet;

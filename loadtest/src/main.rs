@@ -22,6 +22,7 @@ use loadtest::tools::{ToolsPlan, tools};
 
 mod capacity_cli;
 mod cluster_cli;
+mod dns_cli;
 mod follow_cli;
 mod growth_cli;
 mod instructions_cli;
@@ -80,6 +81,11 @@ enum Command {
     Fleet(logins_cli::FleetArguments),
     /// See what a write costs a cluster of three beside one node, by node, thread and message.
     Cluster(cluster_cli::ClusterArguments),
+    /// See what a DNS question costs beside a UDP echo, with few services and with many.
+    Dns(dns_cli::DnsArguments),
+    /// Send UDP datagrams back, for `dns`.
+    #[command(hide = true)]
+    Echo(dns_cli::EchoArguments),
     /// Serve ready-made answers with hyper and a group commit: what a server costs above this is its own doing.
     Floor(FloorArguments),
     /// Start peers from a JSON file, let them take turns, print ratios.
@@ -309,6 +315,8 @@ fn main() -> anyhow::Result<()> {
             Command::Logins(logins) => Box::pin(logins_cli::run(logins)).await,
             Command::Fleet(fleet) => Box::pin(logins_cli::run_fleet(fleet)).await,
             Command::Cluster(cluster) => Box::pin(cluster_cli::run(cluster)).await,
+            Command::Dns(dns) => Box::pin(dns_cli::run(dns)).await,
+            Command::Echo(echo) => loadtest::dns::echo(echo.port).await,
             Command::Floor(floor) => floor::serve(floor.port, &floor.dir, floor.size, !floor.no_sync).await,
             Command::Compare(compare) => Box::pin(side_by_side(compare)).await,
         }

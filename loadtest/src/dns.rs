@@ -1,0 +1,156 @@
+//! The CPU time and the latency of a DNS question, beside those of a server that only sends datagrams back.
+//!
+//! Questions are sent in bursts, and their answers are checked after each burst. So the echo and a node get their datagrams
+//! at the same pace, although the answers of a node take longer to check.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
+use std::time::{Duration, Instant};
+
+use anyhow::Context as _;
+use hdrhistogram::Histogram;
+use hickory_proto::op::{Edns, Message, MessageType, OpCode, Query, ResponseCode};
+use hickory_proto::rr::{Name, RecordType};
+
+use crate::capacity::register;
+use crate::grpc::{Sdk, beside, silent};
+use crate::naming::{GROUP, ip};
+use crate::procfs;
+
+/// Time after which a datagram counts as lost.
+const PATIENCE: Duration = Duration::from_secs(5);
+/// Number of connections that register the instances.
+const CONNECTIONS: usize = 16;
+/// A prime. Steps of this size visit all services, in an order that does not follow the server's memory.
+const STEP: usize = 1_000_003;
+/// Any answer of this test fits.
+const ANSWER_BYTES_MAX: usize = 512;
+
+/// Sends each datagram back. Like the server, it runs as one task on the workers of the runtime.
+pub async fn echo(port: u16) -> anyhow::Result<()> {
+    let socket = tokio::net::UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).await?;
+    let task = tokio::spawn(async move {
+        let mut buffer = vec![0; 1 << 16];
+        loop {
+            let (length, asker) = socket.recv_from(&mut buffer).await?;
+            socket.send_to(&buffer[..length], asker).await?;
+        }
+    });
+    task.await?
+}
+
+/// Registers services with `each` instances at the node with this HTTP address. They stay while the connections are kept.
+pub async fn fill(address: SocketAddr, services: usize, each: usize) -> anyhow::Result<Vec<Sdk>> {
+    let filling = (0..CONNECTIONS).map(async |connection| {
+        let mut sdk = Sdk::open(beside(address), silent()).await?;
+        for service in (connection..services).step_by(CONNECTIONS) {
+            register(&mut sdk, &name(service), service * each..(service + 1) * each, "").await?;
+        }
+        Ok(sdk)
+    });
+    futures_util::future::try_join_all(filling).await
+}
+
+fn name(service: usize) -> String {
+    format!("service-{service:07}")
+}
+
+/// Asks one server for the addresses of all its services in turn.
+#[derive(Debug)]
+pub struct Asker {
+    socket: UdpSocket,
+    pid: u32,
+    /// The question for each service.
+    questions: Vec<Vec<u8>>,
+    /// Instances of each service; `None` for the echo.
+    each: Option<usize>,
+    /// The service that was asked for last.
+    last: usize,
+}
+
+/// What one turn has measured.
+#[derive(Debug)]
+pub struct Turn {
+    /// Number of questions.
+    pub questions: usize,
+    /// CPU time of the server.
+    pub cpu: Duration,
+    /// Length of the turn.
+    pub elapsed: Duration,
+    /// Time from the first question of a burst to its last answer, µs.
+    pub latency_us: Histogram<u64>,
+}
+
+impl Asker {
+    /// `pid` is the process that listens on this port of loopback.
+    pub fn new(port: u16, pid: u32, services: usize, each: Option<usize>) -> anyhow::Result<Asker> {
+        let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?;
+        socket.connect((Ipv4Addr::LOCALHOST, port))?;
+        socket.set_read_timeout(Some(PATIENCE))?;
+        Ok(Asker {
+            socket,
+            pid,
+            questions: (0..services).map(question).collect::<anyhow::Result<_>>()?,
+            each,
+            last: 0,
+        })
+    }
+
+    /// CPU time of the server so far.
+    pub fn cpu(&self) -> anyhow::Result<Duration> {
+        Ok(procfs::threads(self.pid)?.into_values().sum())
+    }
+
+    /// Asks about `count` questions, `burst` at a time. Fails if an answer is wrong or missing. Blocks.
+    pub fn ask(&mut self, count: usize, burst: usize) -> anyhow::Result<Turn> {
+        let mut answers = vec![([0; ANSWER_BYTES_MAX], 0); burst];
+        let (mut latency_us, mut asked) = (Histogram::new(3)?, Vec::new());
+        let (bursts, before, began) = (count.div_ceil(burst), self.cpu()?, Instant::now());
+        for _ in 0..bursts {
+            asked.clear();
+            let sent = Instant::now();
+            for _ in 0..burst {
+                self.last = (self.last + STEP) % self.questions.len();
+                self.socket.send(&self.questions[self.last])?;
+                asked.push(self.last);
+            }
+            for (buffer, length) in &mut answers {
+                *length = self.socket.recv(buffer).context("an answer is missing")?;
+            }
+            latency_us.record(sent.elapsed().as_micros() as u64)?;
+            for (service, (buffer, length)) in asked.iter().zip(&answers) {
+                self.check(*service, &buffer[..*length])?;
+            }
+        }
+        Ok(Turn {
+            questions: bursts * burst,
+            cpu: self.cpu()?.saturating_sub(before),
+            elapsed: began.elapsed(),
+            latency_us,
+        })
+    }
+
+    fn check(&self, service: usize, bytes: &[u8]) -> anyhow::Result<()> {
+        let answer = Message::from_vec(bytes).context("an answer is malformed")?;
+        let is_right = match self.each {
+            None => bytes == self.questions[service],
+            Some(each) => {
+                let found: BTreeSet<_> = answer.answers.iter().map(|one| one.data.ip_addr()).collect();
+                let instances = service * each..(service + 1) * each;
+                let expected = instances.map(|number| Some(IpAddr::V4(ip(number as u32))));
+                answer.response_code == ResponseCode::NoError && found.into_iter().eq(expected)
+            }
+        };
+        anyhow::ensure!(is_right, "the answer for {} is wrong:\n{answer}", name(service));
+        Ok(())
+    }
+}
+
+/// A question with EDNS, as resolvers send it.
+fn question(service: usize) -> anyhow::Result<Vec<u8>> {
+    let mut message = Message::new(service as u16, MessageType::Query, OpCode::Query);
+    let name = Name::from_ascii(format!("{}.{GROUP}.nacos.", name(service)))?;
+    message.add_query(Query::query(name, RecordType::A));
+    message.set_edns(Edns::new());
+    Ok(message.to_vec()?)
+}

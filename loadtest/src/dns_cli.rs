@@ -1,0 +1,187 @@
+//! The subcommand `dns`.
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use anyhow::Context as _;
+use clap::Args;
+use clap::builder::RangedU64ValueParser;
+use hdrhistogram::Histogram;
+use loadtest::dns::{self, Asker, Turn};
+use loadtest::grpc::Sdk;
+use loadtest::ports;
+use loadtest::process::{Child, Program, Scratch};
+use tokio::time::sleep;
+
+use crate::{lone_node, say, serving};
+
+/// Time for which the CPU of the idle servers is measured. A registry looks at all its services once within it.
+const IDLE: Duration = Duration::from_secs(10);
+/// Time for a server to begin answering.
+const START_WITHIN: Duration = Duration::from_secs(60);
+
+fn from_1_to(most: u64) -> RangedU64ValueParser<usize> {
+    RangedU64ValueParser::new().range(1..=most)
+}
+
+#[derive(Debug, Args)]
+pub(super) struct DnsArguments {
+    /// Server binary. It is started on a fresh folder for each number of services.
+    #[arg(long, default_value = "target/release/rnacos")]
+    server: PathBuf,
+    /// Services of a node; several numbers are several nodes.
+    #[arg(long, value_delimiter = ',', default_values_t = [1_000, 100_000], value_parser = from_1_to(1_000_000))]
+    services: Vec<usize>,
+    /// Instances of each service. With more than 7, the server would limit the answers to this one address.
+    #[arg(long, default_value_t = 3, value_parser = from_1_to(7))]
+    instances: usize,
+    /// Questions that are sent at once; several numbers are several runs.
+    #[arg(long, value_delimiter = ',', default_values_t = [1, 32], value_parser = from_1_to(128))]
+    burst: Vec<usize>,
+    /// Questions of a turn.
+    #[arg(long, default_value_t = 20_000, value_parser = from_1_to(100_000_000))]
+    questions: usize,
+    /// The echo and the nodes take this many turns each. The median counts.
+    #[arg(long, default_value_t = 15, value_parser = from_1_to(1_000))]
+    turns: usize,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct EchoArguments {
+    /// UDP port on loopback.
+    #[arg(long)]
+    pub(super) port: u16,
+}
+
+/// A running server. The fields are dropped in this order.
+struct Side {
+    title: String,
+    asker: Asker,
+    /// Share of a processor that it uses without questions.
+    idle: f64,
+    _clients: Vec<Sdk>,
+    server: Child,
+    _scratch: Scratch,
+}
+
+pub(super) async fn run(arguments: DnsArguments) -> anyhow::Result<()> {
+    let mut ports = ports::pairs(1 + 2 * arguments.services.len())?.into_iter();
+    let mut port = || ports.next().context("a port");
+    let mut sides = vec![start_echo(port()?).await?];
+    for services in &arguments.services {
+        sides.push(start_node(&arguments, *services, port()?, port()?).await?);
+    }
+    let before = sides.iter().map(|side| side.asker.cpu());
+    let before: Vec<Duration> = before.collect::<anyhow::Result<_>>()?;
+    sleep(IDLE).await;
+    for (side, before) in sides.iter_mut().zip(before) {
+        side.idle = side.asker.cpu()?.saturating_sub(before).div_duration_f64(IDLE);
+    }
+    for burst in &arguments.burst {
+        say(&format!("bursts of {burst}:"))?;
+        compare(&mut sides, &arguments, *burst)?;
+    }
+    Ok(())
+}
+
+async fn start_echo(port: u16) -> anyhow::Result<Side> {
+    let scratch = Scratch::new(None, "loadtest-echo")?;
+    let program = Program {
+        path: std::env::current_exe()?,
+        arguments: ["echo", "--port", &port.to_string()].map(Into::into).into(),
+        environment: Vec::new(),
+        directory: scratch.path().to_path_buf(),
+        output: scratch.path().join("output.log"),
+    };
+    let server = program.start()?;
+    let mut asker = Asker::new(port, server.pid(), 1_000, None)?;
+    until_it_answers(&mut asker).await?;
+    Ok(Side {
+        title: "UDP echo".to_owned(),
+        asker,
+        idle: 0.0,
+        _clients: Vec::new(),
+        server,
+        _scratch: scratch,
+    })
+}
+
+async fn start_node(
+    arguments: &DnsArguments,
+    services: usize,
+    port: u16,
+    dns_port: u16,
+) -> anyhow::Result<Side> {
+    let scratch = Scratch::new(None, "loadtest-dns")?;
+    let mut program = lone_node(&arguments.server, port, &scratch)?;
+    program
+        .environment
+        .push(("RNACOS_DNS_PORT".to_owned(), dns_port.to_string()));
+    let address = format!("127.0.0.1:{port}");
+    let server = serving(&program, &address).await?;
+    let clients = dns::fill(address.parse()?, services, arguments.instances).await?;
+    let mut asker = Asker::new(dns_port, server.pid(), services, Some(arguments.instances))?;
+    until_it_answers(&mut asker).await?;
+    let first = asker.ask(services, 32)?;
+    let title = format!("{services} services");
+    let first_us = cpu_us(&first, 0.0);
+    say(&format!(
+        "{title}: the first question for each costs {first_us:.2} µs of CPU"
+    ))?;
+    Ok(Side {
+        title,
+        asker,
+        idle: 0.0,
+        _clients: clients,
+        server,
+        _scratch: scratch,
+    })
+}
+
+async fn until_it_answers(asker: &mut Asker) -> anyhow::Result<()> {
+    let deadline = Instant::now() + START_WITHIN;
+    loop {
+        match asker.ask(1, 1) {
+            Err(_) if Instant::now() < deadline => sleep(Duration::from_millis(100)).await,
+            result => return result.map(drop),
+        }
+    }
+}
+
+/// The servers take turns, and each is compared with the echo of the same round, so that a busy moment hits both.
+fn compare(sides: &mut [Side], arguments: &DnsArguments, burst: usize) -> anyhow::Result<()> {
+    let mut costs_us = vec![Vec::new(); sides.len()];
+    let mut latencies_us = vec![Histogram::<u64>::new(3)?; sides.len()];
+    for _ in 0..arguments.turns {
+        for (number, side) in sides.iter_mut().enumerate() {
+            let turn = side.asker.ask(arguments.questions, burst);
+            let turn =
+                turn.with_context(|| format!("{}; the server said:\n{}", side.title, side.server.said()))?;
+            costs_us[number].push(cpu_us(&turn, side.idle));
+            latencies_us[number].add(turn.latency_us)?;
+        }
+    }
+    for ((side, own), latency_us) in sides.iter().zip(&costs_us).zip(&latencies_us) {
+        let ratios = own.iter().zip(&costs_us[0]).map(|(own, echo)| own / echo);
+        say(&format!(
+            "  {:>16}: {:.2} µs of CPU a question, {:.2} × the echo; a burst takes {} µs, p99 {} µs; idle {:.1} % of a core",
+            side.title,
+            median(own.clone()),
+            median(ratios.collect()),
+            latency_us.value_at_quantile(0.5),
+            latency_us.value_at_quantile(0.99),
+            side.idle * 100.0,
+        ))?;
+    }
+    Ok(())
+}
+
+/// CPU time of a question, without what the server would have used anyway.
+fn cpu_us(turn: &Turn, idle: f64) -> f64 {
+    (turn.cpu.as_secs_f64() - idle * turn.elapsed.as_secs_f64()) * 1e6 / turn.questions as f64
+}
+
+fn median(mut values: Vec<f64>) -> f64 {
+    values.sort_by(f64::total_cmp);
+    values[values.len() / 2]
+}
