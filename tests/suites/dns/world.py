@@ -1,0 +1,226 @@
+"""What the cases share: a network without a way out, nodes, other programs, `dig`, and the examples of the manual."""
+
+import contextlib
+import http.client
+import json
+import os
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import time
+import urllib.parse
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[3]
+PORT = 5353
+TTL = 5
+# Where resolvers listen, and what `getaddrinfo` asks.
+RESOLVER = "127.0.0.53"
+# On a busy machine a start can take long.
+WITHIN = 90.0
+TOKEN = "a secret of this test alone"
+PASSWORD = "a password of this test alone"
+# Instances stay without beats.
+PATIENT = json.dumps({"preserved.heart.beat.timeout": "3600000", "preserved.ip.delete.timeout": "3600000"})
+
+
+class Missing(Exception):
+    """A program is not installed."""
+
+
+def isolate(folder: Path) -> None:
+    """Prepares the new namespaces: all of 10.0.0.0/16 is local, and no service of the machine is in reach."""
+    assert [name for _, name in socket.if_nameindex()] == ["lo"], "start this with `run`"
+    for command in (
+        "link set lo up",
+        "address add 10.0.0.254/16 dev lo",
+        "address add fd00::1/64 dev lo",
+        # systemd-resolved asks nobody without a link besides loopback. Both ends of this one are here.
+        "link add one up type veth peer name other",
+        "link set other up",
+        "address add 192.0.2.1/32 dev one",
+    ):
+        subprocess.run(["ip", *command.split()], check=True)
+    files = {
+        "resolv.conf": f"nameserver {RESOLVER}\n",
+        "nsswitch.conf": "passwd: files\ngroup: files\nhosts: dns\n",
+        "passwd": "root:x:0:0::/:\nnobody:x:65534:65534::/:\nsystemd-resolve:x:991:991::/:\n",
+    }
+    # The resolv.conf of a machine may be a link into /run, so /etc gets a layer of its own.
+    upper, work = Path("/run/etc"), Path("/run/etc-work")
+    subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/run"], check=True)
+    upper.mkdir()
+    work.mkdir()
+    for name, text in files.items():
+        (upper / name).write_text(text)
+    layers = f"lowerdir=/etc,upperdir={upper},workdir={work}"
+    subprocess.run(["mount", "-t", "overlay", "-o", layers, "overlay", "/etc"], check=True)
+    os.chdir(folder)
+
+
+def wait(what: str, holds: Callable[[], object], within: float = WITHIN) -> None:
+    deadline = time.monotonic() + within
+    while not holds():
+        if time.monotonic() > deadline:
+            raise TimeoutError(f"{what}: not within {within:.0f} s")
+        time.sleep(0.1)
+
+
+def same(found: object, expected: object) -> None:
+    assert found == expected, f"found {found!r}, expected {expected!r}"
+
+
+def example(heading: str) -> str:
+    """The first block of code below a heading of docs/dns.md."""
+    section = (ROOT / "docs/dns.md").read_text().split(f"\n### {heading}\n")[1]
+    return section.split("```")[1].split("\n", 1)[1]
+
+
+@dataclass
+class Answer:
+    """What `dig` has printed. `code` is empty if no answer came."""
+
+    code: str
+    flags: set[str]
+    size: int
+    text: str
+
+    def section(self, name: str) -> list[list[str]]:
+        """Name, TTL, class, type and data of each record."""
+        found = re.search(rf";; {name} SECTION:\n(.*?)\n\n", self.text, re.S)
+        return [line.split(None, 4) for line in found[1].splitlines()] if found else []
+
+    @property
+    def data(self) -> list[str]:
+        return sorted(record[4] for record in self.section("ANSWER"))
+
+    @property
+    def result(self) -> tuple[str, list[str]]:
+        return self.code, self.data
+
+
+def dig(server: str, port: int, *words: str) -> Answer:
+    if not shutil.which("dig"):
+        raise Missing("dig")
+    command = ["dig", "-r", f"@{server}", "-p", str(port), "+nosplit", *words]
+    text = subprocess.run(command, capture_output=True, text=True).stdout
+    assert "malformed" not in text and "bad packet" not in text, text
+    code, flags, size = (re.search(form, text) for form in (r"status: (\w+)", r";; flags: ([^;]*)", r"rcvd: (\d+)"))
+    if not (code and flags and size):
+        return Answer("", set(), 0, text)
+    return Answer(code[1], set(flags[1].split()), int(size[1]), text)
+
+
+@dataclass
+class World:
+    """The folder of a case. Its processes end together with `stack`."""
+
+    folder: Path
+    programs: dict[str, str]
+    stack: contextlib.ExitStack
+
+    def start(self, name: str, *words: str, log: str = "", **environment: str) -> subprocess.Popen[bytes]:
+        path = shutil.which(self.programs.get(name, name))
+        if not path:
+            raise Missing(name)
+        with (self.folder / f"{log or name}.log").open("ab") as out:
+            child = subprocess.Popen(
+                [path, *words], cwd=self.folder, env=environment, stdin=subprocess.DEVNULL, stdout=out, stderr=out
+            )
+        self.stack.callback(end, child, signal.SIGKILL)
+        return child
+
+    def file(self, name: str, text: str) -> str:
+        (self.folder / name).write_text(text)
+        return str(self.folder / name)
+
+    def node(self, number: int = 1, **settings: str) -> "Node":
+        """Starts a node that is a cluster of its own."""
+        node = Node(self, number, settings)
+        node.start()
+        node.wait_until_complete()
+        return node
+
+    def nodes(self, count: int) -> list["Node"]:
+        nodes = [self.node()]
+        for number in range(2, count + 1):
+            joining = {"RNACOS_RAFT_NODE_ID": str(number), "RNACOS_RAFT_JOIN_ADDR": "10.0.0.1:9848"}
+            nodes.append(self.node(number, **joining))
+        wait("all nodes vote", lambda: nodes[0].status().count(" follower ") == count - 1)
+        return nodes
+
+
+def end(child: subprocess.Popen[bytes], how: signal.Signals) -> None:
+    child.send_signal(how)
+    child.wait(WITHIN)
+
+
+class Node:
+    """A node at 10.0.0.NUMBER, with the usual ports. Its data folder survives restarts."""
+
+    def __init__(self, world: World, number: int, settings: dict[str, str]) -> None:
+        self.world = world
+        self.host = f"10.0.0.{number}"
+        self.token = ""
+        self.settings = {
+            "RNACOS_SDK_HOST": self.host,
+            "RNACOS_HTTP_CONSOLE_PORT": "0",
+            "RNACOS_CLUSTER_TOKEN": TOKEN,
+            "RNACOS_DATA_DIR": f"db{number}",
+            "RNACOS_DNS_HOST": self.host,
+            "RNACOS_DNS_PORT": str(PORT),
+        } | settings
+
+    def start(self) -> None:
+        self.child = self.world.start("rnacos", log=self.host, **self.settings)
+
+    def end(self, how: signal.Signals = signal.SIGKILL) -> None:
+        end(self.child, how)
+
+    def wait_until_complete(self) -> None:
+        name = f"no-such-service.{self.settings.get('RNACOS_DNS_SUFFIX', 'nacos')}"
+        wait(f"{self.host} knows all services", lambda: self.dig(name).code == "NXDOMAIN")
+        wait(f"{self.host} is ready", lambda: self.ask("GET", "/v2/console/health/readiness")[0] == 200)
+
+    def dig(self, *words: str) -> Answer:
+        return dig(self.settings["RNACOS_DNS_HOST"], PORT, *words)
+
+    def ask(self, method: str, path: str, **fields: object) -> tuple[int, str]:
+        """Returns status and body, or status 0 and the error."""
+        connection = http.client.HTTPConnection(self.host, 8848, timeout=20)
+        try:
+            headers = {"accessToken": self.token} if self.token else {}
+            connection.request(method, f"/nacos{path}?{urllib.parse.urlencode(fields)}", headers=headers)
+            answer = connection.getresponse()
+            return answer.status, answer.read().decode()
+        except (OSError, http.client.HTTPException) as error:
+            return 0, str(error)
+        finally:
+            connection.close()
+
+    def must(self, method: str, path: str, **fields: object) -> str:
+        status, body = self.ask(method, path, **fields)
+        assert status == 200, f"{method} {path}: {status} {body}"
+        return body
+
+    def log_in(self) -> None:
+        login = {"username": "nacos", "password": PASSWORD}
+        wait("the administrator", lambda: self.ask("POST", "/v1/auth/login", **login)[0] == 200)
+        self.token = json.loads(self.must("POST", "/v1/auth/login", **login))["accessToken"]
+
+    def instance(self, method: str, service: str, ip: str, port: int = 8080, **fields: object) -> None:
+        self.must(method, "/v1/ns/instance", serviceName=service, ip=ip, port=port, **fields)
+
+    def register(self, service: str, ip: str, port: int = 8080, **fields: object) -> None:
+        self.instance("POST", service, ip, port, metadata=PATIENT, **fields)
+
+    def command(self, *words: str) -> subprocess.CompletedProcess[str]:
+        environment = {"RNACOS_CLUSTER_TOKEN": TOKEN, "HOME": str(self.world.folder)}
+        return subprocess.run([self.world.programs["rnacos"], *words], env=environment, capture_output=True, text=True)
+
+    def status(self) -> str:
+        return self.command("cluster", "status", "--at", f"{self.host}:9848").stdout
