@@ -280,6 +280,32 @@ groups:
           summary: "one client sends very many requests"
           description: "rnacos clients"
           runbook: docs/operations.md#alarms
+      - alert: RnacosNodeOverloaded
+        expr: "avg_over_time(rnacos_pressure[5m]) > 0.5"
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "a node has more work than it can do, and slows its busiest clients down"
+          description: "A node is overloaded"
+          runbook: docs/operations.md#alarms
+      - alert: RnacosRequestsDelayed
+        expr: "rate(rnacos_requests_delayed_total{reason!=\"observed\"}[5m]) > 1"
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "requests wait because of pressure, a limit or expensive reads"
+          description: "A node is overloaded"
+          runbook: docs/operations.md#alarms
+      - alert: RnacosInstancesKept
+        expr: "rnacos_naming_kept_instances > 0"
+        labels:
+          severity: warning
+        annotations:
+          summary: "a proxy has failed; instances behind it are listed without a connection"
+          description: "When a proxy restarts"
+          runbook: docs/operations.md#alarms
       - alert: RnacosApplicationsRefused
         expr: "increase(rnacos_requests_refused_total[10m]) > 0"
         labels:

@@ -20,7 +20,10 @@ use super::dispatch::{self, Call, EncodedAnswer, is_about_configs, is_node_only}
 use super::frame::Frame;
 use super::gateway::Gateway;
 use super::message_queue::MessageQueue;
-use super::{stream, unserved};
+use super::{admission, stream, unserved};
+use crate::service::clients::admission::Seat;
+use crate::service::clients::busiest::Counted;
+use crate::service::clients::pressure::REQUESTS_MAX;
 use engine::clock;
 use engine::cluster::{BoxFuture, Exchange};
 use engine::listener::Line;
@@ -58,6 +61,8 @@ pub(super) struct Conversation {
     answers: Semaphore,
     /// Budget for requests that are being read.
     pub(super) bodies: Budget,
+    /// Its requests that wait for their turn. `None` in tests of the layers below the handlers.
+    seat: Option<Seat>,
 }
 
 impl Conversation {
@@ -70,6 +75,9 @@ impl Conversation {
             remote.port()
         );
         Arc::new(Conversation {
+            seat: gateway
+                .clients()
+                .map(|clients| clients.admission.seat(remote.ip())),
             gateway,
             line,
             id: id.into(),
@@ -174,15 +182,15 @@ impl Conversation {
         let begun = clock::now();
         let metrics = &self.gateway.metrics;
         let row = self.gateway.table.find(payload.type_name());
-        let Some(_under_way) = RequestGuard::begin(&self.gateway) else {
+        let (_under_way, is_full) = RequestGuard::begin(&self.gateway);
+        // Clients that are connected are served before new ones.
+        if is_full && (self.seat.is_none() || !self.is_registered()) {
             metrics.overrun.fetch_add(1, Ordering::Relaxed);
-            return EncodedAnswer::error(
-                code::OVER_THRESHOLD,
-                "too many requests at a time, nothing was done",
-            )
-            .frame;
-        };
-        let answer = self.route(row.map(|(_, row)| row), payload, sender).await;
+            return EncodedAnswer::error(code::OVER_THRESHOLD, admission::TOO_MANY).frame;
+        }
+        let answer = self
+            .route(row.map(|(_, row)| row), payload, sender, is_full)
+            .await;
         metrics.answered(
             row.map(|(at, _)| at),
             answer.succeeded,
@@ -197,6 +205,7 @@ impl Conversation {
         row: Option<&'static dispatch::Row>,
         payload: Payload,
         sender: Sender,
+        is_full: bool,
     ) -> EncodedAnswer {
         let name = payload.type_name();
         if is_node_only(name) {
@@ -230,7 +239,10 @@ impl Conversation {
             return EncodedAnswer::error(code, "Connection is unregistered.");
         };
         client.heard();
-        if is_about_configs(name) && self.gateway.readiness.wait_until_log_readable().await.is_err() {
+        if !is_full
+            && is_about_configs(name)
+            && self.gateway.readiness.wait_until_log_readable().await.is_err()
+        {
             return EncodedAnswer::starting();
         }
         let call = Call {
@@ -239,11 +251,38 @@ impl Conversation {
             gateway: self.gateway.clone(),
             takes_gzip: sender.takes_gzip,
             who: std::sync::OnceLock::new(),
+            admitted: Ok(Duration::ZERO),
         };
-        dispatch::run(row, call).await
+        match self.seat.as_ref().zip(self.gateway.clients()) {
+            Some((seat, clients)) => dispatch::run(row, call, seat, clients, is_full).await,
+            None => dispatch::handle(row, call).await,
+        }
+    }
+
+    /// Checks this connection against the limits that operators have set.
+    pub(super) fn check_limits(&self) -> engine::error::Result<()> {
+        let Some((seat, clients)) = self.seat.as_ref().zip(self.gateway.clients()) else {
+            return Ok(());
+        };
+        let counted = Counted {
+            from: seat.held.address(),
+            client: "",
+            application: "",
+            asked: ("gRPC", ServerCheckRequest::TYPE),
+            is_write: false,
+        };
+        let tally = || clients.busiest.count(&counted, clock::now());
+        clients.admission.check_connection(seat, tally)
     }
 
     fn check_server(&self, payload: &Payload) -> EncodedAnswer {
+        // SDKs pause after a failed check, and then try another node.
+        if !self.is_registered()
+            && let Err(error) = self.check_limits()
+        {
+            self.line.hang_up();
+            return EncodedAnswer::error(code::OVER_THRESHOLD, &error.to_string());
+        }
         // No field of the request is needed, so it is answered even if it cannot be parsed.
         let request: ServerCheckRequest<'_> = payload.read().unwrap_or_default();
         let answer = ServerCheckResponse {
@@ -371,11 +410,10 @@ fn is_python(headers: &HeaderMap) -> bool {
 struct RequestGuard<'a>(&'a Gateway);
 
 impl<'a> RequestGuard<'a> {
-    /// Returns `None` if there are too many.
-    fn begin(gateway: &'a Gateway) -> Option<RequestGuard<'a>> {
+    /// The flag is true if there are too many.
+    fn begin(gateway: &'a Gateway) -> (RequestGuard<'a>, bool) {
         let before = gateway.metrics.in_flight.fetch_add(1, Ordering::Relaxed);
-        let under_way = RequestGuard(gateway);
-        (before < REQUESTS_MAX).then_some(under_way)
+        (RequestGuard(gateway), before >= REQUESTS_MAX)
     }
 }
 
@@ -385,9 +423,6 @@ impl Drop for RequestGuard<'_> {
     }
 }
 
-/// Maximum number of unary requests handled at a time, for all clients. Beyond it, requests are answered with 503 and
-/// not carried out.
-const REQUESTS_MAX: u64 = 32_768;
 const NOT_A_PAYLOAD: GrpcStatus = GrpcStatus {
     code: "3",
     message: "the message is not a Nacos payload",

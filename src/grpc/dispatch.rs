@@ -8,11 +8,13 @@ use std::pin::Pin;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use bytes::Bytes;
 use proto::nacos::remote::ErrorResponse;
 use proto::nacos::{self, Message, Payload, Response, Text, code};
 
+use super::admission;
 use super::connection::{Client, Connections};
 use super::frame::Frame;
 use super::gateway::Gateway;
@@ -20,10 +22,13 @@ use super::rights::Rights;
 use crate::api_code;
 use crate::service::access::{Area, Identity};
 use crate::service::caller::Asked;
+use crate::service::clients::Clients;
+use crate::service::clients::admission::{COST_BYTES, Seat};
 use crate::service::clients::busiest::Counted;
 use crate::service::{Caller, Services};
 use domain::access::{Kind, Visible};
 use domain::model::NamespaceId;
+use engine::clock;
 use engine::cluster::BoxFuture;
 use engine::error::Error;
 use engine::shared_json::SharedJson;
@@ -49,6 +54,8 @@ pub struct Call {
     pub(super) takes_gzip: bool,
     /// The user determined by the access check.
     pub(super) who: OnceLock<Identity>,
+    /// Time for which the request has waited, or why it must not be carried out.
+    pub(super) admitted: Result<Duration, Failure>,
 }
 
 impl Call {
@@ -73,8 +80,14 @@ impl Call {
             who: self.who.get().cloned().unwrap_or_default(),
             address: Some(super::guard::address(self)),
             ip: self.client.setup.client_ip.to_string(),
+            waited: *self.admitted.as_ref().unwrap_or(&Duration::ZERO),
             ..Caller::default()
         }
+    }
+
+    /// Fails if the request was refused for load. Nothing may be done for it before this call.
+    pub(super) fn may_start(&self) -> Result<(), Failure> {
+        self.admitted.as_ref().map(drop).map_err(Clone::clone)
     }
 
     /// The same for requests with resources that only the service knows. Their refusals are recorded there.
@@ -307,15 +320,39 @@ impl Table {
     }
 }
 
-/// Runs a handler. If it panics, the client gets an error as an answer.
-pub(super) async fn run(row: &'static Row, call: Call) -> EncodedAnswer {
-    let metrics = call.gateway.metrics.clone();
-    call.gateway.count(&Counted {
+/// Counts a request, and runs its handler when it may start. `is_full` says that the node has no room for further requests.
+pub(super) async fn run(
+    row: &'static Row,
+    call: Call,
+    seat: &Seat,
+    clients: &Clients,
+    is_full: bool,
+) -> EncodedAnswer {
+    let counted = Counted {
         from: call.client.remote.ip().to_canonical(),
         client: &call.client.setup.version,
         application: &call.client.setup.app_name,
         asked: ("gRPC", row.name),
-    });
+        is_write: admission::is_write(row.name),
+    };
+    let (tally, client) = (
+        clients.busiest.count(&counted, clock::now()),
+        admission::client(&call),
+    );
+    let answer = match is_full || clients.admission.is_needed() || seat.is_busy() {
+        // Boxed, because few requests need it.
+        true => Box::pin(admission::run(row, call, seat, tally, is_full)).await,
+        false => handle(row, call).await,
+    };
+    clients
+        .admission
+        .charge(client, tally, answer.frame.len() / COST_BYTES);
+    answer
+}
+
+/// Runs a handler. If it panics, the client gets an error as an answer.
+pub(super) async fn handle(row: &'static Row, call: Call) -> EncodedAnswer {
+    let metrics = call.gateway.metrics.clone();
     let caught = match catch_unwind(AssertUnwindSafe(|| (row.run)(call))) {
         Ok(work) => Caught(work).await,
         Err(panic) => Err(panic),

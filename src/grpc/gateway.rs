@@ -15,7 +15,7 @@ use super::dispatch::Table;
 use super::handlers;
 use crate::service::Services;
 use crate::service::access::Access;
-use crate::service::clients::busiest::Counted;
+use crate::service::clients::Clients;
 use crate::service::readiness::Readiness;
 use engine::clock;
 use engine::cluster::Failures;
@@ -122,11 +122,9 @@ impl Gateway {
         self.compresses && offered.any(|name| name.trim_ascii() == b"gzip")
     }
 
-    /// Counts a request for the list of the busiest clients.
-    pub(super) fn count(&self, request: &Counted<'_>) {
-        if let Some(services) = &self.services {
-            services.clients.busiest.count(request, clock::now());
-        }
+    /// What the node knows of its clients; `None` without services.
+    pub(super) fn clients(&self) -> Option<&Clients> {
+        self.services.as_ref().map(|services| &*services.clients)
     }
 
     /// Called after a client has registered and got its answer.

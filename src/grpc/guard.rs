@@ -52,6 +52,7 @@ pub(super) type Check<'c> = dyn FnMut(Needs<'_>) -> Result<(), Denied> + 'c;
 /// Identifies the user and checks the permissions for the request. While logins are not required, the request is allowed
 /// in any case, and recorded if it would be refused.
 pub(super) async fn admit<R: Guarded>(call: &Call, request: &R) -> Result<(), Failure> {
+    call.may_start()?;
     let Some(access) = call.gateway.access() else {
         return Ok(());
     };
@@ -153,7 +154,7 @@ pub(super) fn refused(denied: Denied) -> Failure {
     }
 }
 
-fn credentials(payload: &Payload) -> Credentials<'_> {
+pub(super) fn credentials(payload: &Payload) -> Credentials<'_> {
     let given = |name| payload.header(name).filter(|text| !text.is_empty());
     let bearer = given("Authorization").and_then(|text| text.strip_prefix("Bearer "));
     Credentials {

@@ -18,6 +18,7 @@
 //!   *busy* instead of blocking.
 //! - `frame`: messages that share a large list or config with those for other clients.
 //! - [`dispatch`]: the table of request types. `handlers` contains its rows.
+//! - `admission`: delays requests under pressure, and by limits.
 //! - `moving`: asks clients to switch to another node. `metering` asks them which configs they hold.
 //! - `detection`: finds clients that are silent or do not read. `service::readiness` decides when clients
 //!   are served at all.
@@ -30,6 +31,7 @@
     deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)
 )]
 
+mod admission;
 mod body;
 pub mod connection;
 mod conversation;

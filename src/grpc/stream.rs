@@ -230,6 +230,11 @@ impl Stream {
             gateway.metrics.setups_refused.fetch_add(1, Ordering::Relaxed);
             return Err(End::Refused("this node is stopping"));
         }
+        // The Rust SDK sends its setup before the server check.
+        if self.client.is_none() && self.conversation.check_limits().is_err() {
+            gateway.metrics.setups_refused.fetch_add(1, Ordering::Relaxed);
+            return Err(End::Refused("its address has too many connections"));
+        }
         // A second setup is ignored.
         let Some(queue) = self.queue.take() else {
             return Ok(());

@@ -9,6 +9,7 @@ mod files;
 mod find;
 mod follow;
 mod imports;
+mod limits;
 mod lost;
 mod maintenance;
 mod namespaces;
@@ -31,6 +32,7 @@ pub(super) static ROWS: &[&[Route]] = &[
     follow::ROWS,
     preview::ROWS,
     imports::ROWS,
+    limits::ROWS,
     lost::ROWS,
     maintenance::ROWS,
     namespaces::ROWS,

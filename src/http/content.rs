@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::io::{self, Write};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::{Bytes, BytesMut};
@@ -10,6 +11,7 @@ use http_body_util::Full;
 use hyper::body::{Body, Frame, SizeHint};
 use tokio::sync::{mpsc, oneshot};
 
+use crate::service::clients::expensive::Room;
 use engine::error::{Error, Result};
 
 /// Size of a part, in bytes.
@@ -32,6 +34,20 @@ pub(super) enum Content {
     /// A body in parts. If there is an error, or the writer is dropped before the end, the connection is closed. A
     /// client therefore cannot take an incomplete answer for a complete one.
     Parts(mpsc::Receiver<io::Result<Part>>),
+    /// The body of an expensive read. It keeps its room until the last byte is written to the socket.
+    Counted(Box<Content>, Arc<Room>),
+}
+
+/// Bytes of a [`Content::Counted`] on their way to the socket.
+struct CountedBytes {
+    bytes: Bytes,
+    _room: Arc<Room>,
+}
+
+impl AsRef<[u8]> for CountedBytes {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
 }
 
 /// Message of a [`PartWriter`].
@@ -155,6 +171,10 @@ impl Body for Content {
                 Some(Err(error)) => Some(Err(error)),
                 None => Some(Err(io::ErrorKind::UnexpectedEof.into())),
             }),
+            Content::Counted(content, room) => Pin::new(&mut **content).poll_frame(context).map_ok(|frame| {
+                let _room = Arc::clone(room);
+                frame.map_data(|bytes| Bytes::from_owner(CountedBytes { bytes, _room }))
+            }),
         }
     }
 
@@ -163,6 +183,7 @@ impl Body for Content {
             Content::Whole(whole) => whole.is_end_stream(),
             Content::Pieces(pieces) => pieces.is_empty(),
             Content::Parts(_) => false,
+            Content::Counted(content, _) => content.is_end_stream(),
         }
     }
 
@@ -173,6 +194,7 @@ impl Body for Content {
                 SizeHint::with_exact(pieces.iter().map(|piece| piece.len() as u64).sum())
             }
             Content::Parts(_) => SizeHint::default(),
+            Content::Counted(content, _) => content.size_hint(),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use http::StatusCode;
-use http::header::HeaderValue;
+use http::header::{HeaderValue, RETRY_AFTER};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -202,4 +202,15 @@ impl Dialect {
             ),
         }
     }
+}
+
+/// An error in the format of the route's API version.
+pub(super) fn failure(dialect: Dialect, error: &Error) -> Reply {
+    let mut reply = dialect.render(error);
+    if error.retryable() {
+        reply
+            .headers_mut()
+            .insert(RETRY_AFTER, HeaderValue::from_static("1"));
+    }
+    reply
 }

@@ -10,6 +10,7 @@ mod entrance;
 mod limits;
 mod listener;
 pub(super) mod proxying;
+mod turn;
 mod upload;
 mod wire;
 

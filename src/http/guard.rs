@@ -247,6 +247,11 @@ fn credentials<'a>(
     }
 }
 
+/// The token of a request, whether or not its route needs one.
+pub(super) fn token<'a>(call: &'a Call<'_>) -> Option<&'a str> {
+    credentials(call.services, call.request, &call.params, None).token
+}
+
 /// The answer to a client without permission. API v1 and v2 use the error page of Nacos 2, v3 `{code,message,data}` as in
 /// Nacos 3.2.
 pub(super) fn refusal(route: &Route, path: &str, denied: Denied) -> Reply {
@@ -332,6 +337,7 @@ impl Call<'_> {
                 emergency: self.params.get("emergencyReason").unwrap_or_default().to_owned(),
                 ..Routing::default()
             },
+            waited: self.waited,
         }
     }
 }

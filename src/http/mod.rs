@@ -10,6 +10,7 @@ mod content;
 mod cookie;
 mod dialect;
 mod door;
+mod expensive;
 mod file;
 mod form;
 mod guard;

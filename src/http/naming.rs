@@ -4,7 +4,7 @@
 
 pub(super) mod admission;
 mod batch;
-mod beat;
+pub(super) mod beat;
 mod catalog;
 mod clients_v2;
 mod clients_v3;

@@ -1,6 +1,7 @@
 //! A route, and a request as its handler receives it.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::Serialize;
 
@@ -10,6 +11,7 @@ use super::form::Params;
 use super::request::Request;
 use crate::service::Services;
 use crate::service::access::Identity;
+use crate::service::clients::expensive::LIST_BYTES;
 use engine::error::Result;
 
 /// A route.
@@ -130,6 +132,8 @@ pub(super) struct Call<'a> {
     pub(super) params: Params<'a>,
     /// The client. [`Identity::Nobody`] if the area of the route requires no login.
     pub(super) who: Identity,
+    /// Time for which the request has waited before it could start.
+    pub(super) waited: Duration,
 }
 
 impl Call<'_> {
@@ -162,7 +166,10 @@ impl Call<'_> {
         &self,
         write: impl FnOnce(&Services, &mut List) -> Result<()> + Send + 'static,
     ) -> Result<Answer> {
-        Ok(Answer::listing(self.services, self.route.dialect, write))
+        self.expensive(
+            LIST_BYTES,
+            Answer::listing(self.services, self.route.dialect, write),
+        )
     }
 
     /// The answer to a successful change, in the format of the route.

@@ -29,6 +29,7 @@ use crate::service::metrics::Metrics;
 use crate::service::namespace::Namespaces;
 use crate::service::naming::ServiceRegistry;
 use crate::service::naming::health::HealthReports;
+use crate::service::naming::proxied::Proxied;
 use crate::service::naming::subscribers::Subscribers;
 use crate::service::node::ThisNode;
 use crate::service::proposals::{self, Proposals};
@@ -102,6 +103,7 @@ pub(super) fn services(from: &Foundation<'_>, company: CompanyLogins) -> Arc<Ser
         naming: Naming {
             dns: dns(from, &shared, &access, &registry),
             health: HealthReports::new(&shared, Arc::clone(&registry), observers.checks.probes()),
+            proxied: Arc::new(Proxied::new(&shared, &registry)),
             subscribers: subscribers(from, &shared, &registry),
             registry,
         },
@@ -254,10 +256,7 @@ pub(super) async fn start(
     capacity::log(&from.ports.capacity);
     let cluster = Arc::clone(&services.cluster);
     stopping.spawn_while_running(async move { cluster.notices.log().await });
-    let clients = Arc::clone(&services.clients);
-    stopping.spawn_while_running(async move { clients.log_busiest().await });
-    let clients = Arc::clone(&services.clients);
-    stopping.spawn_while_running(async move { clients.large_texts.sweep().await });
+    start_for_clients(services, stopping);
     stopping.spawn_while_running(Arc::clone(&services.naming.subscribers).serve_udp(udp));
     let (subscribers, clients) = (
         Arc::clone(&services.naming.subscribers),
@@ -315,6 +314,17 @@ pub(super) async fn start(
     Ok(is_repair_due)
 }
 
+fn start_for_clients(services: &Services, stopping: &Shutdown) {
+    let clients = Arc::clone(&services.clients);
+    stopping.spawn_while_running(async move { clients.log_busiest().await });
+    let clients = Arc::clone(&services.clients);
+    stopping.spawn_while_running(async move { clients.watch_pressure().await });
+    let clients = Arc::clone(&services.clients);
+    stopping.spawn_while_running(async move { clients.large_texts.sweep().await });
+    let proxied = Arc::clone(&services.naming.proxied);
+    stopping.spawn_while_running(async move { proxied.run().await });
+}
+
 fn start_webhooks(services: &Services, from: &Foundation<'_>) {
     let (hooks, discovery) = (&services.operation.webhooks, &from.observers.discovery);
     let lost = Arc::clone(&from.observers.lost);
@@ -322,6 +332,7 @@ fn start_webhooks(services: &Services, from: &Foundation<'_>) {
         webhooks: Arc::clone(hooks),
         access: Arc::clone(&services.access),
         backups: Arc::clone(&services.operation.backups),
+        proxied: Arc::clone(&services.naming.proxied),
         lost_services: Box::new(move || lost.names()),
         discovery: Arc::clone(discovery),
         others: services.cluster.others.clone(),

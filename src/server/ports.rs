@@ -13,7 +13,7 @@ use crate::dns::DnsPort;
 use crate::http::{Entrance, Port, Startup};
 use crate::service::Services;
 use engine::capacity::Capacity;
-use engine::listener::{Limits, Listener};
+use engine::listener::{Limits, Listener, lengthen_backlog};
 use engine::open_files::OpenFiles;
 use engine::settings::{Network, Settings};
 use engine::shutdown::Shutdown;
@@ -114,7 +114,9 @@ impl Ports {
 }
 
 async fn bind_http(address: SocketAddr) -> anyhow::Result<TcpListener> {
-    TcpListener::bind(address).await.with_context(|| {
+    let listener = TcpListener::bind(address).await;
+    let listener = listener.and_then(|listener| lengthen_backlog(&listener).map(|()| listener));
+    listener.with_context(|| {
         format!("cannot listen on {address} (HTTP port): stop the process that listens there, or set RNACOS_HTTP_PORT")
     })
 }

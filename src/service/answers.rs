@@ -83,14 +83,18 @@ impl Services {
             Question::EndLogins { logins } => written(&self.access.note_ended(&logins)),
             Question::EndedLogins {} => written(&self.access.ended_logins()),
             Question::DismissLost(service) => written(&self.naming.subscribers.lost.dismiss(&service.key())),
+            Question::DropKept {} => written(&self.naming.proxied.drop_here()),
             Question::Departed { at_ms, service, ip } => {
                 let service = service.as_ref().map(NamedService::key);
                 written(&self.clients.departures.around(at_ms, service.as_ref(), &ip))
             }
             Question::Deliveries(hook) => written(&self.operation.webhooks.attempts.of(&hook)),
-            Question::Troubles {} => {
-                written(&troubles_here(&self.access, &self.operation.backups, &self.node))
-            }
+            Question::Troubles {} => written(&troubles_here(
+                &self.access,
+                &self.operation.backups,
+                &self.naming.proxied,
+                &self.node,
+            )),
             Question::Clients { part, most } => {
                 written(&self.clients.with(&part, most.unwrap_or(LISTED_MAX)))
             }

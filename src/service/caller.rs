@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::routing::Routing;
 use domain::access::{ADMINISTRATOR, Account, Directory};
@@ -27,6 +28,8 @@ pub struct Caller {
     pub asked: Option<Arc<Asked>>,
     /// How its changes are to be released.
     pub routing: Routing,
+    /// Time for which its request has waited before it could start. It counts against the time limit of its writes.
+    pub waited: Duration,
 }
 
 impl Caller {

@@ -1,8 +1,12 @@
-//! Clients of this node: which are connected over gRPC, and which send the most requests. Operators see and move them.
+//! Clients of this node: which are connected over gRPC, and which cause the most work. Operators see, move and limit them.
 //! The adapter provides the connected ones through [`Connected`], so that other adapters can list them as well.
 
+pub mod admission;
 pub mod busiest;
 mod departures;
+pub mod expensive;
+pub mod limits;
+pub mod pressure;
 pub mod processes;
 
 use std::collections::BTreeMap;
@@ -13,10 +17,15 @@ use std::sync::{Arc, OnceLock};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use self::admission::Admission;
 use self::busiest::Busiest;
 use self::departures::Departures;
+use self::expensive::Expensive;
+use self::limits::Limits;
 use self::processes::Process;
 use super::bugs;
+use super::log::ReplicatedLog;
+use super::metrics::Metrics;
 use super::node::ThisNode;
 pub use super::questions::Metered;
 use super::questions::{OtherNodes, Question};
@@ -24,6 +33,7 @@ use super::shared::Shared;
 use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
 use engine::shared_json::LargeTexts;
+use engine::shutdown::Shutdown;
 
 /// Maximum number of clients that a node lists.
 pub(super) const LISTED_MAX: usize = 1_000;
@@ -113,10 +123,20 @@ pub trait Connected: Debug + Send + Sync {
 pub struct Clients {
     node: Arc<ThisNode>,
     others: OtherNodes,
+    log: ReplicatedLog,
+    metrics: Arc<Metrics>,
+    /// Runs work for clients that must not end with their connection.
+    pub tasks: Shutdown,
     /// Set by the adapter that holds the connections.
     connected: OnceLock<Arc<dyn Connected>>,
     /// Counts the requests of each client.
-    pub busiest: Busiest,
+    pub busiest: Arc<Busiest>,
+    /// Delays the requests of some clients.
+    pub admission: Arc<Admission>,
+    /// What operators have set for that.
+    pub limits: Limits,
+    /// Bounds searches, exports and downloads.
+    pub expensive: Arc<Expensive>,
     /// Connections that have ended lately.
     pub departures: Departures,
     /// Large configs that clients are reading, encoded once for all.
@@ -126,11 +146,20 @@ pub struct Clients {
 impl Clients {
     /// No clients yet.
     pub fn new(shared: &Shared) -> Clients {
+        let (busiest, counts) = (Arc::new(Busiest::new(shared.node.started)), Arc::default());
+        let admission = Arc::new(Admission::new(Arc::clone(&busiest), Arc::clone(&counts)));
+        let processors = std::thread::available_parallelism().map_or(1, usize::from);
         Clients {
+            log: shared.log.clone(),
+            metrics: Arc::clone(&shared.metrics),
+            tasks: shared.stopping.clone(),
+            limits: Limits::new(shared, Arc::clone(&admission)),
+            expensive: Arc::new(Expensive::new(processors, counts)),
+            admission,
             node: Arc::clone(&shared.node),
             others: shared.others.clone(),
             connected: OnceLock::new(),
-            busiest: Busiest::new(shared.node.started),
+            busiest,
             departures: Departures::default(),
             large_texts: LargeTexts::default(),
         }

@@ -35,7 +35,7 @@ impl ReplicatedLog {
     /// Proposes a command and waits until it is applied on this node, so that reads here already see the result.
     pub(super) async fn propose(&self, caller: &Caller, command: Command) -> Result<Outcome> {
         self.check_owner(caller, &command)?;
-        self.send(self.author_of(caller, &command), command).await
+        self.send(caller, self.author_of(caller, &command), command).await
     }
 
     /// As [`ReplicatedLog::propose`], for a release whose id is wanted. Needs feature level 4. The others of a series wait
@@ -58,17 +58,19 @@ impl ReplicatedLog {
         };
         if id.is_some() {
             drop(id);
-            return self.send(Some(author), command).await;
+            return self.send(caller, Some(author), command).await;
         }
-        let outcome = self.send(Some(author), command).await?;
+        let outcome = self.send(caller, Some(author), command).await?;
         if let Outcome::Released(first) = outcome {
             *id = Some(first);
         }
         Ok(outcome)
     }
 
-    async fn send(&self, author: Option<Author>, command: Command) -> Result<Outcome> {
-        let deadline = clock::now() + self.write_timeout;
+    async fn send(&self, caller: &Caller, author: Option<Author>, command: Command) -> Result<Outcome> {
+        // Otherwise an SDK would repeat a delayed write that is still under way.
+        let left = self.write_timeout.saturating_sub(caller.waited);
+        let deadline = clock::now() + left.max(self.write_timeout / 5);
         Ok(self.consensus.propose_by(author, command, deadline).await?)
     }
 

@@ -58,12 +58,14 @@ impl Services {
             self.configs.state.namespaces().len().saturating_sub(1) as u64,
         );
         self.naming.subscribers.naming_page(&mut page);
+        page.count(&names::NAMING_KEPT, &[], self.naming.proxied.kept() as u64);
         self.push_page(&mut page);
         Dns::render(self.naming.dns.as_ref().map(|dns| &*dns.counters), &mut page);
         page.count(&names::REFUSABLE, &[], self.access.observed.refusable());
         page.count(&names::REFUSED, &[], self.access.observed.refused());
         let most = self.clients.busiest.most_per_second(clock::now());
         page.number(&names::BUSIEST_CLIENT, &[], most);
+        self.clients.admission.render(&mut page);
         self.nacos_page(&mut page);
         process::render(&mut page);
         page.count(

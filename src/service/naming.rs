@@ -10,6 +10,7 @@ pub mod lost;
 mod maintenance;
 mod metrics;
 pub mod notes;
+pub mod proxied;
 pub mod subscribers;
 pub mod switches;
 pub mod udp;

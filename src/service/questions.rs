@@ -156,6 +156,8 @@ pub(super) enum Question {
     EndedLogins {},
     /// Removes a service from the list of lost ones. The answer is null.
     DismissLost(NamedService),
+    /// Removes the instances that the node keeps because their proxy has failed. The answer is their number.
+    DropKept {},
     /// Which connections have ended around a time? The answer is a list.
     Departed {
         /// The time, ms since 1970.

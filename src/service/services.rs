@@ -57,6 +57,8 @@ pub struct Naming {
     pub dns: Option<dns::Dns>,
     /// Why instances fail.
     pub health: naming::health::HealthReports,
+    /// Instances behind proxies.
+    pub proxied: Arc<naming::proxied::Proxied>,
     /// Services and their instances.
     pub registry: Arc<naming::ServiceRegistry>,
     /// Clients of the registry.

@@ -86,6 +86,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "http",
         &[
+            "listener",
             "shared_json",
             "ai",
             "kinds",
@@ -143,6 +144,8 @@ const ARROWS: &[(&str, &[&str])] = &[
         "service",
         &[
             "zone",
+            "addresses",
+            "overload",
             "shared_json",
             "capacity",
             "kinds",
@@ -180,6 +183,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "listener",
         &[
+            "addresses",
             "capacity",
             "cluster",
             "clock",
@@ -201,6 +205,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "state",
         &[
+            "overload",
             "kinds",
             "ai",
             "proposal",
@@ -217,6 +222,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "kinds",
         &[
+            "overload",
             "access",
             "ai",
             "config",
@@ -235,6 +241,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("config", &["access", "model"]),
     ("follow", &["naming", "model"]),
     ("namespace", &["model"]),
+    ("overload", &["model"]),
     ("naming", &["model", "seeded"]),
     (
         "discovery",
@@ -257,6 +264,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("settings", &["capacity", "access", "model", "tls"]),
     ("access", &["model"]),
     ("lock", &[]),
+    ("addresses", &[]),
     ("capacity", &[]),
     ("clock", &[]),
     ("metrics", &[]),
@@ -296,7 +304,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "webhooks",
         ],
     ),
-    ("service::webhooks", &["access", "backup"]),
+    ("service::webhooks", &["access", "backup", "naming"]),
     (
         "service::imports",
         &["access", "ai", "config", "follow", "namespace", "naming"],

@@ -32,6 +32,7 @@ mod library;
 mod listener;
 mod metrics;
 mod naming_persistent;
+mod overload;
 mod peer_tls;
 mod previews;
 mod proposals;

@@ -8,6 +8,7 @@ pub(crate) mod config;
 pub(crate) mod dev;
 pub(crate) mod follow;
 pub(crate) mod import;
+pub(crate) mod limit;
 pub(crate) mod naming;
 pub(crate) mod route;
 pub(crate) mod server;
@@ -32,6 +33,7 @@ use self::config::ConfigCommand;
 use self::dev::DevCommand;
 use self::follow::FollowCommand;
 use self::import::{ExportCommand, ImportCommand};
+use self::limit::LimitCommand;
 use self::naming::{MachineCommand, NamespaceCommand, ServiceCommand};
 use self::server::Server;
 use self::webhook::WebhookCommand;
@@ -95,8 +97,11 @@ pub(crate) enum Command {
     Webhook(Box<WebhookCommand>),
     /// Show who changed what, newest first.
     Changes(ChangesCommand),
-    /// Show the clients that send the most requests.
+    /// Show the clients that cause the most work, and those that are delayed.
     Clients(ClientsCommand),
+    /// Limit the requests or connections of some clients.
+    #[command(subcommand)]
+    Limit(Box<LimitCommand>),
     /// Check whether a server is healthy, for containers and scripts. If it is not, the exit code is 1.
     Health(HealthCommand),
     /// Back up a running cluster to a file, or look into a backup.

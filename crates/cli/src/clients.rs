@@ -8,7 +8,7 @@ use crate::{CommandResult, Context, Output};
 use domain::model::date_time;
 use engine::settings::Settings;
 
-/// Shows the clients of all nodes that have sent the most requests, or those that are refused for lack of a login.
+/// Shows the clients of all nodes that have caused the most work, or those that are refused for lack of a login.
 pub(super) async fn run(command: &ClientsCommand, settings: &Settings) -> CommandResult {
     let mut context = Context::open(&command.server, settings)?;
     let path = if command.refused {
@@ -37,16 +37,31 @@ fn busiest(found: &Value) -> Output {
     let rows: Vec<_> = rows(found, "clients")
         .map(|row| {
             let per_second = row.get("perSecond").and_then(Value::as_f64).unwrap_or_default();
+            let cost = row.get("costPerSecond").and_then(Value::as_f64);
+            let delayed = match row.get("delayed").and_then(Value::as_u64) {
+                Some(count @ 1..) => format!("{count} by {}", text(row, "delayedBy")),
+                _ => "-".to_owned(),
+            };
             [
                 format!("{per_second:.1}"),
                 text(row, "address"),
                 text(row, "client"),
                 text(row, "application"),
                 text(row, "mostly"),
+                format!("{:.1}", cost.unwrap_or(per_second)),
+                delayed,
             ]
         })
         .collect();
-    let head = ["REQUESTS/S", "ADDRESS", "SDK", "APPLICATION", "MOSTLY"];
+    let head = [
+        "REQUESTS/S",
+        "ADDRESS",
+        "SDK",
+        "APPLICATION",
+        "MOSTLY",
+        "COST/S",
+        "DELAYED",
+    ];
     Output::table(false, &(), head, &rows)
 }
 

@@ -23,6 +23,7 @@ mod follow;
 mod health;
 mod import;
 pub mod invocation;
+mod limit;
 mod machine;
 mod manual;
 mod namespace;
@@ -147,6 +148,7 @@ async fn carry_out(command: Command, settings: &Settings) -> CommandResult {
         Command::Webhook(command) => Box::pin(webhook::run(&command, settings)).await,
         Command::Changes(command) => changes::run(&command, settings).await,
         Command::Clients(command) => clients::run(&command, settings).await,
+        Command::Limit(command) => limit::run(&command, settings).await,
         Command::Health(command) => health::run(&command, settings).await,
         Command::Backup(command) => backup::run(&command, settings).await,
         Command::Restore(command) => backup::restore(&command, settings).await,

@@ -20,7 +20,8 @@ pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> Comman
         } => list(open(server)?, namespace, pattern).await,
         ServiceCommand::Get { name, server } => get(open(server)?, name).await,
         ServiceCommand::Callers { name, server } => callers::callers(open(server)?, key(name)).await,
-        ServiceCommand::Lost { server } => callers::lost(open(server)?).await,
+        ServiceCommand::Lost { drop: true, server } => drop_kept(open(server)?).await,
+        ServiceCommand::Lost { server, .. } => callers::lost(open(server)?).await,
         ServiceCommand::Watch { name, count, server } => {
             watch::service(open(server)?, key(name), *count).await
         }
@@ -49,6 +50,16 @@ pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> Comman
             server,
         } => deregister(open(server)?, name, address).await,
     }
+}
+
+async fn drop_kept(mut context: Context) -> CommandResult {
+    context.confirm_write("remove the instances that are kept behind failed proxies")?;
+    let path = "/v3/console/rnacos/services/kept";
+    let count = context.client.own(http::Method::DELETE, path, &[]).await?;
+    Ok(Output::done(
+        context.json,
+        format!("removed kept instances: {count}"),
+    ))
 }
 
 /// The server answers "ok" whether or not there is such a persistent instance, so this looks first.

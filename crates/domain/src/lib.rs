@@ -14,6 +14,7 @@ pub mod lock;
 pub mod model;
 pub mod namespace;
 pub mod naming;
+pub mod overload;
 pub mod proposal;
 pub mod seeded;
 pub mod state;

@@ -2,6 +2,7 @@
 //! such as settings, logs and TLS. Nothing here knows a request of a client. docs/architecture.md describes the modules
 //! and which of them may use which others.
 
+pub mod addresses;
 pub mod backup;
 pub mod capacity;
 pub mod clock;

@@ -216,6 +216,8 @@ pub struct Naming {
     pub check_networks: Vec<Subnet>,
     /// Ports that health checks may access.
     pub check_ports: Vec<RangeInclusive<u16>>,
+    /// Networks of proxies. If one fails, the instances behind it are kept until their clients have returned.
+    pub keep_lost: Vec<Subnet>,
     /// Whether empty services with settings are kept.
     pub keep_empty_services: bool,
     /// Maximum size in characters of the metadata of an instance, a cluster or a service.

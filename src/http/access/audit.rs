@@ -26,7 +26,7 @@ pub(super) static ROWS: &[Route] = rows! {
 
 fn search(call: Call<'_>) -> Result<Answer> {
     let (wanted, (below, size)) = (wanted(&call.params)?, page(&call.params)?);
-    call.reply_blocking(move |services| services.access.audit(&wanted, below, size))
+    call.reply_searching(move |services| services.access.audit(&wanted, below, size))
 }
 
 /// The number below which a page begins, and its size.
@@ -39,15 +39,15 @@ fn page(params: &Params<'_>) -> Result<(Option<u64>, usize)> {
 fn activity(call: Call<'_>) -> Result<Answer> {
     let (wanted, (below, size)) = (activity_wanted(&call.params)?, page(&call.params)?);
     let rights = call.rights();
-    call.reply_blocking(move |services| services.activity(&rights, &wanted, below, size))
+    call.reply_searching(move |services| services.activity(&rights, &wanted, below, size))
 }
 
 fn export_activity(call: Call<'_>) -> Result<Answer> {
     let (wanted, rights) = (activity_wanted(&call.params)?, call.rights());
     let services = Arc::clone(call.services);
-    Ok(Answer::Ready(reply::json_lines(move |writer| {
-        services.export_activity(&rights, &wanted, writer)
-    })))
+    call.reply_exporting(move || {
+        reply::json_lines(move |writer| services.export_activity(&rights, &wanted, writer))
+    })
 }
 
 fn activity_wanted(params: &Params<'_>) -> Result<ActivityFilter> {
@@ -71,9 +71,9 @@ fn activity_wanted(params: &Params<'_>) -> Result<ActivityFilter> {
 fn export(call: Call<'_>) -> Result<Answer> {
     let wanted = wanted(&call.params)?;
     let services = Arc::clone(call.services);
-    Ok(Answer::Ready(reply::json_lines(move |writer| {
-        services.access.export_audit(&wanted, writer)
-    })))
+    call.reply_exporting(move || {
+        reply::json_lines(move |writer| services.access.export_audit(&wanted, writer))
+    })
 }
 
 fn wanted(params: &Params<'_>) -> Result<AuditFilter> {

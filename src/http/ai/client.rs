@@ -14,6 +14,7 @@ use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
 use crate::service::ai::http_clients::{self, Registration};
 use crate::service::ai::skills::key;
+use crate::service::clients::expensive::LIST_BYTES;
 use domain::ai::resource::{Key, Kind, Stored};
 use engine::error::{Error, Result};
 
@@ -71,9 +72,8 @@ fn skill(call: Call<'_>) -> Result<Answer> {
         reply.headers_mut().remove(CONTENT_DISPOSITION);
         return Ok(Answer::Ready(reply));
     }
-    Ok(Answer::blocking(call.services, move |services| {
-        zip(services, &key, &selected)
-    }))
+    let answer = Answer::blocking(call.services, move |services| zip(services, &key, &selected));
+    call.expensive(LIST_BYTES, answer)
 }
 
 /// The zip file of a skill, exactly as it was packed.

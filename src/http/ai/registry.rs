@@ -18,6 +18,7 @@ use crate::service::Services;
 use crate::service::ai::skills::key;
 use crate::service::ai::{self, Audience};
 use crate::service::caller::Caller;
+use crate::service::clients::expensive::{LIST_BYTES, SKILL_BYTES};
 use domain::access::Visible;
 use domain::ai::resource::{Kind, Resource, Stored};
 use domain::ai::{Object, list, skill, text};
@@ -82,14 +83,15 @@ fn answer(value: &Value) -> Result<Answer> {
     Ok(Answer::Ready(with_origin(reply::json(JSON, value))))
 }
 
+/// An expensive read that needs up to so many bytes.
 fn answer_blocking(
     call: &Call<'_>,
+    bytes: usize,
     read: impl FnOnce(&Reader) -> Result<Reply> + Send + 'static,
 ) -> Result<Answer> {
     let reader = Reader::of(call);
-    Ok(Answer::blocking(call.services, move |_| {
-        Ok(with_origin(read(&reader)?))
-    }))
+    let answer = Answer::blocking(call.services, move |_| Ok(with_origin(read(&reader)?)));
+    call.expensive(bytes, answer)
 }
 
 /// The length of a page that the client asks for.
@@ -184,7 +186,7 @@ fn servers(call: Call<'_>) -> Result<Answer> {
     let namespace = namespace(&call)?;
     let (cursor, limit) = (Cursor::of(&call)?, limit(&call)?);
     let (wanted, pattern) = (Wanted::of(&call, &cursor)?, Pattern::contains(""));
-    answer_blocking(&call, move |reader| {
+    answer_blocking(&call, LIST_BYTES, move |reader| {
         let whole = domain::model::PageRequest {
             number: 1,
             size: usize::MAX,
@@ -357,7 +359,7 @@ impl Reader {
 /// The index of the skills that clients can install.
 fn skills(call: Call<'_>) -> Result<Answer> {
     let namespace = ai::namespace(Some(&call.request.segment(3)?))?;
-    answer_blocking(&call, move |reader| {
+    answer_blocking(&call, SKILL_BYTES, move |reader| {
         let mut shown = Vec::new();
         for (name, resource, latest) in reader.skills(&namespace) {
             let key = key(Kind::Skill, &namespace, &name);
@@ -405,7 +407,7 @@ fn search_skills(call: Call<'_>) -> Result<Answer> {
         header("host").unwrap_or_default(),
         namespace.as_public_str()
     );
-    answer_blocking(&call, move |reader| {
+    answer_blocking(&call, LIST_BYTES, move |reader| {
         let has_words = |(name, resource, _): &(Box<str>, Arc<Resource>, Stored)| {
             let text = format!("{name} {} {}", resource.description, resource.tags.join(" "));
             let text = text.to_lowercase();
@@ -446,7 +448,7 @@ fn skill_archive(call: Call<'_>) -> Result<Answer> {
     );
     let name = file.strip_suffix(".zip").map(str::to_owned);
     let name = name.ok_or_else(|| Error::NotFound(format!("there is no file {file}")))?;
-    answer_blocking(&call, move |reader| {
+    answer_blocking(&call, SKILL_BYTES, move |reader| {
         let packed = skill::pack_files(&files(reader, &namespace, &name)?, "");
         let packed = packed.map_err(|error| Error::Internal(error.to_string()))?;
         let mut reply = reply::json(JSON, &());
@@ -462,7 +464,7 @@ fn skill_text(call: Call<'_>) -> Result<Answer> {
         ai::namespace(Some(&call.request.segment(4)?))?,
         call.request.segment(1)?,
     );
-    answer_blocking(&call, move |reader| {
+    answer_blocking(&call, SKILL_BYTES, move |reader| {
         let main = files(reader, &namespace, &name)?
             .remove(skill::MAIN)
             .unwrap_or_default();

@@ -15,6 +15,7 @@ use crate::http::pages::{PageJson, page_v3};
 use crate::http::routes::{Call, Route};
 use crate::service::ai;
 use crate::service::ai::skills::{Body, NewVersion, key};
+use crate::service::clients::expensive::{LIST_BYTES, SKILL_BYTES};
 use crate::service::release::Released;
 use domain::access;
 use domain::ai::resource::{Kind, Resource};
@@ -92,20 +93,22 @@ fn get(call: Call<'_>) -> Result<Answer> {
 fn version(call: Call<'_>) -> Result<Answer> {
     let key = named(&call)?;
     let stored = any_version(&call, &key)?;
-    call.reply_blocking(move |services| {
+    let answer = call.reply_blocking(move |services| {
         let mut card = services.ai.resources.skill_files(&key, &stored.version)?.card();
         card["namespaceId"] = key.namespace.as_public_str().into();
         card["version"] = (&*stored.version).into();
         Ok(card)
-    })
+    });
+    call.expensive(SKILL_BYTES, answer?)
 }
 
 fn download(call: Call<'_>) -> Result<Answer> {
     let key = named(&call)?;
     let stored = any_version(&call, &key)?;
-    Ok(Answer::blocking(call.services, move |services| {
+    let answer = Answer::blocking(call.services, move |services| {
         client::zip(services, &key, &stored)
-    }))
+    });
+    call.expensive(LIST_BYTES, answer)
 }
 
 fn file(call: &Call<'_>) -> Result<Bytes> {

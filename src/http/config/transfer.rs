@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::chosen::{self, ids};
 use crate::http::answer::Answer;
-use crate::http::content::Content;
+use crate::http::content::{Content, PartWriter};
 use crate::http::dialect::Dialect;
 use crate::http::form::Params;
 use crate::http::names;
@@ -72,19 +72,21 @@ pub(super) fn archive(call: &Call<'_>, form: Form) -> Result<Answer> {
         ..Query::all(namespace)
     };
     let services = Arc::clone(call.services);
-    let content = Content::written(move |writer| match chosen {
+    let write = move |writer: &mut PartWriter| match chosen {
         Some(ids) => services.configs.export_ids(&ids, form, writer),
         None => services.configs.export(&query, &visible, form, writer),
-    });
+    };
     let now = date_time(clock::wall_ms()).replace(['-', ' ', ':'], "");
     let name = format!("attachment;filename=nacos_config_export_{now}.zip");
-    let mut reply = Response::new(content);
-    let headers = reply.headers_mut();
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
-    if let Ok(name) = HeaderValue::try_from(name) {
-        headers.insert(CONTENT_DISPOSITION, name);
-    }
-    Ok(Answer::Ready(reply))
+    call.reply_exporting(move || {
+        let mut reply = Response::new(Content::written(write));
+        let headers = reply.headers_mut();
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
+        if let Ok(name) = HeaderValue::try_from(name) {
+            headers.insert(CONTENT_DISPOSITION, name);
+        }
+        reply
+    })
 }
 
 fn namespace(call: &Call<'_>) -> Result<NamespaceId> {

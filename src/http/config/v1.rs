@@ -14,6 +14,7 @@ use crate::http::pages::{PageJson, page};
 use crate::http::reply::{self, JSON_UTF8, Reply, RestResult, or_null};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
+use crate::service::clients::expensive::LIST_BYTES;
 use crate::service::config::{Name, Reading};
 use domain::access::Kind;
 use domain::config::{Detail, Entry, Gray, Pattern, Query};
@@ -119,7 +120,10 @@ fn search(call: &Call<'_>, mode: &str) -> Result<Answer> {
         let found = services.configs.search(&query, page, &visible);
         list.reply(PageJson::lazy(&found, |entry| ItemJson::of(entry, columns)))
     };
-    Ok(Answer::listing(call.services, Dialect::V1Config, write))
+    call.expensive(
+        LIST_BYTES,
+        Answer::listing(call.services, Dialect::V1Config, write),
+    )
 }
 
 fn show_all(call: &Call<'_>) -> Result<Answer> {

@@ -241,28 +241,30 @@ fn names(call: Call<'_>) -> Result<Answer> {
     let with_attributes = call.params.get("attributes") == Some("true");
     let visible = call.visible(Kind::Config, Some(&query.namespace))?;
     let services = Arc::clone(call.services);
-    Ok(Answer::Ready(reply::json_lines(move |writer| {
-        services.configs.for_each_config(&query, &visible, |entry| {
-            let key = &entry.key;
-            if !group.finds(key.group()) || !data_id.finds(key.data_id()) {
-                return Ok(());
-            }
-            let row = [
-                key.group(),
-                key.data_id(),
-                entry.attributes.kind.as_str(),
-                entry.md5_hex.as_str(),
-            ];
-            if with_attributes {
-                let [group, data_id, kind, md5] = row;
-                let attributes = AttributesJson::from(&*entry.attributes);
-                serde_json::to_writer(&mut *writer, &(group, data_id, kind, md5, attributes))?;
-            } else {
-                serde_json::to_writer(&mut *writer, &row)?;
-            }
-            writer.write_all(b"\n")
+    call.reply_exporting(move || {
+        reply::json_lines(move |writer| {
+            services.configs.for_each_config(&query, &visible, |entry| {
+                let key = &entry.key;
+                if !group.finds(key.group()) || !data_id.finds(key.data_id()) {
+                    return Ok(());
+                }
+                let row = [
+                    key.group(),
+                    key.data_id(),
+                    entry.attributes.kind.as_str(),
+                    entry.md5_hex.as_str(),
+                ];
+                if with_attributes {
+                    let [group, data_id, kind, md5] = row;
+                    let attributes = AttributesJson::from(&*entry.attributes);
+                    serde_json::to_writer(&mut *writer, &(group, data_id, kind, md5, attributes))?;
+                } else {
+                    serde_json::to_writer(&mut *writer, &row)?;
+                }
+                writer.write_all(b"\n")
+            })
         })
-    })))
+    })
 }
 
 fn query(params: &Params<'_>) -> Result<Query> {

@@ -65,7 +65,7 @@ fn clients(call: Call<'_>) -> Result<Answer> {
     })
 }
 
-/// Clients that sent the most requests to any node during the last minutes.
+/// Clients that caused the most work on any node during the last minutes.
 fn busiest(call: Call<'_>) -> Result<Answer> {
     let services = Arc::clone(call.services);
     call.reply_later(async move { Ok(services.clients.busiest_everywhere().await) })

@@ -16,6 +16,7 @@ use engine::error::Result;
 pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/rnacos/services/lost" NamingList  Nothing V3 losses;
     Delete "/v3/console/rnacos/services/lost" NamingWrite Nothing V3 dismiss;
+    Delete "/v3/console/rnacos/services/kept" OperatorWrite Nothing V3 drop_kept;
 };
 
 /// A page of services, and the latest lost ones.
@@ -88,4 +89,10 @@ fn dismiss(call: Call<'_>) -> Result<Answer> {
         Ok(())
     };
     call.done_after(dismissed, "ok")
+}
+
+/// Removes the instances that are kept because their proxy has failed, and returns their number.
+fn drop_kept(call: Call<'_>) -> Result<Answer> {
+    let proxied = Arc::clone(&call.services.naming.proxied);
+    call.reply_later(async move { Ok(proxied.drop_everywhere().await) })
 }

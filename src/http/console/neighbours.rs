@@ -30,7 +30,7 @@ fn neighbours(call: Call<'_>) -> Result<Answer> {
     let config = call
         .visible(Kind::Config, None)
         .unwrap_or_else(|_| Visible::nothing());
-    call.reply_blocking(move |services| {
+    call.reply_searching(move |services| {
         let found = services.neighbours(&service, &naming, &config);
         Ok(neighbours_json(
             &tokio::runtime::Handle::current().block_on(found),

@@ -8,9 +8,10 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::Poll;
+use std::time::Duration;
 
 use bytes::Bytes;
-use http::header::{ALLOW, CONNECTION, HeaderValue, RETRY_AFTER};
+use http::header::{ALLOW, CONNECTION, HeaderValue};
 use http::{HeaderMap, StatusCode};
 use hyper::body::{Body as _, Incoming};
 use hyper::server::conn::http1;
@@ -22,21 +23,24 @@ use super::Port;
 use super::body::{BodyRefusal, Read, announced, read_body, refusal};
 use super::limits::{HEADER_BYTES_MAX, HEADERS_MAX, READ_BUFFER_BYTES_MAX};
 use super::proxying::Proxying;
-use super::upload;
 use super::wire::{Exchange, LongQuery, Wire};
+use super::{turn, upload};
 use crate::api_code::quoted;
 use crate::http::answer::Answer;
-use crate::http::dialect::Dialect;
+use crate::http::dialect::{Dialect, failure};
+use crate::http::expensive;
 use crate::http::file::Upload;
 use crate::http::form::Params;
 use crate::http::guard::{self, Rights};
-use crate::http::naming::admission;
+use crate::http::naming::admission::refused;
 use crate::http::reply::{self, JSON, Reply, TEXT, coded};
 use crate::http::request::Request;
 use crate::http::router::{self, RouteMatch};
 use crate::http::routes::{Call, Needs, Route, Verb};
 use crate::service::Services;
-use crate::service::clients::busiest::Counted;
+use crate::service::access::Identity;
+use crate::service::clients::admission::Seat;
+use crate::service::clients::busiest::{Counted, Tally};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::shutdown::Shutdown;
@@ -46,6 +50,7 @@ pub(in crate::http) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
     socket: S,
     peer: SocketAddr,
     port: Port,
+    seat: &Seat,
     services: Arc<Services>,
     shutdown: Shutdown,
 ) {
@@ -53,7 +58,7 @@ pub(in crate::http) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
     let io = TokioIo::new(Wire::new(socket, Arc::clone(&exchange)));
     let service = service_fn(move |request| {
         let (services, exchange) = (Arc::clone(&services), Arc::clone(&exchange));
-        async move { Ok::<_, Infallible>(exchange_one(&services, &exchange, peer, port, request).await) }
+        async move { Ok::<_, Infallible>(exchange_one(&services, &exchange, seat, peer, port, request).await) }
     });
     let mut hyper = http1::Builder::new();
     // NOTE: `pipeline_flush` must stay off. With it, hyper (1.12, io.rs) delays writing while there are unread bytes in
@@ -82,6 +87,7 @@ pub(in crate::http) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
 async fn exchange_one(
     services: &Arc<Services>,
     exchange: &Exchange,
+    seat: &Seat,
     peer: SocketAddr,
     port: Port,
     request: http::Request<Incoming>,
@@ -119,7 +125,7 @@ async fn exchange_one(
                     long_query,
                     peer,
                 };
-                answer(services, found, request).await
+                answer(services, seat, found, request).await
             }
         },
     };
@@ -146,7 +152,7 @@ async fn exchange_one(
 }
 
 /// Logs each request at level debug, without the query, which may contain contents or secrets.
-fn log(request: &Option<(http::Method, String)>, peer: SocketAddr, reply: &Reply, took: std::time::Duration) {
+fn log(request: &Option<(http::Method, String)>, peer: SocketAddr, reply: &Reply, took: Duration) {
     if let Some((method, path)) = request {
         tracing::debug!(
             %peer, %method, path, status = reply.status().as_u16(), us = took.as_micros(), "http.request"
@@ -233,13 +239,13 @@ fn failed(route: &Route, path: &str, rights: Option<&Rights>, error: &Error) -> 
 }
 
 /// Calls the handler of a route and renders the result.
-async fn answer(services: &Arc<Services>, found: RouteMatch, request: Request) -> Reply {
+async fn answer(services: &Arc<Services>, seat: &Seat, found: RouteMatch, request: Request) -> Reply {
     let (route, head_only) = match found {
         RouteMatch::Route(_, route, head_only) => (route, head_only),
         RouteMatch::OtherMethod(route) => return other_method(route, &request),
         RouteMatch::Nothing => return nothing(&request),
     };
-    count(services, route, &request);
+    let (tally, client) = (count(services, route, &request), turn::client(&request));
     if route.needs == Needs::Log
         && let Err(not_yet) = services.cluster.readiness.wait_until_log_readable().await
     {
@@ -249,22 +255,32 @@ async fn answer(services: &Arc<Services>, found: RouteMatch, request: Request) -
         Ok(params) => params,
         Err(error) => return failure(route.dialect, &error),
     };
-    let who = match guard::admit(services, route, &request, &params).await {
-        Ok(who) => who,
-        Err(refusal) => return *refusal,
+    let (who, mut refusal) = match guard::admit(services, route, &request, &params).await {
+        Ok(who) => (who, None),
+        Err(refusal) => (Identity::Nobody, Some(refusal)),
     };
-    let call = Call {
+    let mut call = Call {
         services,
         route,
         request: &request,
         params,
         who,
+        waited: Duration::ZERO,
     };
+    // A flood without permission is slowed down like any other. Boxed, because few requests need it.
+    let admission = &services.clients.admission;
+    if admission.is_needed() {
+        let waited = Box::pin(turn::wait(&call, seat, tally)).await;
+        refusal = refusal.or(waited.map(|waited| call.waited = waited).err());
+    }
+    if let Some(refusal) = refusal {
+        return *refusal;
+    }
     let audited = guard::is_audited(route).then(|| (call.who.clone(), guard::address(&request)));
     let rights = guard::left_to_handler(&call).then(|| call.rights());
     let called = catch_unwind(AssertUnwindSafe(|| {
         if route.needs == Needs::Registry
-            && let Some((status, text)) = admission::refused(services, &request, route.verb == Verb::Get)
+            && let Some((status, text)) = refused(services, &request, route.verb == Verb::Get)
         {
             return Ok(Answer::Ready(route.dialect.refuse(status, &text)));
         }
@@ -274,34 +290,34 @@ async fn answer(services: &Arc<Services>, found: RouteMatch, request: Request) -
     let uri = request.uri.clone();
     drop(request);
     let result = match called {
-        Ok(Ok(Answer::Ready(reply))) => Ok(reply),
-        Ok(Ok(Answer::Later(reply))) => catch_panic(reply)
-            .await
-            .unwrap_or_else(|()| Err(panicked(services, route))),
-        Ok(Err(error)) => Err(error),
-        Err(_panic) => Err(panicked(services, route)),
+        Ok(Ok(Answer::Ready(reply))) => Ok(Ok(reply)),
+        Ok(Ok(Answer::Later(reply))) => catch_panic(reply).await,
+        Ok(Err(error)) => Ok(Err(error)),
+        Err(_panic) => Err(()),
     };
+    let result = result.unwrap_or_else(|()| Err(panicked(services, route)));
     let reply = result.unwrap_or_else(|error| failed(route, uri.path(), rights.as_ref(), &error));
     if let Some((who, from)) = audited {
         let (user, method, status) = (who.name(), route.verb.as_str(), reply.status().as_u16());
         tracing::info!(target: "rnacos::audit", user, %from, method, path = route.path, status, "administration");
     }
-    if head_only {
-        reply::without_body(reply)
-    } else {
-        reply
+    admission.charge(client, tally, expensive::cost(&reply));
+    match head_only {
+        true => reply::without_body(reply),
+        false => reply,
     }
 }
 
 /// Counts the request for the list of the busiest clients.
-fn count(services: &Services, route: &'static Route, request: &Request) {
+fn count(services: &Services, route: &'static Route, request: &Request) -> Tally {
     let counted = Counted {
         from: guard::address(request),
         client: request.header("user-agent").unwrap_or_default(),
         application: request.application(),
         asked: (route.verb.as_str(), route.path),
+        is_write: turn::is_write(route),
     };
-    services.clients.busiest.count(&counted, clock::now());
+    services.clients.busiest.count(&counted, clock::now())
 }
 
 fn params<'a>(route: &Route, request: &'a Request) -> Result<Params<'a>> {
@@ -333,17 +349,6 @@ async fn catch_panic(future: impl Future<Output = Result<Reply>>) -> std::result
         }
     })
     .await
-}
-
-/// An error in the format of the route's API version.
-fn failure(dialect: Dialect, error: &Error) -> Reply {
-    let mut reply = dialect.render(error);
-    if error.retryable() {
-        reply
-            .headers_mut()
-            .insert(RETRY_AFTER, HeaderValue::from_static("1"));
-    }
-    reply
 }
 
 fn other_method(route: &Route, request: &Request) -> Reply {

@@ -14,7 +14,9 @@ use tokio_rustls::server::TlsStream;
 use super::limits::HEAD_WAIT;
 use super::{Entrance, Port, connection};
 use crate::service::Services;
+use crate::service::clients::admission::Seat;
 use engine::clock;
+use engine::listener::AcceptPace;
 use engine::metrics::process;
 use engine::open_files::{OpenFile, OpenFiles, Protocol};
 use engine::shutdown::Shutdown;
@@ -51,7 +53,9 @@ pub async fn serve(
     let (mut failures, mut refusals) = (Complaints::default(), Complaints::default());
     let port = listener.port;
     let mut stop = std::pin::pin!(shutdown.begun());
+    let mut pace = AcceptPace::default();
     loop {
+        pace.next().await;
         let accepted = tokio::select! {
             biased;
             () = &mut stop => return,
@@ -71,7 +75,7 @@ pub async fn serve(
                 continue;
             }
         };
-        let open = match Open::new(&services, &files) {
+        let open = match Open::new(&services, &files, peer) {
             Ok(open) => open,
             Err(reason) => {
                 counts.refused.fetch_add(1, Relaxed);
@@ -89,15 +93,14 @@ pub async fn serve(
         }
         let (services, ending) = (Arc::clone(&services), shutdown.clone());
         let Some(tls) = tls.clone() else {
-            let connection = connection::serve(socket, peer, port, services, ending);
             drop(shutdown.spawn(async move {
-                connection.await;
+                connection::serve(socket, peer, port, &open.seat, services, ending).await;
                 drop(open);
             }));
             continue;
         };
         drop(shutdown.spawn(async move {
-            serve_either(socket, &tls, peer, port, services, ending).await;
+            serve_either(socket, &tls, peer, port, &open.seat, services, ending).await;
             drop(open);
         }));
     }
@@ -109,15 +112,18 @@ async fn serve_either(
     tls: &Tls,
     peer: SocketAddr,
     port: Port,
+    seat: &Seat,
     services: Arc<Services>,
     ending: Shutdown,
 ) {
     match tokio::time::timeout(HEAD_WAIT, encrypted(socket, tls)).await {
-        Ok(Ok(Encrypted::Yes(stream))) => connection::serve(*stream, peer, port, services, ending).await,
+        Ok(Ok(Encrypted::Yes(stream))) => {
+            connection::serve(*stream, peer, port, seat, services, ending).await
+        }
         Ok(Ok(Encrypted::No(stream))) if tls.is_required() && !peer.ip().to_canonical().is_loopback() => {
             demand_tls(stream).await;
         }
-        Ok(Ok(Encrypted::No(stream))) => connection::serve(stream, peer, port, services, ending).await,
+        Ok(Ok(Encrypted::No(stream))) => connection::serve(stream, peer, port, seat, services, ending).await,
         Ok(Err(error)) => tracing::debug!(%peer, %error, "a TLS handshake failed"),
         Err(_) => tracing::debug!(%peer, "nothing was said in time"),
     }
@@ -152,21 +158,23 @@ async fn encrypted(socket: TcpStream, tls: &Tls) -> io::Result<Encrypted> {
 /// Counts a connection while it is open, no matter how its task ends.
 struct Open {
     services: Arc<Services>,
+    seat: Seat,
     _file: OpenFile,
 }
 
 impl Open {
     /// Counts a new connection. If there are too many, the error says what the operator can do.
-    fn new(services: &Arc<Services>, files: &Arc<OpenFiles>) -> Result<Open, String> {
+    fn new(services: &Arc<Services>, files: &Arc<OpenFiles>, peer: SocketAddr) -> Result<Open, String> {
         let file = files.take(Protocol::Http).ok_or_else(|| files.refusal())?;
-        let connections_max = services.node.connections_max as u64;
+        let connections_max = services.node.connections_max;
         let open = services.operation.metrics.http.connections.fetch_add(1, Relaxed);
         // From here on the connection is counted, and dropping this value undoes it.
         let this = Open {
             services: Arc::clone(services),
+            seat: services.clients.admission.seat(peer.ip()),
             _file: file,
         };
-        if open >= connections_max {
+        if open >= this.seat.held.room(connections_max) as u64 {
             return Err(format!(
                 "{connections_max} are open, which is the most (RNACOS_HTTP_CONNECTIONS_MAX; without it the limit of open \
                  files less 1024)"

@@ -15,5 +15,5 @@ fn get(call: Call<'_>) -> Result<Answer> {
     let name = names::config(&call.params);
     name.check_characters()?;
     let namespace = NamespaceId::from(name.namespace);
-    call.reply_blocking(move |services| services.namespaces.holdings(&namespace))
+    call.reply_searching(move |services| services.namespaces.holdings(&namespace))
 }

@@ -48,6 +48,16 @@ fn beat(call: Call<'_>) -> Result<Answer> {
     }))
 }
 
+/// True for a beat of an instance that is registered.
+pub(in crate::http) fn is_known(call: &Call<'_>) -> bool {
+    let registry = &call.services.naming.registry;
+    let named = call
+        .service()
+        .ok()
+        .zip(read(&call.params, registry.metadata_max()).ok());
+    named.is_some_and(|(service, (endpoint, _))| call.services.naming.health.knows(&service, &endpoint))
+}
+
 /// `interval_ms` is the time between beats of a known instance.
 fn answer(services: &Services, interval_ms: Option<u64>) -> Reply {
     let switches = services.naming.registry.switches();

@@ -27,7 +27,7 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// GET `/list`: ids of all clients.
 fn list(call: Call<'_>) -> Result<Answer> {
-    call.reply_blocking(|services| Ok(services.naming.subscribers.client_ids()))
+    call.reply_searching(|services| Ok(services.naming.subscribers.client_ids()))
 }
 
 /// Answers a question about a client on a thread that may block, because it may visit all services.

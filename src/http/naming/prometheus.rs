@@ -9,6 +9,7 @@ use crate::http::answer::Answer;
 use crate::http::reply::{self, JSON_UTF8};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
+use crate::service::clients::expensive::LIST_BYTES;
 use crate::service::naming::lists::Window;
 use domain::access::{Action, Kind, Resource};
 use domain::model::address;
@@ -30,23 +31,25 @@ const TARGETS_MAX: usize = 100_000;
 /// All instances.
 fn all(call: Call<'_>) -> Result<Answer> {
     let visible = call.visible(Kind::Naming, None)?;
-    Ok(targets(call.services, move |services| {
+    let answer = targets(call.services, move |services| {
         let names = services.naming.registry.names_with(None, "", &visible);
         names.into_iter().flat_map(|(_, names)| names).collect()
-    }))
+    });
+    call.expensive(LIST_BYTES, answer)
 }
 
 /// Instances of a namespace; none if it does not exist.
 fn of_namespace(call: Call<'_>) -> Result<Answer> {
     let namespace = NamespaceId::new(&call.request.segment(0)?);
     let visible = call.visible(Kind::Naming, Some(&namespace))?;
-    Ok(targets(call.services, move |services| {
+    let answer = targets(call.services, move |services| {
         let names = services
             .naming
             .registry
             .names_with(Some(&namespace), "", &visible);
         names.into_iter().flat_map(|(_, names)| names).collect()
-    }))
+    });
+    call.expensive(LIST_BYTES, answer)
 }
 
 /// Instances of a service: `group@@name`, or `name` for the services with this name in all groups.
@@ -59,14 +62,15 @@ fn of_service(call: Call<'_>) -> Result<Answer> {
         return Ok(targets(call.services, |_| vec![key]));
     }
     let visible = call.visible(Kind::Naming, Some(&namespace))?;
-    Ok(targets(call.services, move |services| {
+    let answer = targets(call.services, move |services| {
         let names = services
             .naming
             .registry
             .names_with(Some(&namespace), &service, &visible);
         let names = names.into_iter().flat_map(|(_, names)| names);
         names.filter(|found| found.name() == service).collect()
-    }))
+    });
+    call.expensive(LIST_BYTES, answer)
 }
 
 fn targets(

@@ -74,7 +74,7 @@ fn names(call: Call<'_>) -> Result<Answer> {
     let namespace = is_one.then(|| call.naming_namespace()).transpose()?;
     let visible = call.visible(Kind::Naming, namespace.as_ref())?;
     let part = call.params.get("expr").unwrap_or_default().to_owned();
-    call.reply_blocking(move |services| {
+    call.reply_searching(move |services| {
         let (mut count, mut all) = (0, Map::new());
         for (namespace, names) in services
             .naming

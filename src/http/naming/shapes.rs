@@ -102,6 +102,8 @@ pub(in crate::http) struct HealthJson<'a> {
     check: Option<CheckJson<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     since_ms: Option<i64>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_kept: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -124,6 +126,7 @@ impl<'a> HealthJson<'a> {
                 failures: check.failures,
             }),
             since_ms: report.health_age_ms.map(at),
+            is_kept: report.is_kept,
         }
     }
 }

@@ -181,6 +181,20 @@ impl Access {
         }
     }
 
+    /// Who a token stands for, whether or not logins are required. [`Identity::Nobody`] if it is not valid.
+    pub async fn bearer(&self, token: Option<&str>, from: IpAddr) -> Identity {
+        let credentials = Credentials {
+            token,
+            ..Credentials::default()
+        };
+        self.identify(&credentials, from).await.unwrap_or_default()
+    }
+
+    /// True for administrators, and for the command line on this machine.
+    pub fn is_administrator(&self, who: &Identity) -> bool {
+        *who != Identity::Nobody && self.permit(who, &Needs::Administrator).is_ok()
+    }
+
     /// Checks that a client has the right that a request requires.
     ///
     /// # Errors

@@ -1,5 +1,5 @@
-//! Counts the requests of each client over the last minutes, so that operators can find the client that keeps a node
-//! busy.
+//! Counts the requests of each client over the last minutes, and what they cost, so that operators can find the client
+//! that keeps a node busy.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use super::Clients;
 use crate::service::questions::Question;
+use domain::overload::{Reason, WRITE_COST};
 use engine::clock;
 
 /// Number of complete minutes that are counted, in addition to the present one.
@@ -21,7 +22,7 @@ const MINUTES: usize = 5;
 /// Number of parts with a lock of their own, so that requests rarely wait for each other.
 const PARTS: usize = 16;
 
-/// Maximum number of clients of a part. At the limit, the half with the fewest requests is forgotten.
+/// Maximum number of clients of a part. At the limit, the half with the lowest cost is forgotten.
 const CLIENTS_MAX: usize = 640;
 
 /// Maximum length of each text that a client sends about itself, in bytes.
@@ -53,7 +54,13 @@ pub struct Counted<'a> {
     pub application: &'a str,
     /// HTTP method and path, or `gRPC` and the type of the request.
     pub asked: (&'static str, &'static str),
+    /// Whether the request changes something.
+    pub is_write: bool,
 }
+
+/// Names a counted client, for what becomes known of its request later.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Tally(u64);
 
 /// Requests of a client during the last minutes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -73,6 +80,15 @@ pub struct BusyClient {
     pub mostly: String,
     /// Number of requests of that kind, at least.
     pub of_these: u64,
+    /// Cost per second, in reads. Writes, large answers and expensive reads cost more than one.
+    #[serde(default)]
+    pub cost_per_second: f64,
+    /// Number of requests that were delayed or refused, or would be by a limit that only observes.
+    #[serde(default)]
+    pub delayed: u64,
+    /// Why the last of them was: `pressure`, `limit 2` or `limit 2 (observed)`. Empty if there is none.
+    #[serde(default)]
+    pub delayed_by: String,
 }
 
 /// The busiest clients of all nodes.
@@ -81,7 +97,7 @@ pub struct BusyClient {
 pub struct BusiestEverywhere {
     /// Ids of members that did not answer.
     pub silent: Vec<u64>,
-    /// Clients, most requests first.
+    /// Clients, highest cost first.
     pub clients: Vec<BusyClient>,
 }
 
@@ -99,10 +115,19 @@ struct Row {
     client: Box<str>,
     application: Box<str>,
     /// Requests in each of the last minutes, at the minute's number modulo the length.
-    counts: [u32; MINUTES + 1],
+    counts: [Minute; MINUTES + 1],
+    /// Why a request was last delayed, and whether that was only observed.
+    delayed_by: Option<(Reason, bool)>,
     /// Number of the last minute with a request.
     minute: u64,
     kinds: [((&'static str, &'static str), u32); KINDS],
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Minute {
+    requests: u32,
+    cost: u32,
+    delayed: u32,
 }
 
 impl Row {
@@ -114,7 +139,7 @@ impl Row {
         let passed = minute - self.minute;
         for old in self.minute + 1..=self.minute + passed.min(self.counts.len() as u64) {
             if let Some(count) = self.counts.get_mut(place(old)) {
-                *count = 0;
+                *count = Minute::default();
             }
         }
         // A kind that has become rare makes room for others.
@@ -126,11 +151,15 @@ impl Row {
         self.minute = minute;
     }
 
-    fn count(&mut self, minute: u64, asked: (&'static str, &'static str)) {
+    fn at(&mut self, minute: u64) -> &mut Minute {
         self.advance(minute);
-        if let Some(count) = self.counts.get_mut(place(minute)) {
-            *count = count.saturating_add(1);
-        }
+        &mut self.counts[place(minute)]
+    }
+
+    fn count(&mut self, minute: u64, asked: (&'static str, &'static str), cost: u32) {
+        let count = self.at(minute);
+        count.requests = count.requests.saturating_add(1);
+        count.cost = count.cost.saturating_add(cost);
         let known = self
             .kinds
             .iter_mut()
@@ -152,8 +181,7 @@ impl Row {
         let before = self.minute.checked_sub(1).map(place);
         before
             .and_then(|place| self.counts.get(place))
-            .copied()
-            .map_or(0, u64::from)
+            .map_or(0, |count| u64::from(count.requests))
     }
 
     /// The most frequent kind of request, and how many there were at least.
@@ -167,6 +195,13 @@ impl Row {
 
     fn summary(&self, requests: u64, seconds: f64) -> BusyClient {
         let (mostly, of_these) = self.mostly();
+        let delayed = self.sum(|count| count.delayed);
+        let delayed_by = match self.delayed_by.filter(|_| delayed > 0) {
+            Some((reason, true)) => format!("{reason} (observed)"),
+            Some((reason, false)) => reason.to_string(),
+            None => String::new(),
+        };
+        let cost_of_one = self.cost() as f64 / self.sum(|count| count.requests).max(1) as f64;
         BusyClient {
             address: self.from.to_string(),
             client: self.client.to_string(),
@@ -175,11 +210,18 @@ impl Row {
             per_second: requests as f64 / seconds,
             mostly,
             of_these,
+            cost_per_second: cost_of_one * requests as f64 / seconds,
+            delayed,
+            delayed_by,
         }
     }
 
-    fn sum(&self) -> u64 {
-        self.counts.iter().map(|count| u64::from(*count)).sum()
+    fn sum(&self, part: impl Fn(&Minute) -> u32) -> u64 {
+        self.counts.iter().map(|count| u64::from(part(count))).sum()
+    }
+
+    fn cost(&self) -> u64 {
+        self.sum(|count| count.cost)
     }
 }
 
@@ -206,23 +248,22 @@ impl Busiest {
     }
 
     /// Counts a request.
-    pub fn count(&self, request: &Counted<'_>, now: Instant) {
+    pub fn count(&self, request: &Counted<'_>, now: Instant) -> Tally {
         let Counted {
             from,
             client,
             application,
             asked,
+            is_write,
         } = *request;
+        let cost = if is_write { WRITE_COST } else { 1 };
         let (client, application) = (cut(client), cut(application));
         let key = self.hasher.hash_one((from, client, application));
         let minute = self.minute(now);
-        let Some(part) = self.parts.get(usize::try_from(key % PARTS as u64).unwrap_or(0)) else {
-            return;
-        };
-        let mut rows = Busiest::part(part);
+        let mut rows = self.part_of(key);
         if let Some(row) = rows.get_mut(&key) {
-            row.count(minute, asked);
-            return;
+            row.count(minute, asked, cost);
+            return Tally(key);
         }
         if rows.len() >= CLIENTS_MAX {
             forget_half(&mut rows, minute);
@@ -231,15 +272,38 @@ impl Busiest {
             from,
             client: client.into(),
             application: application.into(),
-            counts: [0; MINUTES + 1],
+            counts: Default::default(),
+            delayed_by: None,
             minute,
             kinds: [(("", ""), 0); KINDS],
         };
-        row.count(minute, asked);
+        row.count(minute, asked, cost);
         rows.insert(key, row);
+        Tally(key)
     }
 
-    /// The busiest clients, most requests first. Clients without a request in the last minutes are forgotten.
+    /// Adds to the cost of a request that was counted.
+    pub(super) fn charge(&self, Tally(key): Tally, cost: u32, now: Instant) {
+        if let Some(row) = self.part_of(key).get_mut(&key) {
+            let count = row.at(self.minute(now));
+            count.cost = count.cost.saturating_add(cost);
+        }
+    }
+
+    /// Notes that a request that was counted is delayed or refused.
+    pub(super) fn note_delay(&self, Tally(key): Tally, reason: Reason, is_observed: bool, now: Instant) {
+        if let Some(row) = self.part_of(key).get_mut(&key) {
+            row.delayed_by = Some((reason, is_observed));
+            let count = row.at(self.minute(now));
+            count.delayed = count.delayed.saturating_add(1);
+        }
+    }
+
+    fn part_of(&self, key: u64) -> MutexGuard<'_, HashMap<u64, Row>> {
+        Busiest::part(&self.parts[usize::try_from(key % PARTS as u64).unwrap_or(0)])
+    }
+
+    /// The busiest clients, highest cost first. Clients without a request in the last minutes are forgotten.
     pub fn list(&self, now: Instant) -> Vec<BusyClient> {
         let minute = self.minute(now);
         let seconds = self.seconds(now);
@@ -248,9 +312,12 @@ impl Busiest {
             let mut rows = Busiest::part(part);
             rows.retain(|_, row| {
                 row.advance(minute);
-                row.sum() > 0
+                row.cost() > 0
             });
-            all.extend(rows.values().map(|row| row.summary(row.sum(), seconds)));
+            all.extend(
+                rows.values()
+                    .map(|row| row.summary(row.sum(|count| count.requests), seconds)),
+            );
         }
         busiest_first(&mut all);
         all
@@ -267,7 +334,7 @@ impl Busiest {
         }
     }
 
-    /// Clients that sent at least this many requests a second during the last complete minute, most requests first.
+    /// Clients that sent at least this many requests a second during the last complete minute, highest cost first.
     fn busier_than(&self, per_second: f64, now: Instant) -> Vec<BusyClient> {
         let mut busy = Vec::new();
         self.last_minute(now, |row, requests| {
@@ -294,13 +361,13 @@ impl Busiest {
     }
 }
 
-/// Forgets the half of the clients that has the fewest requests.
+/// Forgets the half of the clients that has the lowest cost.
 fn forget_half(rows: &mut HashMap<u64, Row>, minute: u64) {
     let mut sums: Vec<u64> = rows
         .values_mut()
         .map(|row| {
             row.advance(minute);
-            row.sum()
+            row.cost()
         })
         .collect();
     let middle = sums.len() / 2;
@@ -308,7 +375,7 @@ fn forget_half(rows: &mut HashMap<u64, Row>, minute: u64) {
     let median = *median;
     let mut equal = rows.len() / 2;
     rows.retain(|_, row| {
-        let sum = row.sum();
+        let sum = row.cost();
         if sum == median && equal > 0 {
             equal -= 1;
             return false;
@@ -321,8 +388,8 @@ fn busiest_first(clients: &mut Vec<BusyClient>) {
     clients.sort_by(|one, other| {
         let names = |client: &BusyClient| (client.address.clone(), client.client.clone());
         other
-            .requests
-            .cmp(&one.requests)
+            .cost_per_second
+            .total_cmp(&one.cost_per_second)
             .then_with(|| names(one).cmp(&names(other)))
     });
     clients.truncate(LISTED_MAX);
@@ -336,7 +403,9 @@ fn cut(text: &str) -> &str {
 /// Adds up what several nodes have counted of the same client.
 fn together(lists: impl Iterator<Item = Vec<BusyClient>>) -> Vec<BusyClient> {
     let mut all: HashMap<(String, String, String), BusyClient> = HashMap::new();
-    for client in lists.flatten() {
+    for mut client in lists.flatten() {
+        // Nodes of older versions know no cost.
+        client.cost_per_second = client.cost_per_second.max(client.per_second);
         let key = (
             client.address.clone(),
             client.client.clone(),
@@ -348,6 +417,11 @@ fn together(lists: impl Iterator<Item = Vec<BusyClient>>) -> Vec<BusyClient> {
         };
         sum.requests += client.requests;
         sum.per_second += client.per_second;
+        sum.cost_per_second += client.cost_per_second;
+        if client.delayed > sum.delayed {
+            sum.delayed_by = client.delayed_by;
+        }
+        sum.delayed += client.delayed;
         if client.mostly == sum.mostly {
             sum.of_these += client.of_these;
         } else if client.of_these > sum.of_these {
@@ -393,7 +467,7 @@ impl Clients {
         }
     }
 
-    /// The clients that sent the most requests during the last minutes, of all nodes.
+    /// The clients that caused the most work during the last minutes, of all nodes.
     pub async fn busiest_everywhere(&self) -> BusiestEverywhere {
         let (mut lists, mut silent) = (vec![self.busiest_here()], Vec::new());
         for (member, clients) in self.others.ask(&Question::Busiest {}).await {
@@ -424,6 +498,7 @@ mod tests {
             client,
             application: "shop",
             asked: READ,
+            is_write: false,
         }
     }
 
@@ -459,6 +534,31 @@ mod tests {
         let list = busiest.list(after(start, 8 * 60));
         assert_eq!(list.len(), 1, "the first client has been silent for too long");
         assert!(busiest.list(after(start, 3_600)).is_empty());
+    }
+
+    #[test]
+    fn clients_are_ranked_by_what_their_requests_cost() {
+        let start = clock::now();
+        let busiest = Busiest::new(start);
+        for _ in 0..4 {
+            busiest.count(&request(1, "reads"), start);
+        }
+        let write = Counted {
+            is_write: true,
+            ..request(2, "writes")
+        };
+        busiest.note_delay(busiest.count(&write, start), Reason::Limit(2), true, start);
+        busiest.charge(busiest.count(&request(3, "exports"), start), 99, start);
+        let list = busiest.list(start);
+        let shown = list
+            .iter()
+            .map(|one| (&*one.client, one.cost_per_second, &*one.delayed_by));
+        let expected = [
+            ("exports", 100.0, ""),
+            ("writes", 5.0, "limit 2 (observed)"),
+            ("reads", 4.0, ""),
+        ];
+        assert_eq!(shown.collect::<Vec<_>>(), expected);
     }
 
     #[test]

@@ -5,12 +5,15 @@ mod withheld;
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
+use std::net::IpAddr;
+use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::proxied::Proxied;
 use super::subscribers::Subscribers;
 use super::wrong_kind;
 use crate::service::bugs;
@@ -51,6 +54,8 @@ pub struct NamingClient {
     /// When the client was registered.
     opened: Instant,
     watch: NamingWatch,
+    /// Whether the client has ever deregistered an instance, as it does when it ends in order.
+    has_deregistered: AtomicBool,
     subscriptions: Mutex<HashMap<ServiceKey, Subscription>>,
     /// Subscriptions for which the client has no permission. Never locked together with `subscriptions`.
     withheld: Mutex<HashMap<ServiceKey, Filter>>,
@@ -110,6 +115,7 @@ impl NamingClient {
             stopping: stopping.clone(),
             opened: clock::now(),
             watch: push.open(who),
+            has_deregistered: AtomicBool::new(false),
             subscriptions: Mutex::default(),
             withheld: Mutex::default(),
         }
@@ -149,6 +155,7 @@ impl NamingClient {
     /// Deregisters an instance, even if it is not known here.
     pub fn deregister(&self, service: &ServiceKey, mut endpoint: Endpoint) {
         bugs::deregistration(&mut endpoint);
+        self.has_deregistered.store(true, Relaxed);
         self.discovery
             .update(|registry, now_ms| registry.withdraw(now_ms, &self.id, service, &endpoint));
     }
@@ -295,15 +302,32 @@ impl NamingClient {
     /// NOTE: instances are not removed if this node is stopping. Its clients then register on other nodes at once,
     /// while peers keep their copies for the grace period. Subscribers therefore always see the instances.
     pub fn leave(&self) {
+        self.end_subscriptions();
+        if !self.stopping.has_begun() && !bugs::keeps_instances() {
+            self.take_away();
+        }
+    }
+
+    /// As [`NamingClient::leave`], for a connection from a named proxy. Its instances are held for a while.
+    pub fn leave_through(&self, proxied: &Proxied, proxy: IpAddr) {
+        let keeps_some = self
+            .discovery
+            .with_registry(|registry, _| registry.kept(&self.id) > 0);
+        if self.stopping.has_begun() || (!keeps_some && self.has_deregistered.load(Relaxed)) {
+            proxied.ended(proxy, None);
+            return self.leave();
+        }
+        self.end_subscriptions();
+        proxied.ended(proxy, Some(&self.id));
+    }
+
+    fn end_subscriptions(&self) {
         let subscriptions = std::mem::take(&mut *self.subscriptions());
         let slots: Vec<Slot> = subscriptions
             .values()
             .map(|subscription| subscription.slot)
             .collect();
         self.watch.remove(&slots);
-        if !self.stopping.has_begun() && !bugs::keeps_instances() {
-            self.take_away();
-        }
     }
 
     /// Removes the instances of the connection. If there are many, the rest is removed in the background, so that

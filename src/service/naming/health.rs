@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::ServiceRegistry;
 use crate::service::questions::{InstanceName, OtherNodes, Question};
 use crate::service::shared::Shared;
+use domain::model::{Endpoint, ServiceKey};
 use engine::probe::{InstanceKey, Probes};
 
 /// Maximum number of instances, and of bytes in their names, that other nodes are asked about. Of further ones, only
@@ -32,6 +33,8 @@ pub struct HealthReport {
     pub health_age_ms: Option<u64>,
     /// The last health check.
     pub check: Option<CheckReport>,
+    /// True if its connection through a proxy has ended, and it is kept until its client returns.
+    pub is_kept: bool,
 }
 
 /// A health check of a persistent instance.
@@ -53,6 +56,7 @@ impl HealthReport {
         if self.health_age_ms.is_none() && self.healthy == other.healthy {
             self.health_age_ms = other.health_age_ms;
         }
+        self.is_kept |= other.is_kept;
         self.beat_age_ms = self.beat_age_ms.into_iter().chain(other.beat_age_ms).min();
         let checks = self.check.take().into_iter().chain(other.check);
         self.check = checks.min_by_key(|check| check.age_ms);
@@ -113,6 +117,13 @@ impl HealthReports {
         reports
     }
 
+    /// True if this node lists the instance.
+    pub fn knows(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
+        self.registry
+            .discovery
+            .with_registry(|registry, _| registry.instance(service, endpoint).is_some())
+    }
+
     /// Answers another node.
     pub(in crate::service) fn answer(&self, instances: &[InstanceName]) -> Vec<HealthReport> {
         let instances: Vec<_> = instances.iter().map(InstanceName::key).collect();
@@ -131,6 +142,7 @@ impl HealthReports {
                         beat_age_ms: facts.beat_ms.map(age),
                         health_age_ms: facts.since_ms.map(age),
                         check: None,
+                        is_kept: registry.is_held(service, endpoint),
                     })
                 }));
             });
@@ -155,7 +167,7 @@ fn millis(age: Duration) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use domain::model::{Endpoint, NamespaceId, ServiceKey};
+    use domain::model::NamespaceId;
 
     #[test]
     fn the_newest_is_told_and_an_age_belongs_to_the_health_shown_here() {
@@ -172,6 +184,7 @@ mod tests {
             beat_age_ms: Some(5),
             health_age_ms: Some(70),
             check: Some(check(4)),
+            is_kept: true,
         });
         assert_eq!(report.health_age_ms, None, "the other node sees another health");
         report.merge(HealthReport {
@@ -184,6 +197,7 @@ mod tests {
             beat_age_ms: Some(5),
             health_age_ms: Some(80),
             check: Some(check(4)),
+            is_kept: true,
         };
         assert_eq!(report, merged);
     }

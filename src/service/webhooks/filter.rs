@@ -27,6 +27,8 @@ pub enum Kind {
     Login,
     /// Backups fail, and succeed again.
     Backup,
+    /// A proxy fails, and the instances behind it are kept. Hooks for `Service` are told of it.
+    Proxy,
 }
 
 /// What a hook is told. Empty texts and lists mean everything; in texts `*` stands for any characters.

@@ -11,9 +11,11 @@ use super::filter::Kind;
 use super::troubles::{Findings, Trouble};
 use crate::service::access::Access;
 use crate::service::backup::Backups;
+use crate::service::naming::proxied::Proxied;
 use crate::service::node::ThisNode;
 use crate::service::questions::{OtherNodes, Question};
 use domain::model::ServiceKey;
+use domain::state::LEVEL_4;
 use engine::clock;
 use engine::discovery::Discovery;
 
@@ -30,6 +32,8 @@ pub struct Monitor {
     pub access: Arc<Access>,
     /// Knows whether backups fail.
     pub backups: Arc<Backups>,
+    /// Knows the proxies that have failed.
+    pub proxied: Arc<Proxied>,
     /// Returns the services that have lost all instances.
     pub lost_services: Box<dyn Fn() -> Vec<ServiceKey> + Send + Sync>,
     /// Knows the members that this node is connected to.
@@ -55,7 +59,7 @@ impl Monitor {
                 webhooks.findings.store(None);
                 continue;
             }
-            let mut found = troubles_here(&self.access, &self.backups, &webhooks.node);
+            let mut found = troubles_here(&self.access, &self.backups, &self.proxied, &webhooks.node);
             for others in self
                 .others
                 .ask_connected::<BTreeSet<Trouble>>(&Question::Troubles {})
@@ -63,6 +67,8 @@ impl Monitor {
             {
                 found.extend(others);
             }
+            // A leader of an older version could not read a stored position with this kind.
+            found.retain(|trouble| trouble.kind != Kind::Proxy || webhooks.state.feature_level() >= LEVEL_4);
             found.extend(self.lost_services());
             let now_silent = self.silent_nodes();
             found.extend(now_silent.intersection(&silent).cloned());
@@ -103,6 +109,7 @@ impl Monitor {
 pub(in crate::service) fn troubles_here(
     access: &Access,
     backups: &Backups,
+    proxied: &Proxied,
     node: &ThisNode,
 ) -> BTreeSet<Trouble> {
     let since_ms = clock::wall_ms() - REFUSED_MS;
@@ -114,6 +121,11 @@ pub(in crate::service) fn troubles_here(
             reason: String::new(),
         })
         .collect();
+    found.extend(proxied.failed().into_iter().map(|proxy| Trouble {
+        kind: Kind::Proxy,
+        target: proxy.to_string(),
+        reason: String::new(),
+    }));
     let failure = backups.results().failure;
     if !failure.is_empty() {
         found.insert(Trouble {

@@ -108,6 +108,10 @@ impl Language {
                 "Logins from {0} are refused: too many wrong passwords.",
                 "来自 {0} 的登录被拒绝：密码错误次数过多。",
             ],
+            (Kind::Proxy, _) => [
+                "Most connections of the proxy {0} have ended at once. Their instances are kept for up to a minute.",
+                "代理 {0} 的大部分连接同时断开，其实例最多保留一分钟。",
+            ],
             (Kind::Backup, false) => ["The backup of node {0} has failed: {1}", "节点 {0} 备份失败：{1}"],
             (Kind::Backup, true) => [
                 "The backup of node {0} succeeds again.",
@@ -217,6 +221,8 @@ fn wording(action: Action, kind: StoredKind, target: &str) -> Wording {
         A::SwitchSet => ["set the switch {0} to {1}", "将开关 {0} 设为 {1}"],
         A::WebhookSet => ["saved the webhook {0}", "保存了 Webhook {0}"],
         A::WebhookRemove => ["deleted the webhook {0}", "删除了 Webhook {0}"],
+        A::LimitAdd => ["added the limit {0}", "添加了限流规则 {0}"],
+        A::LimitRemove => ["removed the limit {0}", "删除了限流规则 {0}"],
         A::UserCreate => ["created the user {0}", "创建了用户 {0}"],
         A::UserPassword => ["changed the password of {0}", "修改了 {0} 的密码"],
         A::UserDelete => ["deleted the user {0}", "删除了用户 {0}"],

@@ -41,7 +41,7 @@ impl Trouble {
     fn rank(&self) -> u8 {
         match self.kind {
             Kind::Node => 0,
-            Kind::Backup => 1,
+            Kind::Backup | Kind::Proxy => 1,
             Kind::Service => 2,
             Kind::Login | Kind::Config | Kind::Proposal | Kind::Administration => 3,
         }
@@ -117,7 +117,8 @@ impl Troubles {
         let is_new = |trouble: &&Trouble| {
             let is_wanted =
                 trouble.kind != Kind::Service || filter.covers_resource(StoredKind::Service, &trouble.target);
-            filter.has_kind(trouble.kind)
+            let is_of_services = trouble.kind == Kind::Proxy && filter.has_kind(Kind::Service);
+            (filter.has_kind(trouble.kind) || is_of_services)
                 && is_wanted
                 && !identities.contains(&trouble.identity())
                 && !is_over(trouble)
@@ -129,8 +130,10 @@ impl Troubles {
             self.known
                 .retain(|trouble| going_on.contains(&trouble.identity()));
         }
-        // Nobody needs to know when guessing has ended.
-        let over = over.into_iter().filter(|trouble| trouble.kind != Kind::Login);
+        // Nobody needs to know when guessing has ended, or when instances are no longer kept.
+        let over = over
+            .into_iter()
+            .filter(|trouble| !matches!(trouble.kind, Kind::Login | Kind::Proxy));
         let notices = over
             .map(|trouble| (trouble, true))
             .chain(begun.into_iter().map(|trouble| (trouble, false)));

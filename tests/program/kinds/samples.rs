@@ -108,6 +108,11 @@ pub(super) fn sample(kind: StoredKind) -> Sample {
             "GET /v3/console/rnacos/webhooks",
             "DELETE /v3/console/rnacos/webhooks?number=ID",
         ),
+        K::ClientLimit => http(
+            "POST /v3/console/rnacos/limits?user=NAME&writes=20",
+            "GET /v3/console/rnacos/limits",
+            "DELETE /v3/console/rnacos/limits?number=ID",
+        ),
         K::User => http(
             "POST /v1/auth/users?username=NAME&password=correct-horse-9",
             "GET /v1/auth/users?pageNo=1&pageSize=99&search=accurate",

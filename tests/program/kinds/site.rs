@@ -171,10 +171,11 @@ impl Site {
         }
     }
 
-    /// The number of a webhook or a proposal.
+    /// The number of a webhook, a limit or a proposal.
     async fn number_of(&self, thing: Thing<'_>) -> Value {
         let (list, field) = match thing.kind {
             StoredKind::Webhook => ("/v3/console/rnacos/webhooks", "number"),
+            StoredKind::ClientLimit => ("/v3/console/rnacos/limits", "number"),
             _ => ("/v3/console/rnacos/proposals", "id"),
         };
         let list = self.data(list).await;

@@ -24,7 +24,8 @@ const HTTP: &str = "\
 | time for the request head | {src/http/door/limits HEAD_WAIT} | closed |
 | pause within a body | {src/http/door/limits BODY_WAIT} | 408, closed |
 | idle connection | {src/http/door/limits KEEP_ALIVE} | closed |
-| connections | `RNACOS_HTTP_CONNECTIONS_MAX` | 503, closed |
+| connections | `RNACOS_HTTP_CONNECTIONS_MAX`, and [a further tenth](overload.md#connections) | 503, closed |
+| [expensive reads](overload.md#expensive-reads) | {src/service/clients/expensive BYTES_MAX} together | wait, then 503 |
 | parameters | {src/http/form PARAMETERS_MAX} | 400 |
 | page of a config's history; of `/v2/ns/service/list` | {src/http/config/history PAGE_SIZE_MAX}; {src/http/naming/v2 PAGE_SIZE_MAX} entries | shortened, as in Nacos |
 | subscribers of a service in a list | {src/service/naming/subscribers ANSWER_BYTES_MAX} for each node, about 30,000 | 400 |
@@ -36,9 +37,10 @@ const HTTP: &str = "\
 const GRPC: &str = "\
 | What | Limit | Beyond it |
 |---|---|---|
-| connections | [a share of the memory](operations.md#capacity) or `RNACOS_GRPC_CONNECTIONS_MAX`, and {crates/engine/src/listener/mod peer_reserve} of other nodes | closed |
+| connections | [a share of the memory](operations.md#capacity) or `RNACOS_GRPC_CONNECTIONS_MAX`, [a further tenth](overload.md#connections), and {crates/engine/src/listener/mod peer_reserve} of other nodes | closed |
 | concurrent requests of a connection | {crates/engine/src/listener/mod streams_max} | stream refused |
-| concurrent requests of all connections | {src/grpc/conversation REQUESTS_MAX} | error 503, nothing was done |
+| concurrent requests of all connections | {src/service/clients/pressure REQUESTS_MAX} | error 503, nothing was done; [lifelines](overload.md#lifelines) pass |
+| [delayed](overload.md) requests of a connection | {src/service/clients/admission WAITING_MAX} | error 503, nothing was done |
 | request or answer | {proto/src/grpc MESSAGE_BYTES_MAX}, uncompressed | gRPC status 8 |
 | message on a client's stream | {proto/src/grpc MESSAGE_BYTES_MAX}, complete within {src/grpc/body BODY_WITHIN} | closed |
 | large or incomplete requests; incomplete stream messages from {src/grpc/body STEP_BYTES} | {src/grpc/body CONNECTION_BODIES_BYTES_MAX} for each connection, {src/grpc/body BODIES_BYTES_MAX} in all | gRPC status 8; for streams, closed |

@@ -27,6 +27,20 @@ pub(crate) fn rows() -> Vec<Row> {
     row("GET", "/v3/console/rnacos/configs", search);
     row("GET", "/v3/console/rnacos/services", pages(""));
     row("DELETE", "/v3/console/rnacos/services/lost", services(""));
+    row("DELETE", "/v3/console/rnacos/services/kept", Vec::new());
+    row("GET", "/v3/console/rnacos/limits", Vec::new());
+    let limits = vec![
+        case("requests=1", 400, "needs an address or a user"),
+        case("address=shop&requests=1", 400, "an IP address or a network"),
+        case("address=10.0.0.1", 400, "needs a number of requests"),
+        case("user=shop&connections=1", 400, "connections have no user"),
+        case(format!("user={}&writes=1", long(257)), 400, "no valid name"),
+        case("user=shop&writes=1&seconds=0", 400, "at least a second"),
+        unreadable("user=shop&writes=-1", "int"),
+    ];
+    row("POST", "/v3/console/rnacos/limits", limits);
+    let numbers = vec![missing("number"), case("number=7", 404, "there is no limit 7")];
+    row("DELETE", "/v3/console/rnacos/limits", numbers);
     row(
         "GET",
         "/v3/console/rnacos/machines",

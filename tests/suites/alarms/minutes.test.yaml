@@ -228,6 +228,35 @@ tests:
       - {eval_time: 4m, expr: *firing}
       - {eval_time: 5m, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosClientBusy", instance="ill"}'}]}
 
+  - name: NodeOverloaded
+    interval: 1m
+    input_series:
+      - {series: 'rnacos_pressure{instance="ill"}', values: 1x6}
+      - {series: 'rnacos_pressure{instance="well"}', values: 0x6}
+      - {series: 'rnacos_pressure{instance="for a moment"}', values: 0 0 1 0 0 1 0}
+    promql_expr_test:
+      - {eval_time: 4m, expr: *firing}
+      - {eval_time: 5m, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosNodeOverloaded", instance="ill"}'}]}
+
+  - name: RequestsDelayed
+    interval: 1m
+    input_series:
+      - {series: 'rnacos_requests_delayed_total{instance="ill", reason="limit"}', values: 0+6000x12}
+      - {series: 'rnacos_requests_delayed_total{instance="well", reason="limit"}', values: 0+10x12}
+      - {series: 'rnacos_requests_delayed_total{instance="well", reason="observed"}', values: 0+6000x12}
+    promql_expr_test:
+      - {eval_time: 10m, expr: *firing}
+      - {eval_time: 12m, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosRequestsDelayed", instance="ill"}'}]}
+
+  - name: InstancesKept
+    interval: 1m
+    input_series:
+      - {series: 'rnacos_naming_kept_instances{instance="ill"}', values: 0 80 0}
+      - {series: 'rnacos_naming_kept_instances{instance="well"}', values: 0x2}
+    promql_expr_test:
+      - {eval_time: 1m, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosInstancesKept", instance="ill"}'}]}
+      - {eval_time: 2m, expr: *firing}
+
   - name: ApplicationsRefused
     interval: 1m
     input_series:

@@ -52,6 +52,9 @@ pub(crate) enum ServiceCommand {
     },
     /// List the services that have lost their last instance during the last day without deregistering it.
     Lost {
+        /// Instead, remove the instances that are kept because their proxy has failed.
+        #[arg(long)]
+        drop: bool,
         #[command(flatten)]
         server: Server,
     },

@@ -51,6 +51,8 @@ actions! {
     SwitchSet: "switch.set",
     WebhookSet: "webhook.set",
     WebhookRemove: "webhook.remove",
+    LimitAdd: "limit.add",
+    LimitRemove: "limit.remove",
     UserCreate: "user.create",
     UserPassword: "user.password",
     UserDelete: "user.delete",

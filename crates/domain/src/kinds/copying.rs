@@ -1,9 +1,9 @@
 //! What the commands that copy a namespace do with each kind: they copy it, or they name it in their report.
 
 use super::StoredKind::{
-    self, Agent, ApprovalRule, Audit, Config, Follow, History, Instance, Lock, LoginSetting, McpServer,
-    Membership, Namespace, NamespaceSetting, Override, Permission, Prompt, Proposal, Quota, Role, Service,
-    Session, SigningSecret, Skill, Switch, SyntaxRule, Token, User, Variant, Webhook,
+    self, Agent, ApprovalRule, Audit, ClientLimit, Config, Follow, History, Instance, Lock, LoginSetting,
+    McpServer, Membership, Namespace, NamespaceSetting, Override, Permission, Prompt, Proposal, Quota, Role,
+    Service, Session, SigningSecret, Skill, Switch, SyntaxRule, Token, User, Variant, Webhook,
 };
 
 /// Something that copies what a namespace has.
@@ -113,7 +113,7 @@ impl StoredKind {
             (Quota, _) => Named("they are not enforced; set them again if tools read them"),
             (User | Role | Permission, Import | Export) => Copied,
             (User | Role | Permission, Promote | Clone | Copier::Follow)
-            | (Switch | Webhook | Token | LoginSetting | Audit | Lock | Follow, _) => OfCluster,
+            | (Switch | Webhook | ClientLimit | Token | LoginSetting | Audit | Lock | Follow, _) => OfCluster,
             (Membership | Session | SigningSecret, _) => Internal,
         }
     }
@@ -126,9 +126,8 @@ impl StoredKind {
             Agent | Instance | Override => Reference::Beside(Service),
             Permission | Webhook | Follow => Reference::Namespaces,
             Membership | Session | Namespace | Config | Prompt | Skill | Service | NamespaceSetting
-            | Quota | Switch | User | Role | Token | LoginSetting | SigningSecret | Audit | Lock => {
-                Reference::None
-            }
+            | Quota | Switch | ClientLimit | User | Role | Token | LoginSetting | SigningSecret | Audit
+            | Lock => Reference::None,
         }
     }
 }

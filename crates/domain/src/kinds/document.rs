@@ -1,5 +1,5 @@
-//! Documents: small values in JSON that are read and replaced as a whole. Webhooks, syntax rules, quotas and the
-//! settings of namespaces are such.
+//! Documents: small values in JSON that are read and replaced as a whole. Webhooks, syntax rules, quotas, limits of
+//! clients and the settings of namespaces are such.
 //!
 //! They share the table of the switches, each kind under its own prefix. Every node has all of them in memory. An empty
 //! value means that there is no document.
@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 
 use super::StoredKind;
 use crate::model::{Md5, NamespaceId};
-use crate::{namespace, syntax};
+use crate::{namespace, overload, syntax};
 
 /// Prefix of the names of webhooks and of their positions.
 pub const WEBHOOK: &str = "webhook";
@@ -22,6 +22,8 @@ pub const SYNTAX: &str = "syntax";
 pub const NAMESPACE: &str = "namespace";
 /// Prefix of the names of quotas.
 pub const QUOTA: &str = "quota";
+/// Prefix of the names of limits of clients. Without the colon it would claim the switch `limitedUrlMap`.
+pub const LIMIT: &str = "limit:";
 
 /// Maximum number of webhooks.
 pub const WEBHOOKS_MAX: u32 = 20;
@@ -50,6 +52,14 @@ impl Document for namespace::Settings {
 
     fn name(namespace: &NamespaceId) -> String {
         [NAMESPACE, ":", namespace.as_public_str()].concat()
+    }
+}
+
+impl Document for overload::Limit {
+    type Key = u32;
+
+    fn name(number: &u32) -> String {
+        format!("{LIMIT}{number}")
     }
 }
 

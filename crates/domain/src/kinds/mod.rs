@@ -86,6 +86,8 @@ kinds! {
     Switch: "switches",
     /// A webhook and its position in the audit log.
     Webhook: "webhooks",
+    /// A limit of the requests or connections of some clients.
+    ClientLimit: "limits of clients",
     /// A user, with a password or an account of the company.
     User: "users",
     /// A role of a user.
@@ -191,9 +193,9 @@ pub enum Limit {
 }
 
 use StoredKind::{
-    Agent, ApprovalRule, Audit, Config, Follow, History, Instance, Lock, LoginSetting, McpServer, Membership,
-    Namespace, NamespaceSetting, Override, Permission, Prompt, Proposal, Quota, Role, Service, Session,
-    SigningSecret, Skill, Switch, SyntaxRule, Token, User, Variant, Webhook,
+    Agent, ApprovalRule, Audit, ClientLimit, Config, Follow, History, Instance, Lock, LoginSetting,
+    McpServer, Membership, Namespace, NamespaceSetting, Override, Permission, Prompt, Proposal, Quota, Role,
+    Service, Session, SigningSecret, Skill, Switch, SyntaxRule, Token, User, Variant, Webhook,
 };
 
 impl StoredKind {
@@ -222,6 +224,7 @@ impl StoredKind {
             Quota => Prefix(&[t::SWITCHES], document::QUOTA),
             Switch => Tables(&[t::SWITCHES]),
             Webhook => Prefix(&[t::SWITCHES], document::WEBHOOK),
+            ClientLimit => Prefix(&[t::SWITCHES], document::LIMIT),
             User => Tables(&[t::USERS, t::LOGINS]),
             Role => Tables(&[t::ROLES]),
             Permission => Tables(&[t::PERMISSIONS]),
@@ -239,8 +242,8 @@ impl StoredKind {
         match self {
             Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill | Service
             | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting | Quota => true,
-            Membership | Session | Switch | Webhook | User | Role | Permission | Token | LoginSetting
-            | SigningSecret | Audit | Lock | Follow => false,
+            Membership | Session | Switch | Webhook | ClientLimit | User | Role | Permission | Token
+            | LoginSetting | SigningSecret | Audit | Lock | Follow => false,
         }
     }
 
@@ -251,8 +254,8 @@ impl StoredKind {
             McpServer | Agent | Prompt | Skill => Writer::Permitted(access::Kind::Ai),
             Service | Instance | Override => Writer::Permitted(access::Kind::Naming),
             Lock => Writer::Permitted(access::Kind::Lock),
-            Membership | Namespace | ApprovalRule | SyntaxRule | Quota | Switch | Webhook | User | Role
-            | Permission | Token | LoginSetting | Follow => Writer::Administrator,
+            Membership | Namespace | ApprovalRule | SyntaxRule | Quota | Switch | Webhook | ClientLimit
+            | User | Role | Permission | Token | LoginSetting | Follow => Writer::Administrator,
             Session | History | SigningSecret | Audit => Writer::Server,
         }
     }
@@ -285,6 +288,7 @@ impl StoredKind {
             ApprovalRule => &[A::ApprovalsSet],
             SyntaxRule | NamespaceSetting | Quota | Switch => &[A::SwitchSet],
             Webhook => &[A::WebhookSet, A::WebhookRemove],
+            ClientLimit => &[A::LimitAdd, A::LimitRemove],
             User => &[
                 A::UserCreate,
                 A::UserPassword,
@@ -317,8 +321,8 @@ impl StoredKind {
             Config | Variant | McpServer | Agent => Some(Topic::Config),
             Proposal => Some(Topic::Proposal),
             Namespace | Prompt | Skill | Service | Override | ApprovalRule | SyntaxRule
-            | NamespaceSetting | Quota | Switch | Webhook | User | Role | Permission | Token
-            | LoginSetting | Audit | Follow => Some(Topic::Administration),
+            | NamespaceSetting | Quota | Switch | Webhook | ClientLimit | User | Role | Permission
+            | Token | LoginSetting | Audit | Follow => Some(Topic::Administration),
             Membership | Session | History | Instance | SigningSecret | Lock => None,
         }
     }
@@ -328,7 +332,7 @@ impl StoredKind {
         match self {
             Membership | Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill
             | Service | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting
-            | Quota | Switch | Webhook | Follow => InBackups::All,
+            | Quota | Switch | Webhook | ClientLimit | Follow => InBackups::All,
             User | Role | Permission | Token | LoginSetting | SigningSecret | Audit => InBackups::WithUsers,
             Session | Lock => InBackups::None,
         }
@@ -345,7 +349,7 @@ impl StoredKind {
             History | Audit => Secret::Part("login for a followed registry"),
             Membership | Session | Namespace | Config | Variant | McpServer | Agent | Prompt | Skill
             | Service | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting
-            | Quota | Switch | Role | Permission | LoginSetting | Lock => Secret::None,
+            | Quota | Switch | ClientLimit | Role | Permission | LoginSetting | Lock => Secret::None,
         }
     }
 
@@ -355,8 +359,8 @@ impl StoredKind {
             Namespace | Config | Variant | ApprovalRule => Covered::Yes,
             McpServer | Agent | Prompt | Skill => Covered::IfNamed,
             Membership | Session | History | Service | Instance | Override | Proposal | SyntaxRule
-            | NamespaceSetting | Quota | Switch | Webhook | User | Role | Permission | Token
-            | LoginSetting | SigningSecret | Audit | Lock | Follow => Covered::No,
+            | NamespaceSetting | Quota | Switch | Webhook | ClientLimit | User | Role | Permission
+            | Token | LoginSetting | SigningSecret | Audit | Lock | Follow => Covered::No,
         }
     }
 
@@ -364,8 +368,8 @@ impl StoredKind {
     pub fn is_removable_on_full_disk(self) -> bool {
         match self {
             Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill | Service
-            | Instance | Override | Proposal | Webhook | User | Role | Permission | Token | Audit | Lock
-            | Follow => true,
+            | Instance | Override | Proposal | Webhook | ClientLimit | User | Role | Permission | Token
+            | Audit | Lock | Follow => true,
             // These are small, and only ever replaced.
             Membership | Session | ApprovalRule | SyntaxRule | NamespaceSetting | Quota | Switch
             | LoginSetting | SigningSecret => false,
@@ -426,6 +430,11 @@ impl StoredKind {
                 "set one back to the default values",
             ),
             Webhook => count(document::WEBHOOKS_MAX as usize, "webhooks", "delete one"),
+            ClientLimit => count(
+                crate::overload::LIMITS_MAX as usize,
+                "limits of clients",
+                "`rnacos limit rm NUMBER`",
+            ),
             User | Role | Permission | Token => count(access::ENTRIES_MAX, self.name(), "delete one"),
             Lock => count(
                 crate::lock::LOCKS_MAX,

@@ -60,6 +60,7 @@ impl<'a> Subject<'a> {
             | K::Instance
             | K::Switch
             | K::Webhook
+            | K::ClientLimit
             | K::User
             | K::Role
             | K::Token

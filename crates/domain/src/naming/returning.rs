@@ -16,8 +16,11 @@
 //! 4. *The end.* The copy of an instance is dropped after any node has reported something newer about this instance,
 //!    usually because the client has registered it again. All copies for an address are dropped when no client there is
 //!    returning any more, and at the latest after [`KEPT_MS`].
+//!
+//! The node can also [hold](Registry::hold) the records of a connection of its own that has ended. Newer reports replace
+//! them in the same way, but the caller decides when they end.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
@@ -65,6 +68,8 @@ pub(super) struct Returning {
     arrivals: u64,
     /// Connections of lost nodes whose records this node keeps.
     kept: HashMap<Arc<str>, Kept>,
+    /// Ended connections of this node whose records it holds.
+    held: HashSet<Arc<str>>,
     /// Progress of the search through the records of each lost node.
     scans: HashMap<Origin, Scan>,
     /// Instances of which another node has reported something newer, and when their kept records are dropped.
@@ -129,7 +134,39 @@ impl Registry {
 
     /// Number of connections whose instances this node keeps until their clients have returned.
     pub fn kept_for_returning(&self) -> usize {
-        self.returning.kept.len()
+        self.returning.kept.len() + self.returning.held.len()
+    }
+
+    /// Holds the instances of a connection that has ended, until each is reported again or [`Registry::release_some`] is
+    /// called.
+    pub fn hold(&mut self, now_ms: u64, connection: &Arc<str>) {
+        let Some(records) = self.connections.get(connection) else {
+            return;
+        };
+        let keys = records.iter().take(DROP_COUNT).filter_map(|id| self.own.get(*id));
+        let keys: Vec<_> = keys.cloned().collect();
+        self.returning.held.insert(Arc::clone(connection));
+        // The client may have registered again before the end of its old connection was noticed.
+        for key in keys {
+            self.supersede_kept(now_ms, &key.service, &key.endpoint);
+        }
+    }
+
+    /// Removes some of the instances that are held for a connection. True if more are left.
+    pub fn release_some(&mut self, now_ms: u64, connection: &Arc<str>) -> bool {
+        let has_more = self.disconnect_some(now_ms, connection, DROP_COUNT);
+        if !has_more {
+            self.returning.held.remove(connection);
+        }
+        has_more
+    }
+
+    /// True if an instance is only listed because this node holds it.
+    pub fn is_held(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
+        let winner = self.entry(service, endpoint).and_then(Entry::winner);
+        winner.is_some_and(
+            |record| matches!(&record.owner, Owner::Connection(id) if self.returning.held.contains(id)),
+        )
     }
 
     /// Takes over records of a lost node that belong to clients returning to this one. `heard_ms` is when the lost node
@@ -235,12 +272,12 @@ impl Registry {
         let Owner::Connection(id) = &record.owner else {
             return false;
         };
-        record.origin == self.me && self.returning.kept.contains_key(id)
+        record.origin == self.me && (self.returning.kept.contains_key(id) || self.returning.held.contains(id))
     }
 
     /// Drops a kept record after any node has reported something newer about the instance.
     pub(super) fn supersede_kept(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) {
-        if self.returning.kept.is_empty() {
+        if self.returning.kept.is_empty() && self.returning.held.is_empty() {
             return;
         }
         let (old, is_ours) = self.superseded(service, endpoint);

@@ -275,6 +275,12 @@ pub(super) fn describe(command: &Command, level: u32) -> Option<(Action, String)
 }
 
 fn describe_switch(name: &str, value: &str, level: u32) -> Option<(Action, String)> {
+    if let Some(number) = name.strip_prefix(document::LIMIT) {
+        return Some(match limit_name(name, value) {
+            Some(named) => (Action::LimitAdd, named),
+            None => (Action::LimitRemove, number.to_owned()),
+        });
+    }
     if level < LEVEL_3 || StoredKind::of_switch(name) != StoredKind::Webhook {
         let value = if value.len() <= VALUE_BYTES_MAX {
             value
@@ -298,6 +304,12 @@ fn describe_switch(name: &str, value: &str, level: u32) -> Option<(Action, Strin
 pub(super) fn webhook_name(value: &str) -> Option<String> {
     let hook: serde_json::Value = serde_json::from_str(value).ok()?;
     Some(hook.get("name")?.as_str()?.to_owned())
+}
+
+/// The number and the figures in the stored value of a limit.
+pub(super) fn limit_name(name: &str, value: &str) -> Option<String> {
+    let limit: crate::overload::Limit = serde_json::from_str(value).ok()?;
+    Some(format!("{} ({limit})", name.strip_prefix(document::LIMIT)?))
 }
 
 /// What an operator has changed of instances, such as `taken out`.

@@ -298,6 +298,13 @@ impl Handle {
         self.shared.pending.load()
     }
 
+    /// True if three quarters of the room for operations in flight are in use.
+    pub fn is_nearly_full(&self) -> bool {
+        let (operations, bytes) = self.load();
+        operations >= super::pending::OPERATIONS_MAX / 4 * 3
+            || bytes >= super::pending::PENDING_BYTES_MAX / 4 * 3
+    }
+
     /// Lengths of the node's queues.
     pub fn queues(&self) -> QueueLengths {
         QueueLengths {

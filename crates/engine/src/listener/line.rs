@@ -13,7 +13,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use socket2::{SockRef, TcpKeepalive};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -251,6 +251,10 @@ async fn prepare_socket(stream: TcpStream, tls: Option<&Tls>, line: &Line) -> io
     // If the connection is closed, nothing can be peeked, and the HTTP/2 library reports the error.
     if stream.peek(&mut first).await? == 0 || first != [HANDSHAKE] {
         return Ok(WireKind::Clear(stream));
+    }
+    // In a storm, clients give up while they wait in the backlog. Handshakes with them would make the next ones give up, too.
+    if stream.ready(Interest::READABLE).await?.is_read_closed() {
+        return Err(io::ErrorKind::UnexpectedEof.into());
     }
     let Some(tls) = tls else {
         return Err(io::Error::new(

@@ -6,6 +6,7 @@
 //! | limit | default | at the limit |
 //! |---|---|---|
 //! | connections | as [`crate::capacity`] allows, or fewer if the limit of open files is low ([`crate::open_files`]) | closed at once, except for the reserve |
+//! | for addresses with few connections | a further tenth ([`crate::addresses`]) | as above |
 //! | reserve for peers | 64 further connections | closed after 5 s unless a peer has authenticated; clients are refused |
 //! | preface of HTTP/2 | 5 s | closed |
 //! | first request | 30 s | closed |
@@ -47,6 +48,7 @@ use tracing::{debug, warn};
 use self::connection_task::{ConnectionTask, Http};
 pub use self::line::{Line, WireKind};
 use self::line::{Order, Wire};
+use crate::addresses::{Addresses, Held, with_tenth};
 use crate::capacity::Capacity;
 use crate::clock;
 use crate::cluster::{BoxFuture, Door, Exchange, Failures};
@@ -95,6 +97,13 @@ impl Default for Limits {
             header_bytes_max: 16 << 10,
             drain_within: Duration::from_secs(10),
         }
+    }
+}
+
+impl Limits {
+    /// Number of connections outside the reserve for peers.
+    fn slots(&self) -> usize {
+        with_tenth(self.connections_max).min(Semaphore::MAX_PERMITS)
     }
 }
 
@@ -199,7 +208,7 @@ impl Listener {
         };
         crate::platform::allow_restart(&socket)?;
         socket.bind(address)?;
-        let tcp = socket.listen(1024)?;
+        let tcp = socket.listen(BACKLOG.into())?;
         let local = tcp.local_addr()?;
         Ok(Listener {
             tcp,
@@ -307,6 +316,7 @@ pub struct Server {
     limits: Limits,
     slots: Arc<Semaphore>,
     reserve: Arc<Semaphore>,
+    addresses: Arc<Addresses>,
     files: Arc<OpenFiles>,
     /// May allow fewer connections than there are slots.
     capacity: Option<Arc<Capacity>>,
@@ -326,6 +336,7 @@ pub struct Server {
 /// Permission for one connection.
 struct Slot {
     _permit: OwnedSemaphorePermit,
+    _held: Held,
     /// `None` if it belongs to the reserve, which only peers may use. Files for the reserve are never given to clients.
     file: Option<OpenFile>,
 }
@@ -347,7 +358,8 @@ impl Server {
             local,
             tls: None,
             limits,
-            slots: Arc::new(Semaphore::new(limits.connections_max)),
+            slots: Arc::new(Semaphore::new(limits.slots())),
+            addresses: Arc::default(),
             reserve: Arc::new(Semaphore::new(limits.peer_reserve)),
             files: OpenFiles::new(None),
             capacity: None,
@@ -363,7 +375,9 @@ impl Server {
     async fn accept(self: Arc<Server>, tcp: TcpListener) {
         let stop = self.network.begun();
         tokio::pin!(stop);
+        let mut pace = AcceptPace::default();
         loop {
+            pace.next().await;
             let accepted = tokio::select! {
                 accepted = tcp.accept() => accepted,
                 () = &mut stop => return,
@@ -418,7 +432,7 @@ impl Server {
     /// Serves a connection in a task of its own, if the limit allows it.
     pub fn attend(self: &Arc<Server>, remote: SocketAddr, local: SocketAddr, bytes: WireKind) {
         let id = self.metrics.accepted.fetch_add(1, Ordering::Relaxed);
-        let Some(slot) = self.slot() else {
+        let Some(slot) = self.slot(remote.ip()) else {
             return self.turn_away(remote);
         };
         let line = Arc::new(Line::new(id, remote, local));
@@ -432,25 +446,28 @@ impl Server {
 
     /// Number of connections outside the reserve.
     fn usual_count(&self) -> usize {
-        self.limits.connections_max - self.slots.available_permits()
+        self.limits.slots() - self.slots.available_permits()
     }
 
-    fn is_full(&self) -> bool {
+    /// The limit of connections, without the further tenth.
+    fn connections_max(&self) -> usize {
         let allowed = self
             .capacity
             .as_deref()
             .map_or(usize::MAX, Capacity::connections_max);
-        self.usual_count() >= allowed.min(self.limits.connections_max)
+        allowed.min(self.limits.connections_max)
     }
 
     /// Permission for one more connection: a usual one, otherwise one of the reserve.
-    fn slot(&self) -> Option<Slot> {
-        if !self.is_full()
+    fn slot(&self, address: IpAddr) -> Option<Slot> {
+        let held = self.addresses.hold(address);
+        if self.usual_count() < held.room(self.connections_max())
             && let Ok(permit) = self.slots.clone().try_acquire_owned()
             && let Some(file) = self.files.take(Protocol::Grpc)
         {
             return Some(Slot {
                 _permit: permit,
+                _held: held,
                 file: Some(file),
             });
         }
@@ -458,6 +475,7 @@ impl Server {
         let permit = self.reserve.clone().try_acquire_owned().ok()?;
         Some(Slot {
             _permit: permit,
+            _held: held,
             file: None,
         })
     }
@@ -492,7 +510,7 @@ impl Server {
     /// Counts and logs a connection beyond the limit.
     fn turn_away(&self, remote: SocketAddr) {
         self.metrics.turned_away.fetch_add(1, Ordering::Relaxed);
-        let reason = if self.is_full() {
+        let reason = if self.usual_count() >= self.connections_max() {
             format!(
                 "{} connections are open, which is the maximum (RNACOS_MEMORY, RNACOS_GRPC_CONNECTIONS_MAX)",
                 self.usual_count()
@@ -536,6 +554,32 @@ impl Server {
             })?;
         Ok((http, kept_out))
     }
+}
+
+/// Lets a storm of new connections in at the speed of the node.
+///
+/// After a few accepts, all tasks that are ready run first. Otherwise thousands of TLS handshakes would stand in the queues of
+/// the workers, before the requests of connected clients and the heartbeats of the cluster. Connections that are not accepted
+/// yet wait in the backlog of the system, which costs nothing.
+#[derive(Debug, Default)]
+pub struct AcceptPace(usize);
+
+impl AcceptPace {
+    /// To be awaited before each accept. Cancel safe.
+    pub async fn next(&mut self) {
+        self.0 = (self.0 + 1) % ACCEPTS_PER_TURN;
+        if self.0 == 0 {
+            tokio::task::yield_now().await;
+        }
+    }
+}
+
+/// Gives a listening socket the longest backlog that the system allows.
+///
+/// # Errors
+/// The system refuses that.
+pub fn lengthen_backlog(listener: &TcpListener) -> io::Result<()> {
+    socket2::SockRef::from(listener).listen(BACKLOG.into())
 }
 
 /// Keeps a connection in the list while it is open. Removes it on drop, however its task ends.
@@ -623,6 +667,10 @@ const STOPPING: GrpcStatus = GrpcStatus {
     code: "14",
     message: "this node is stopping",
 };
+/// Number of connections that may wait for their accept. The system lowers it to its own maximum (`net.core.somaxconn`).
+const BACKLOG: u16 = u16::MAX;
+/// Number of connections that are accepted before other tasks run.
+const ACCEPTS_PER_TURN: usize = 8;
 const FRAME_BYTES: u32 = 64 << 10;
 const STREAM_WINDOW_BYTES: u32 = 256 << 10;
 const CONNECTION_WINDOW_BYTES: u32 = 1 << 20;

@@ -150,6 +150,7 @@ families! {
     NAMING_SERVICES = Gauge "rnacos_naming_services" "Services that lists show: those with an instance, and those that an operator has created.";
     NAMING_INSTANCES = Gauge "rnacos_naming_instances" "Instances of all services, including unhealthy and disabled ones.";
     NAMING_OWN_RECORDS = Gauge "rnacos_naming_own_records" "Instance records that this node has written, including deregistrations.";
+    NAMING_KEPT = Gauge "rnacos_naming_kept_instances" "Instances that this node keeps because their proxy has failed, until their clients register again (RNACOS_NAMING_KEEP_LOST).";
     NAMING_COPIES = Gauge "rnacos_naming_copies" "Copies of instance records of other nodes.";
     NAMING_ANSWER_BYTES = Gauge "rnacos_naming_answer_bytes" "Bytes of cached service lists.";
     NAMING_WIDE_LIST = Gauge "rnacos_naming_wide_list_bytes" "Size of each list of instances from 3 MiB on that clients of this node have read, by namespace and service.";
@@ -189,6 +190,9 @@ families! {
     REFUSABLE = Counter "rnacos_requests_without_rights_total" "Requests of applications that were served although a login would refuse them (RNACOS_ENABLE_OPEN_API_AUTH=observe).";
     REFUSED = Counter "rnacos_requests_refused_total" "Requests of applications that were refused for lack of a login or a permission. `rnacos clients --refused` names the clients.";
     BUSIEST_CLIENT = Gauge "rnacos_busiest_client_requests_per_second" "Requests per second of the client that sent the most during the last complete minute. `rnacos clients` names it.";
+    PRESSURE = Gauge "rnacos_pressure" "1 while this node has more work than it can do at once, and may slow its busiest clients down. Otherwise 0.";
+    DELAYED = Counter "rnacos_requests_delayed_total" "Requests that had to wait, by reason: `pressure`, a `limit`, or a place for an `expensive` read. `observed` counts those that a limit would delay. `rnacos clients` names the clients.";
+    SHED = Counter "rnacos_requests_shed_total" "Requests and connections that got 503 because they would have waited too long, by the same reasons.";
     LOG_LINES_DROPPED = Counter "rnacos_log_lines_dropped_total" "Log lines dropped because standard error was blocked.";
 }
 

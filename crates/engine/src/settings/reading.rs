@@ -304,6 +304,9 @@ fn naming(sources: &mut Sources) -> Naming {
         check_ports: sources
             .take_optional("RNACOS_NAMING_HEALTH_CHECK_PORTS", value::port_ranges)
             .unwrap_or_else(|| vec![1..=u16::MAX]),
+        keep_lost: sources
+            .take_optional("RNACOS_NAMING_KEEP_LOST", value::networks)
+            .unwrap_or_default(),
         keep_empty_services: sources.take(keep, value::boolean, || false),
         metadata_max: sources.take("RNACOS_NAMING_METADATA_MAX", metadata, || METADATA_MAX),
     }

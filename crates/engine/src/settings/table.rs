@@ -432,6 +432,15 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NAMING,
+        "0.4.0",
+        "RNACOS_NAMING_KEEP_LOST",
+        "naming-keep-lost",
+        "LIST",
+        "none",
+        "Networks of the proxies in front of the gRPC port, such as `10.0.9.0/24`. If most connections of such a proxy end at once, their instances are kept for up to 60 s, until their clients have returned. Other instances behind it are removed 2 s after their connection has ended.",
+    ),
+    row(
+        NAMING,
         "0.1",
         "RNACOS_NAMING_HEALTH_CHECK_NETWORKS",
         "naming-health-check-networks",

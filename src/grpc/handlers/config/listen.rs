@@ -55,6 +55,7 @@ fn listen(call: Call) -> BoxFuture<'static, EncodedAnswer> {
 }
 
 async fn changed(call: &Call, request: &ConfigBatchListenRequest<'_>) -> Result<Vec<Listened>, Failure> {
+    call.may_start()?;
     let admitted = guard::admit(call, request).await;
     let entries = request.config_listen_contexts.iter().map(entry);
     let entries = entries.collect::<Result<Vec<_>, Failure>>();

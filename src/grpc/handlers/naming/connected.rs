@@ -2,6 +2,7 @@
 
 use std::convert::Infallible;
 use std::future::Future;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,6 +18,7 @@ use crate::grpc::dispatch::{Call, Failure};
 use crate::grpc::push::PushError;
 use crate::service::clients::Clients;
 use crate::service::naming::client::{NamingClient, Who};
+use crate::service::naming::proxied::Proxied;
 use crate::service::naming::watch::NamingPusher;
 use engine::shared_json::SharedJson;
 
@@ -29,6 +31,8 @@ pub(in crate::grpc::handlers) struct Connected {
     clients: Arc<Clients>,
     /// The address that the client reports.
     ip: Box<str>,
+    /// Set if the connection comes from a named proxy, with its address.
+    proxy: Option<(Arc<Proxied>, IpAddr)>,
     /// Dropping this ends the task that serves the client.
     _alive: oneshot::Sender<Infallible>,
 }
@@ -39,7 +43,10 @@ impl Drop for Connected {
         self.clients
             .departures
             .note(&self.ip, self.client.registered(), Vec::new());
-        self.client.leave();
+        match &self.proxy {
+            Some((proxied, address)) => self.client.leave_through(proxied, *address),
+            None => self.client.leave(),
+        }
     }
 }
 
@@ -59,7 +66,9 @@ impl Connected {
                     () = services.naming.subscribers.serve(&served, &pusher) => {}
                 }
             });
+            let (proxied, address) = (&call.services().naming.proxied, client.remote.ip().to_canonical());
             Connected {
+                proxy: proxied.opened(address).then(|| (Arc::clone(proxied), address)),
                 client: naming,
                 clients: Arc::clone(&call.services().clients),
                 ip: client.setup.client_ip.clone(),

@@ -123,6 +123,7 @@ impl ServiceRequest for SubscribeServiceRequest<'_> {
     }
 
     async fn find(&self, call: &Call) -> Result<SharedJson, Failure> {
+        call.may_start()?;
         let admitted = guard::admit(call, self).await;
         let key = service(&self.namespace, &self.group_name, &self.service_name);
         let filter = filter(&self.clusters, false);

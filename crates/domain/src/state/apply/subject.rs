@@ -4,11 +4,11 @@ use super::{ApplyFault, Pending};
 use crate::ai::change::VersionChange;
 use crate::follow::Edit;
 use crate::kinds::StoredKind;
-use crate::state::audit::{Record, webhook_name};
+use crate::state::audit::{Record, limit_name, webhook_name};
 use crate::state::command::{Author, Command, NamingCommand};
 use crate::state::rows::{follow, naming, resource};
 
-/// What a command changes, if only the state can name it: a webhook that is removed, or the registry that is followed.
+/// What a command changes, if only the state can name it: a webhook or limit that is removed, or the registry that is followed.
 /// Called before the command is carried out, because afterwards a removed thing has no name.
 pub(super) fn subject(pending: &mut Pending, command: &Command) -> Result<Option<String>, ApplyFault> {
     Ok(match command {
@@ -16,9 +16,11 @@ pub(super) fn subject(pending: &mut Pending, command: &Command) -> Result<Option
             let key = name.as_bytes();
             let row = pending.read(naming::SWITCHES, key.to_vec())?;
             let stored = row.map(|row| naming::read_switch(key, row)).transpose()?;
-            stored
-                .filter(|_| StoredKind::of_switch(name) == StoredKind::Webhook)
-                .and_then(|(_, value)| webhook_name(&value))
+            stored.and_then(|(_, value)| match StoredKind::of_switch(name) {
+                StoredKind::Webhook => webhook_name(&value),
+                StoredKind::ClientLimit => limit_name(name, &value),
+                _ => None,
+            })
         }
         Command::Follow(edit) if matches!(**edit, Edit::Turn(_) | Edit::Confirm) => {
             let row = pending.read(follow::TASK, follow::task_key())?;

@@ -57,6 +57,7 @@ impl Reader {
             | K::Session
             | K::Switch
             | K::Webhook
+            | K::ClientLimit
             | K::User
             | K::Role
             | K::Permission

@@ -1,0 +1,84 @@
+//! A limit that an operator sets for some clients.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::model::Subnet;
+
+/// Maximum number of limits. They have the numbers from 1 to this one.
+pub const LIMITS_MAX: u32 = 200;
+/// Maximum length of the name of a user, in bytes.
+const USER_BYTES_MAX: usize = 256;
+
+/// A limit. Its figures hold for each address on each node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Limit {
+    /// An address or a network; empty for all.
+    pub address: String,
+    /// Name of a user or of an API token; empty for all.
+    pub user: String,
+    /// Requests a second.
+    pub requests: Option<u32>,
+    /// Writes a second.
+    pub writes: Option<u32>,
+    /// Open connections.
+    pub connections: Option<u32>,
+    /// Whether it only counts what exceeds it.
+    pub observes: bool,
+    /// When it ends, ms since 1970.
+    pub until_ms: Option<i64>,
+}
+
+impl Limit {
+    /// Checks a new limit.
+    ///
+    /// # Errors
+    /// What is wrong with it, for the operator.
+    pub fn check(&self) -> Result<(), &'static str> {
+        self.network()?;
+        if self.address.is_empty() && self.user.is_empty() {
+            return Err("a limit needs an address or a user");
+        }
+        if self.user.len() > USER_BYTES_MAX || self.user.chars().any(char::is_control) {
+            return Err("the user of a limit is no valid name");
+        }
+        if self.requests.or(self.writes).or(self.connections).is_none() {
+            return Err("a limit needs a number of requests, writes or connections");
+        }
+        if self.connections.is_some() && !self.user.is_empty() {
+            return Err("connections have no user: limit them by their address alone");
+        }
+        Ok(())
+    }
+
+    /// True once its time is over.
+    pub fn has_ended(&self, wall_ms: i64) -> bool {
+        self.until_ms.is_some_and(|until_ms| until_ms <= wall_ms)
+    }
+
+    pub(super) fn network(&self) -> Result<Option<Subnet>, &'static str> {
+        let address = Some(&self.address).filter(|address| !address.is_empty());
+        let network = address.map(|address| address.parse()).transpose();
+        network.map_err(|_wrong| "the address of a limit is an IP address or a network such as 10.0.7.0/24")
+    }
+}
+
+impl fmt::Display for Limit {
+    /// As in the audit log, for example `address=10.0.7.0/24 requests=200 observe`.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let figure = |figure: Option<u32>| figure.map(|figure| figure.to_string()).unwrap_or_default();
+        let parts = [
+            ("address", self.address.clone()),
+            ("user", self.user.clone()),
+            ("requests", figure(self.requests)),
+            ("writes", figure(self.writes)),
+            ("connections", figure(self.connections)),
+        ];
+        let given = parts.iter().filter(|(_, value)| !value.is_empty());
+        let mut words: Vec<_> = given.map(|(name, value)| format!("{name}={value}")).collect();
+        words.extend(self.observes.then(|| "observe".to_owned()));
+        f.write_str(&words.join(" "))
+    }
+}

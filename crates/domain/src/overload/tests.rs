@@ -1,0 +1,311 @@
+//! The decisions under overload, in virtual time.
+
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+use std::net::Ipv4Addr;
+
+use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
+
+use super::shares::SHARE_MIN;
+use super::*;
+
+const TICK: Duration = Duration::from_millis(50);
+
+fn ms(ms: u64) -> Duration {
+    Duration::from_millis(ms)
+}
+
+fn read(number: u32) -> Request<'static> {
+    Request {
+        client: Client {
+            address: Ipv4Addr::from_bits((10 << 24) + number).into(),
+            connection: None,
+        },
+        user: "",
+        is_administrator: false,
+        is_write: false,
+    }
+}
+
+fn limited(limit: Limit) -> Gate {
+    let mut gate = Gate::default();
+    gate.set_limits(vec![(1, limit)]);
+    gate
+}
+
+fn of_network(requests: u32) -> Limit {
+    Limit {
+        address: "10.0.0.0/8".to_owned(),
+        requests: Some(requests),
+        ..Limit::default()
+    }
+}
+
+/// Clients that send at even rates for some seconds, to a node whose strain follows from the rate that it has started.
+/// Returns for each client how many requests did not go at once, and the rate that was started in the last second.
+fn run(
+    gate: &mut Gate,
+    from_s: u64,
+    to_s: u64,
+    rates: &[u32],
+    strain: impl Fn(u32) -> Strain,
+) -> (Vec<u32>, u32) {
+    let (mut delayed, mut starts) = (vec![0; rates.len()], HashMap::<u128, u32>::new());
+    for tick in from_s * 20..to_s * 20 {
+        let now = ms(tick * 50);
+        for (number, rate) in (0..).zip(rates) {
+            for step in 0..rate / 20 {
+                let at = now + TICK * step / (rate / 20);
+                let verdict = gate.decide(&read(number), at);
+                delayed[number as usize] += u32::from(verdict != Verdict::Go);
+                match verdict {
+                    Verdict::Go => *starts.entry(at.as_millis() / 50).or_default() += 1,
+                    Verdict::Wait(wait, _) => *starts.entry((at + wait).as_millis() / 50).or_default() += 1,
+                    Verdict::Observed(_) | Verdict::Refuse(_) => {}
+                }
+            }
+        }
+        gate.tick(
+            now + TICK,
+            strain(starts.get(&tick.into()).map_or(0, |count| count * 20)),
+        );
+    }
+    let last_second = ((to_s - 1) * 20..to_s * 20).filter_map(|tick| starts.get(&tick.into()));
+    (delayed, last_second.sum())
+}
+
+#[test]
+fn on_a_slow_machine_a_lone_client_and_equal_ones_are_never_delayed() {
+    for rates in [&[8_000][..], &[3_000, 3_000, 3_000], &[2_000, 3_000], &[20, 480]] {
+        let mut gate = Gate::default();
+        let (delayed, _) = run(&mut gate, 0, 5, rates, |_| Strain::Over);
+        assert!(gate.has_pressure());
+        assert!(delayed.iter().all(|count| *count == 0), "{rates:?}: {delayed:?}");
+    }
+}
+
+#[test]
+fn a_thousand_applications_behind_one_address_are_not_slowed_on_an_idle_node() {
+    let mut gate = Gate::default();
+    let (delayed, _) = run(&mut gate, 0, 3, &[20_000, 20], |_| Strain::Busy);
+    assert_eq!((delayed, gate.is_needed()), (vec![0, 0], false));
+}
+
+#[test]
+fn a_flood_is_slowed_down_and_nobody_else() {
+    let mut gate = Gate::default();
+    let (delayed, started) = run(&mut gate, 0, 6, &[8_000, 20, 200], |_| Strain::Over);
+    assert!(delayed[0] > 0 && delayed[1..] == [0, 0], "{delayed:?}");
+    assert!((700..4_000).contains(&started), "{started}");
+}
+
+/// Requests that wait are no load, so they cannot keep the pressure up.
+#[test]
+fn pressure_ends_when_the_node_keeps_up_although_the_flood_goes_on() {
+    let mut gate = Gate::default();
+    run(&mut gate, 0, 4, &[4_000, 20], |_| Strain::Over);
+    run(&mut gate, 4, 15, &[4_000, 20], |_| Strain::Busy);
+    assert!(!gate.is_needed());
+    assert_eq!(gate.shares.clients(), 0);
+}
+
+#[test]
+fn a_process_that_has_stood_still_is_not_under_pressure() {
+    let mut gate = Gate::default();
+    gate.tick(ms(100), Strain::Idle);
+    gate.tick(ms(90_000), Strain::Over);
+    assert!(!gate.has_pressure());
+}
+
+/// Each subscription is sent when the one before it was answered, beside a quiet client on a node that never recovers.
+#[test]
+fn a_gateway_that_subscribes_to_ten_thousand_services_finishes() {
+    let (mut gate, mut now, mut ticked) = (Gate::default(), Duration::ZERO, Duration::ZERO);
+    for _ in 0..10_000 {
+        now += Duration::from_micros(200);
+        match gate.decide(&read(1), now) {
+            Verdict::Wait(wait, _) => now += wait,
+            verdict => assert_eq!(verdict, Verdict::Go),
+        }
+        if now >= ticked + TICK {
+            ticked = now;
+            gate.tick(now, Strain::Over);
+            gate.decide(&read(2), now);
+        }
+    }
+    assert!(now > ms(4_000), "it was never slowed down");
+    assert!(now.as_secs_f64() <= 10_000.0 / SHARE_MIN, "{now:?}");
+}
+
+#[test]
+fn counters_do_not_grow_with_the_number_of_addresses() {
+    let mut gate = limited(of_network(10));
+    run(&mut gate, 0, 1, &[], |_| Strain::Over);
+    for number in 0..2 * CLIENTS_MAX as u32 {
+        assert_eq!(gate.decide(&read(number), ms(1_000)), Verdict::Go);
+    }
+    assert_eq!(
+        (gate.shares.clients(), gate.paces.len()),
+        (CLIENTS_MAX, CLIENTS_MAX)
+    );
+    gate.tick(ms(1_100), Strain::Over);
+    assert_eq!((gate.shares.clients(), gate.paces.len()), (0, 0));
+}
+
+#[test]
+fn a_limit_lets_a_burst_pass_then_delays_and_then_refuses() {
+    let mut gate = limited(of_network(2));
+    let verdicts: Vec<_> = (0..26).map(|_| gate.decide(&read(1), ms(0))).collect();
+    let waits = [500, 1_000, 1_500, 2_000].map(|wait| Verdict::Wait(ms(wait), Reason::Limit(1)));
+    assert_eq!(verdicts[..20], [Verdict::Go; 20]);
+    assert_eq!(verdicts[20..24], waits);
+    assert_eq!(verdicts[24..], [Verdict::Refuse(Reason::Limit(1)); 2]);
+    assert_eq!(
+        gate.decide(&read(2), ms(0)),
+        Verdict::Go,
+        "each address has its own"
+    );
+    assert_eq!(gate.decide(&read(1 << 24), ms(0)), Verdict::Go, "another network");
+    assert_eq!(
+        gate.decide(&read(1), ms(2_500)),
+        Verdict::Go,
+        "refusals cost nothing"
+    );
+}
+
+#[test]
+fn a_limit_holds_for_its_user_and_kind_and_never_for_administrators() {
+    let mut gate = limited(Limit {
+        user: "shop".to_owned(),
+        writes: Some(0),
+        ..Limit::default()
+    });
+    let mut decide = |user, is_write, is_administrator| {
+        let request = Request {
+            user,
+            is_write,
+            is_administrator,
+            ..read(1)
+        };
+        gate.decide(&request, ms(0))
+    };
+    assert_eq!(decide("shop", true, false), Verdict::Refuse(Reason::Limit(1)));
+    for others in [("shop", false, false), ("pay", true, false), ("shop", true, true)] {
+        assert_eq!(decide(others.0, others.1, others.2), Verdict::Go, "{others:?}");
+    }
+}
+
+#[test]
+fn an_administrator_passes_beside_a_flood_from_his_address_but_cannot_flood() {
+    let mut gate = Gate::default();
+    run(&mut gate, 0, 3, &[8_000, 20], |_| Strain::Over);
+    let request = Request {
+        is_administrator: true,
+        ..read(0)
+    };
+    let passed = (0..100).filter(|_| gate.decide(&request, ms(3_000)) == Verdict::Go);
+    assert_eq!(passed.count(), 64);
+}
+
+#[test]
+fn an_observing_limit_only_counts() {
+    let mut gate = limited(Limit {
+        observes: true,
+        connections: Some(3),
+        ..of_network(1)
+    });
+    let verdicts: Vec<_> = (0..100).map(|_| gate.decide(&read(1), ms(0))).collect();
+    assert_eq!(verdicts[..10], [Verdict::Go; 10]);
+    assert_eq!(verdicts[10..], [Verdict::Observed(1); 90]);
+    assert_eq!(gate.decide(&read(1), ms(1_000)), Verdict::Go);
+    let address = read(1).client.address;
+    assert_eq!(gate.decide_connection(address, 3), Verdict::Go);
+    assert_eq!(gate.decide_connection(address, 4), Verdict::Observed(1));
+}
+
+/// Random clients send their next request when the last one has started or was refused, under random strain and limits.
+/// No wait exceeds the maximum, a refusal changes nothing, and every client is served again and again.
+#[test]
+fn no_client_waits_for_ever() {
+    for seed in 0..20 {
+        let mut dice = StdRng::seed_from_u64(seed);
+        let mut gate = limited(Limit {
+            address: "10.0.0.0/30".to_owned(),
+            writes: Some(dice.random_range(1..50)),
+            ..of_network(dice.random_range(1..500))
+        });
+        let pauses: Vec<u64> = (0..8).map(|_| 1 << dice.random_range(1..9)).collect();
+        let mut next: BinaryHeap<_> = (0..64_u32).map(|sender| Reverse((ms(0), sender % 8))).collect();
+        let (mut ticked, mut served) = (Duration::ZERO, [Duration::ZERO; 8]);
+        while let Some(Reverse((now, number))) = next.pop().filter(|Reverse((now, _))| *now < ms(15_000)) {
+            if now >= ticked + TICK {
+                ticked = now;
+                gate.tick(
+                    now,
+                    [Strain::Over, Strain::Over, Strain::Busy][dice.random_range(0..3)],
+                );
+            }
+            let request = Request {
+                is_write: dice.random_bool(0.3),
+                ..read(number)
+            };
+            let wait = match gate.decide(&request, now) {
+                Verdict::Refuse(reason) => {
+                    assert_eq!(gate.decide(&request, now), Verdict::Refuse(reason), "seed {seed}");
+                    WAIT_MAX
+                }
+                verdict => {
+                    served[number as usize] = now;
+                    gate.charge(request.client, 1 << dice.random_range(0..4), now);
+                    if let Verdict::Wait(wait, _) = verdict {
+                        wait
+                    } else {
+                        ms(0)
+                    }
+                }
+            };
+            assert!(wait <= WAIT_MAX, "seed {seed}");
+            assert!(
+                now < served[number as usize] + 3 * WAIT_MAX,
+                "seed {seed}: {number} starves"
+            );
+            next.push(Reverse((now + wait + ms(pauses[number as usize]), number)));
+        }
+    }
+}
+
+/// A proxy with `open` connections, of which `lost` end without a deregistration and `left` with one.
+fn proxy(open: usize, lost: usize, left: usize) -> Proxies {
+    let (mut proxies, address) = (Proxies::default(), read(1).client.address);
+    (0..open).for_each(|_| proxies.opened(address));
+    (0..lost).for_each(|number| proxies.ended(address, Some(number.to_string().into())));
+    (0..left).for_each(|_| proxies.ended(address, None));
+    proxies
+}
+
+fn removed_within(proxies: &mut Proxies, seconds: u32) -> usize {
+    (0..seconds * 10).map(|_| proxies.advance(ms(100)).len()).sum()
+}
+
+#[test]
+fn instances_are_kept_only_if_most_connections_of_a_proxy_end_together() {
+    for (open, lost, left) in [(49, 49, 0), (100, 50, 0), (100, 1, 99)] {
+        let mut proxies = proxy(open, lost, left);
+        assert_eq!(removed_within(&mut proxies, 1), 0);
+        assert_eq!(removed_within(&mut proxies, 1), lost, "{lost} of {open}");
+    }
+    let mut proxies = proxy(100, 51, 0);
+    assert_eq!(removed_within(&mut proxies, 59), 0);
+    assert_eq!((proxies.kept().count(), proxies.failed().count()), (51, 1));
+    assert_eq!(removed_within(&mut proxies, 1), 51);
+    assert_eq!(proxies.failed().count(), 0);
+    assert_eq!(proxy(60, 60, 0).give_up().len(), 60);
+}
+
+#[test]
+fn a_process_that_has_stood_still_does_not_expire_what_it_keeps() {
+    let mut proxies = proxy(60, 60, 0);
+    assert!(proxies.advance(ms(600_000)).is_empty());
+    assert_eq!(removed_within(&mut proxies, 59), 0);
+}

@@ -1,0 +1,183 @@
+//! Asks the admission before a handler runs, while the node is under pressure or has limits.
+//!
+//! A refused request still goes to its handler, which answers at once. So the refusal has the usual type of the answer: after an
+//! `ErrorResponse`, SDKs would repeat the request without a pause, and then connect anew.
+
+use std::future::poll_fn;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::Poll;
+
+use serde::Deserialize;
+
+use super::dispatch::{self, Call, EncodedAnswer, Row};
+use super::guard;
+use crate::service::clients::admission::{Arrival, Client, Lifeline, Request, Seat, Turn};
+use crate::service::clients::busiest::Tally;
+use engine::error::{Error, Result};
+use engine::metrics::Grpc;
+
+/// Runs a handler when its request may start. `is_full` says that the node has no room for further requests.
+pub(super) async fn run(
+    row: &'static Row,
+    mut call: Call,
+    seat: &Seat,
+    tally: Tally,
+    is_full: bool,
+) -> EncodedAnswer {
+    let services = Arc::clone(call.services());
+    let admission = &services.clients.admission;
+    let lifeline = lifeline(row.name, call.payload.json());
+    let lifeline = lifeline.filter(|lifeline| admission.takes_lifeline(seat, *lifeline));
+    let credentials = guard::credentials(&call.payload);
+    let who = services
+        .access
+        .bearer(credentials.token, guard::address(&call))
+        .await;
+    let arrival = Arrival {
+        request: Request {
+            client: client(&call),
+            // A password is only checked later. Whoever claims another name gains nothing by that.
+            user: credentials
+                .login
+                .filter(|_| who.name().is_empty())
+                .map_or(who.name(), |(user, _)| user),
+            is_administrator: services.access.is_administrator(&who),
+            is_write: is_write(row.name),
+        },
+        lifeline,
+        bytes: call.payload.json().len(),
+        tally,
+    };
+    let turn: Result<Turn<'_>> = if is_full && lifeline.is_none() {
+        call.gateway.metrics.overrun.fetch_add(1, Relaxed);
+        Err(Error::Overloaded(TOO_MANY.to_owned()))
+    } else {
+        let _waiting = Waiting::begin(&call.gateway.metrics);
+        admission.enter(seat, &arrival).await
+    };
+    call.admitted = turn
+        .as_ref()
+        .map(|turn| turn.waited)
+        .map_err(|error| error.clone().into());
+    let mut turn = turn.ok();
+    let mut answer = pin!(dispatch::handle(row, call));
+    poll_fn(|cx| -> Poll<EncodedAnswer> {
+        let polled = answer.as_mut().poll(cx);
+        // The request has started, so the next one may.
+        turn.take_if(|turn| !turn.lasts);
+        polled
+    })
+    .await
+}
+
+/// Answer to requests beyond the bound of the node.
+pub(super) const TOO_MANY: &str = "too many requests at a time, nothing was done";
+
+/// Whoever is charged for a request.
+pub(super) fn client(call: &Call) -> Client {
+    let address = guard::address(call);
+    let mut proxies = call.services().node.trusted_proxies.iter();
+    Client {
+        address,
+        connection: proxies
+            .any(|proxy| proxy.contains(address))
+            .then_some(call.client.line.id),
+    }
+}
+
+/// True for the types of requests that change something.
+pub(super) fn is_write(name: &str) -> bool {
+    matches!(
+        name,
+        "ConfigPublishRequest"
+            | "ConfigRemoveRequest"
+            | "InstanceRequest"
+            | "BatchInstanceRequest"
+            | "PersistentInstanceRequest"
+            | "LockOperationRequest"
+            | "ReleaseMcpServerRequest"
+            | "ReleaseAgentCardRequest"
+            | "McpServerEndpointRequest"
+            | "AgentEndpointRequest"
+            | "BatchAgentEndpointRequest"
+    )
+}
+
+fn lifeline(name: &str, json: &[u8]) -> Option<Lifeline> {
+    #[derive(Deserialize)]
+    struct Operation<'a> {
+        #[serde(rename = "type")]
+        kind: Option<&'a str>,
+        #[serde(rename = "lockOperationEnum")]
+        of_lock: Option<&'a str>,
+    }
+    let operation = || serde_json::from_slice::<Operation<'_>>(json).ok();
+    let is_upkeep = match name {
+        "HealthCheckRequest" => return Some(Lifeline::Probe),
+        "InstanceRequest" | "PersistentInstanceRequest" => operation()?.kind? == "deregisterInstance",
+        "McpServerEndpointRequest" | "AgentEndpointRequest" => operation()?.kind? == "deregisterEndpoint",
+        "LockOperationRequest" => matches!(operation()?.of_lock?, "RELEASE" | "RENEW" | "CANCEL_WAIT"),
+        _ => false,
+    };
+    is_upkeep.then_some(Lifeline::Upkeep)
+}
+
+/// Takes a request out of those in flight while it waits. Otherwise waiting requests would keep up the pressure that they
+/// wait for.
+struct Waiting<'a>(&'a Grpc);
+
+impl<'a> Waiting<'a> {
+    fn begin(metrics: &'a Grpc) -> Waiting<'a> {
+        metrics.in_flight.fetch_sub(1, Relaxed);
+        Waiting(metrics)
+    }
+}
+
+impl Drop for Waiting<'_> {
+    fn drop(&mut self) {
+        self.0.in_flight.fetch_add(1, Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_what_keeps_a_client_or_ends_something_is_a_lifeline() {
+        for (name, json, expected) in [
+            ("HealthCheckRequest", "{}", Some(Lifeline::Probe)),
+            (
+                "InstanceRequest",
+                r#"{"type":"deregisterInstance"}"#,
+                Some(Lifeline::Upkeep),
+            ),
+            ("InstanceRequest", r#"{"type":"registerInstance"}"#, None),
+            (
+                "LockOperationRequest",
+                r#"{"lockOperationEnum":"RELEASE"}"#,
+                Some(Lifeline::Upkeep),
+            ),
+            ("LockOperationRequest", r#"{"lockOperationEnum":"ACQUIRE"}"#, None),
+            ("ConfigPublishRequest", r#"{"type":"deregisterInstance"}"#, None),
+        ] {
+            assert_eq!(lifeline(name, json.as_bytes()), expected, "{name} {json}");
+        }
+    }
+
+    /// A new row must be named here or among the writes.
+    #[test]
+    fn every_request_is_a_read_or_a_write() {
+        for row in crate::grpc::handlers::rows() {
+            let reads = ["Query", "List", "Subscribe", "Watch", "HealthCheck"];
+            assert_ne!(
+                is_write(row.name),
+                reads.iter().any(|part| row.name.contains(part)),
+                "{}",
+                row.name
+            );
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! Limits that operators set for clients.
+
+use std::sync::Arc;
+
+use serde::Serialize;
+use serde_json::json;
+
+use crate::http::answer::Answer;
+use crate::http::form;
+use crate::http::routes::{Call, Route, rows};
+use crate::service::clients::limits::Limit;
+use engine::clock;
+use engine::error::{Error, Result};
+
+#[rustfmt::skip]
+pub(super) static ROWS: &[Route] = rows! {
+    Get    "/v3/console/rnacos/limits" Operator      Log V3 list;
+    Post   "/v3/console/rnacos/limits" OperatorWrite Log V3 add;
+    Delete "/v3/console/rnacos/limits" OperatorWrite Log V3 remove;
+};
+
+#[derive(Serialize)]
+struct Numbered {
+    number: u32,
+    #[serde(flatten)]
+    limit: Limit,
+}
+
+fn list(call: Call<'_>) -> Result<Answer> {
+    let all = call.services.clients.limits.all().into_iter();
+    call.reply(Vec::from_iter(
+        all.map(|(number, limit)| Numbered { number, limit }),
+    ))
+}
+
+/// Parameters: `address`, `user`, `requests`, `writes`, `connections`, `observe`, and `seconds` after which it ends.
+fn add(call: Call<'_>) -> Result<Answer> {
+    let text = |name| call.params.get(name).unwrap_or_default().trim().to_owned();
+    let figure = |name| call.params.number::<u32>(name, "int");
+    let seconds = figure("seconds")?;
+    if seconds == Some(0) {
+        return Err(Error::Invalid("a limit lasts for at least a second".to_owned()));
+    }
+    let limit = Limit {
+        address: text("address"),
+        user: text("user"),
+        requests: figure("requests")?,
+        writes: figure("writes")?,
+        connections: figure("connections")?,
+        observes: call.params.flag("observe")?.unwrap_or(false),
+        until_ms: seconds.map(|seconds| clock::wall_ms() + i64::from(seconds) * 1_000),
+    };
+    let (services, caller) = (Arc::clone(call.services), call.caller());
+    call.reply_later(async move { Ok(json!({"number": services.clients.limits.add(limit, &caller).await?})) })
+}
+
+fn remove(call: Call<'_>) -> Result<Answer> {
+    let number = form::number(call.params.required("number")?, "int")?;
+    let (services, caller) = (Arc::clone(call.services), call.caller());
+    call.done_after(
+        async move { services.clients.limits.remove(number, &caller).await },
+        true,
+    )
+}

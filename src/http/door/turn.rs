@@ -1,0 +1,98 @@
+//! Asks the admission before a handler runs, while the node is under pressure or has limits.
+
+use std::time::Duration;
+
+use http::header::{CONNECTION, HeaderValue};
+
+use crate::http::dialect::failure;
+use crate::http::guard;
+use crate::http::naming::beat;
+use crate::http::reply::Reply;
+use crate::http::routes::{Access, Call, Route, Verb};
+use crate::service::access::Identity;
+use crate::service::clients::admission::{Arrival, Client, Lifeline, Request, Seat};
+use crate::service::clients::busiest::Tally;
+
+/// Waits until a request may start, and returns the time that this has taken.
+///
+/// # Errors
+/// The answer that refuses the request.
+pub(super) async fn wait(call: &Call<'_>, seat: &Seat, tally: Tally) -> Result<Duration, Box<Reply>> {
+    let (access, admission) = (&call.services.access, &call.services.clients.admission);
+    let lifeline = lifeline(call).filter(|lifeline| admission.takes_lifeline(seat, *lifeline));
+    let client = client(call.request);
+    let who = match &call.who {
+        Identity::Nobody => access.bearer(guard::token(call), client.address).await,
+        who => who.clone(),
+    };
+    // An administrator must be able to log in, or he could shut himself out. Failed logins have a limit of their own.
+    let is_administrator = access.is_administrator(&who) || is_login(call.route);
+    if lifeline.is_none()
+        && !is_administrator
+        && let Err(error) = admission.check_connection(seat, || tally)
+    {
+        let mut reply = failure(call.route.dialect, &error);
+        reply
+            .headers_mut()
+            .insert(CONNECTION, HeaderValue::from_static("close"));
+        return Err(Box::new(reply));
+    }
+    let arrival = Arrival {
+        request: Request {
+            client,
+            user: who.name(),
+            is_administrator,
+            is_write: is_write(call.route),
+        },
+        lifeline,
+        bytes: call.request.body.len(),
+        tally,
+    };
+    // A connection of HTTP/1 has one request at a time, so nobody waits for the end of this turn.
+    let turn = admission.enter(seat, &arrival).await;
+    turn.map(|turn| turn.waited)
+        .map_err(|error| Box::new(failure(call.route.dialect, &error)))
+}
+
+/// Whoever is charged for a request.
+pub(super) fn client(request: &crate::http::request::Request) -> Client {
+    Client {
+        address: guard::address(request),
+        connection: None,
+    }
+}
+
+/// True for routes that change something.
+pub(super) fn is_write(route: &Route) -> bool {
+    route.verb != Verb::Get && route.access != Access::Open && route.path != "/v1/cs/configs/listener"
+}
+
+/// True for what a person needs in order to log in: the files of the console, its session, and the logins.
+fn is_login(route: &Route) -> bool {
+    let is_page = matches!(route.path, "/" | "/index.html" | "/rnacos") || route.path.contains("/assets/");
+    let ends = ["/login", "/oidc/callback", "/session", "/server/state"];
+    route.access == Access::Open && (is_page || ends.iter().any(|end| route.path.ends_with(end)))
+}
+
+fn lifeline(call: &Call<'_>) -> Option<Lifeline> {
+    let Route {
+        verb, path, access, ..
+    } = *call.route;
+    let is_probe = ["health", "liveness", "readiness", "metrics", "prometheus"];
+    // Without logins nobody is an administrator, and a limit must still be removable.
+    if (access == Access::Open && is_probe.iter().any(|part| path.contains(part)))
+        || path.ends_with("/rnacos/limits")
+    {
+        return Some(Lifeline::Probe);
+    }
+    let is_upkeep = match verb {
+        Verb::Delete => path.ends_with("/ns/instance") || path.ends_with("/mcp/endpoints"),
+        Verb::Put if path.ends_with("/instance/beat") => beat::is_known(call),
+        Verb::Put => path.ends_with("/endpoints/heartbeat"),
+        Verb::Post if path == "/v3/client/ns/instance" => {
+            call.params.flag("heartBeat") == Ok(Some(true)) && beat::is_known(call)
+        }
+        Verb::Post | Verb::Get | Verb::Patch => false,
+    };
+    is_upkeep.then_some(Lifeline::Upkeep)
+}

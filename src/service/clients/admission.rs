@@ -1,0 +1,369 @@
+//! Lets requests start, wait or fail as [`domain::overload`] decides. Both adapters ask here before a handler runs.
+//!
+//! Without pressure and limits, they only read [`Admission::is_needed`].
+//!
+//! Requests of one connection start in the order of their arrival. So once one waits, later ones queue behind it. A delayed
+//! write keeps its turn until it is done, because two writes that start together may be stored in either order.
+
+use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::task::coop::unconstrained;
+use tokio::time::{Instant, sleep_until, timeout_at};
+
+use super::busiest::{Busiest, Tally};
+pub use domain::overload::{COST_BYTES, Client, Request};
+use domain::overload::{Gate, Limit, Reason, Strain, Verdict, WAIT_MAX};
+use engine::addresses::{Addresses, Held};
+use engine::clock;
+use engine::error::{Error, Result};
+use engine::metrics::{Page, names};
+
+/// Maximum number of requests that wait on one connection. Further ones are refused at once, except for lifelines.
+const WAITING_MAX: usize = 64;
+/// Maximum size of all waiting requests, in bytes. Further ones are refused at once, except for lifelines.
+const WAITING_BYTES_MAX: usize = 128 << 20;
+/// Memory of a waiting request besides its body, in bytes.
+const REQUEST_BYTES: usize = 4 << 10;
+/// A request whose turn comes this much after [`WAIT_MAX`] is refused: its client may be repeating it already.
+const LATE_MAX: Duration = Duration::from_millis(250);
+/// Health checks, and other lifelines, that a connection may send in a second. Further ones are ordinary requests.
+const PROBES_MAX: u32 = 10;
+const LIFELINES_MAX: u32 = 1_000;
+
+/// Requests that are not delayed for load, because clients would be dropped, or be listed although they have gone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lifeline {
+    /// A health check, or a query of the metrics.
+    Probe,
+    /// A beat or a deregistration of an instance; the renewal or release of a lock. It waits for earlier writes on its
+    /// connection, which it might undo.
+    Upkeep,
+}
+
+/// A request that wants to start.
+#[derive(Clone, Copy, Debug)]
+pub struct Arrival<'a> {
+    /// Its client and its kind.
+    pub request: Request<'a>,
+    /// `None` for an ordinary request.
+    pub lifeline: Option<Lifeline>,
+    /// Size of its body.
+    pub bytes: usize,
+    /// Where its client is counted.
+    pub tally: Tally,
+}
+
+/// The state of one connection.
+#[derive(Debug)]
+pub struct Seat {
+    /// Counts it for its address.
+    pub held: Held,
+    /// A second, and the numbers of probes and of other lifelines in it.
+    lifelines: Mutex<(u64, [u32; 2])>,
+    /// Requests that wait or have the turn, and the writes among them.
+    queued: AtomicUsize,
+    queued_writes: AtomicUsize,
+    /// Given to the waiting requests in the order in which they have asked for it.
+    turn: tokio::sync::Mutex<()>,
+}
+
+/// The permission to start. While it lives, the requests that have queued behind it wait.
+#[derive(Debug, Default)]
+pub struct Turn<'a> {
+    /// Time for which the request has waited.
+    pub waited: Duration,
+    /// True if it must be kept until the request is done. Otherwise it is dropped once the request has started.
+    pub lasts: bool,
+    _kept: Option<(tokio::sync::MutexGuard<'a, ()>, Queued<'a>)>,
+}
+
+/// Numbers of requests that were delayed or refused, in the order of [`REASONS`].
+#[derive(Debug, Default)]
+pub(super) struct Counts {
+    pub(super) delayed: [AtomicU64; 4],
+    pub(super) shed: [AtomicU64; 3],
+}
+
+const REASONS: [&str; 4] = ["pressure", "limit", "expensive", "observed"];
+pub(super) const EXPENSIVE: usize = 2;
+const OBSERVED: usize = 3;
+
+/// The way into this node.
+#[derive(Debug)]
+pub struct Admission {
+    gate: Mutex<Gate>,
+    /// Copies of what the gate says, which need no lock.
+    is_needed: AtomicBool,
+    has_pressure: AtomicBool,
+    started: Instant,
+    waiting_bytes: AtomicUsize,
+    addresses: Arc<Addresses>,
+    busiest: Arc<Busiest>,
+    counts: Arc<Counts>,
+}
+
+impl Admission {
+    pub(super) fn new(busiest: Arc<Busiest>, counts: Arc<Counts>) -> Admission {
+        Admission {
+            gate: Mutex::default(),
+            is_needed: AtomicBool::new(false),
+            has_pressure: AtomicBool::new(false),
+            started: clock::now(),
+            waiting_bytes: AtomicUsize::new(0),
+            addresses: Arc::default(),
+            busiest,
+            counts,
+        }
+    }
+
+    /// The state of a new connection.
+    pub fn seat(&self, address: std::net::IpAddr) -> Seat {
+        Seat {
+            held: self.addresses.hold(address),
+            lifelines: Mutex::default(),
+            queued: AtomicUsize::new(0),
+            queued_writes: AtomicUsize::new(0),
+            turn: tokio::sync::Mutex::new(()),
+        }
+    }
+
+    /// False if every request may start at once, unless its connection [is busy](Seat::is_busy).
+    pub fn is_needed(&self) -> bool {
+        self.is_needed.load(Relaxed)
+    }
+
+    /// True while this node has more work than it can do at once.
+    pub fn has_pressure(&self) -> bool {
+        self.has_pressure.load(Relaxed)
+    }
+
+    /// Checks a connection against the limits.
+    ///
+    /// # Errors
+    /// Its address has too many. The connection must be closed.
+    pub fn check_connection(&self, seat: &Seat, tally: impl FnOnce() -> Tally) -> Result<()> {
+        if !self.is_needed() {
+            return Ok(());
+        }
+        let (address, place) = (seat.held.address(), seat.held.place());
+        let verdict = self.gate().decide_connection(address, place);
+        if verdict != Verdict::Go {
+            self.note(verdict, tally());
+        }
+        let Verdict::Refuse(reason @ Reason::Limit(number)) = verdict else {
+            return Ok(());
+        };
+        self.count_refusal(reason);
+        Err(Error::Overloaded(format!(
+            "this address has more connections than limit {number} allows: close some"
+        )))
+    }
+
+    /// True if the request counts as a lifeline, because its connection has not sent too many in this second.
+    pub fn takes_lifeline(&self, seat: &Seat, lifeline: Lifeline) -> bool {
+        let second = self.since_start(clock::now()).as_secs();
+        let mut counted = seat.lifelines.lock().unwrap_or_else(PoisonError::into_inner);
+        if counted.0 != second {
+            *counted = (second, [0; 2]);
+        }
+        let (count, max) = match (lifeline, &mut counted.1) {
+            (Lifeline::Probe, [probes, _]) => (probes, PROBES_MAX),
+            (Lifeline::Upkeep, [_, others]) => (others, LIFELINES_MAX),
+        };
+        *count = count.saturating_add(1);
+        *count <= max
+    }
+
+    /// Waits until a request may start. It takes its place in the queue when this is first polled.
+    ///
+    /// # Errors
+    /// The request must not be carried out.
+    pub async fn enter<'a>(&'a self, seat: &'a Seat, arrival: &Arrival<'_>) -> Result<Turn<'a>> {
+        let arrived = clock::now();
+        match arrival.lifeline {
+            None => {}
+            Some(Lifeline::Upkeep) if seat.queued_writes.load(Acquire) > 0 => {
+                let queued = Queued::new(self, seat, arrival);
+                let kept = unconstrained(seat.turn.lock()).await;
+                return Ok(Turn::after(arrived, false, kept, queued));
+            }
+            Some(_) => return Ok(Turn::default()),
+        }
+        let verdict = self.gate().decide(&arrival.request, self.since_start(arrived));
+        self.note(verdict, arrival.tally);
+        let (wait, reason) = match verdict {
+            Verdict::Go | Verdict::Observed(_) if !seat.is_busy() => return Ok(Turn::default()),
+            Verdict::Go | Verdict::Observed(_) => (Some(Duration::ZERO), None),
+            Verdict::Wait(wait, reason) => (Some(wait), Some(reason)),
+            Verdict::Refuse(reason) => (None, Some(reason)),
+        };
+        let turn = self.wait(seat, arrival, arrived, wait).await;
+        turn.ok_or_else(|| self.refusal(reason))
+    }
+
+    /// Waits for the turn of a request, and for this time. Without a time, the request is to be refused.
+    async fn wait<'a>(
+        &'a self,
+        seat: &'a Seat,
+        arrival: &Arrival<'_>,
+        arrived: Instant,
+        wait: Option<Duration>,
+    ) -> Option<Turn<'a>> {
+        let has_room = seat.queued.load(Acquire) < WAITING_MAX
+            && self.waiting_bytes.load(Relaxed) + arrival.bytes < WAITING_BYTES_MAX;
+        let queued = has_room.then(|| Queued::new(self, seat, arrival))?;
+        let Some(wait) = wait else {
+            // A client that is refused at once asks again at once.
+            sleep_until(arrived + WAIT_MAX).await;
+            return None;
+        };
+        // IMPORTANT: tokio may interrupt a busy task before the lock has noted it, and a later request would overtake.
+        let kept = timeout_at(arrived + WAIT_MAX, unconstrained(seat.turn.lock()));
+        let kept = kept.await.ok()?;
+        if !wait.is_zero() {
+            sleep_until(arrived + wait).await;
+        }
+        let lasts = arrival.request.is_write && !wait.is_zero();
+        Some(Turn::after(arrived, lasts, kept, queued)).filter(|turn| turn.waited <= WAIT_MAX + LATE_MAX)
+    }
+
+    /// Charges a client with a cost that only its answer has shown.
+    pub fn charge(&self, client: Client, tally: Tally, cost: usize) {
+        if cost == 0 {
+            return;
+        }
+        let (cost, now) = (u32::try_from(cost).unwrap_or(u32::MAX), clock::now());
+        self.busiest.charge(tally, cost, now);
+        if self.has_pressure() {
+            self.gate().charge(client, cost, self.since_start(now));
+        }
+    }
+
+    /// Takes a measurement of this node.
+    pub(super) fn tick(&self, strain: Strain) {
+        let now = self.since_start(clock::now());
+        self.change(|gate| gate.tick(now, strain));
+    }
+
+    /// Replaces the limits.
+    pub(super) fn set_limits(&self, limits: Vec<(u32, Limit)>) {
+        self.change(|gate| gate.set_limits(limits));
+    }
+
+    pub(in crate::service) fn render(&self, page: &mut Page) {
+        page.count(&names::PRESSURE, &[], u64::from(self.has_pressure()));
+        for (family, counts) in [
+            (&names::DELAYED, &self.counts.delayed[..]),
+            (&names::SHED, &self.counts.shed[..]),
+        ] {
+            for (reason, count) in REASONS.into_iter().zip(counts) {
+                page.count(family, &[("reason", reason)], count.load(Relaxed));
+            }
+        }
+    }
+
+    fn change(&self, change: impl FnOnce(&mut Gate)) {
+        let mut gate = self.gate();
+        change(&mut gate);
+        self.is_needed.store(gate.is_needed(), Relaxed);
+        self.has_pressure.store(gate.has_pressure(), Relaxed);
+    }
+
+    fn note(&self, verdict: Verdict, tally: Tally) {
+        let (position, reason) = match verdict {
+            Verdict::Go => return,
+            Verdict::Observed(number) => (OBSERVED, Reason::Limit(number)),
+            Verdict::Wait(_, reason) | Verdict::Refuse(reason) => (position(reason), reason),
+        };
+        self.counts.delayed[position].fetch_add(1, Relaxed);
+        self.busiest
+            .note_delay(tally, reason, position == OBSERVED, clock::now());
+    }
+
+    fn count_refusal(&self, reason: Reason) {
+        self.counts.shed[position(reason)].fetch_add(1, Relaxed);
+    }
+
+    /// Without a reason of its own, the request has only waited behind others.
+    fn refusal(&self, reason: Option<Reason>) -> Error {
+        let by_limit = Some(Reason::Limit(0)).filter(|_| !self.has_pressure());
+        self.count_refusal(reason.or(by_limit).unwrap_or(Reason::Pressure));
+        Error::Overloaded(match reason {
+            Some(Reason::Limit(number)) => {
+                format!("this client exceeds limit {number}: nothing was done, try again later")
+            }
+            _ => {
+                "this client sends more than this node can take: nothing was done, try again later".to_owned()
+            }
+        })
+    }
+
+    fn since_start(&self, now: Instant) -> Duration {
+        now.saturating_duration_since(self.started)
+    }
+
+    fn gate(&self) -> MutexGuard<'_, Gate> {
+        self.gate.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn position(reason: Reason) -> usize {
+    match reason {
+        Reason::Pressure => 0,
+        Reason::Limit(_) => 1,
+    }
+}
+
+impl Seat {
+    /// True while requests wait on this connection. Later ones must then queue behind them.
+    pub fn is_busy(&self) -> bool {
+        self.queued.load(Acquire) > 0
+    }
+}
+
+impl<'a> Turn<'a> {
+    fn after(
+        arrived: Instant,
+        lasts: bool,
+        kept: tokio::sync::MutexGuard<'a, ()>,
+        queued: Queued<'a>,
+    ) -> Turn<'a> {
+        Turn {
+            waited: clock::now().saturating_duration_since(arrived),
+            lasts,
+            _kept: Some((kept, queued)),
+        }
+    }
+}
+
+/// Counts a request while it waits or has the turn, however that ends.
+#[derive(Debug)]
+struct Queued<'a>([(&'a AtomicUsize, usize); 3]);
+
+impl<'a> Queued<'a> {
+    fn new(admission: &'a Admission, seat: &'a Seat, arrival: &Arrival<'_>) -> Queued<'a> {
+        let counted = [
+            (&seat.queued, 1),
+            (&seat.queued_writes, usize::from(arrival.request.is_write)),
+            (&admission.waiting_bytes, arrival.bytes + REQUEST_BYTES),
+        ];
+        for (counter, amount) in counted {
+            counter.fetch_add(amount, AcqRel);
+        }
+        Queued(counted)
+    }
+}
+
+impl Drop for Queued<'_> {
+    fn drop(&mut self) {
+        for (counter, amount) in self.0 {
+            counter.fetch_sub(amount, AcqRel);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

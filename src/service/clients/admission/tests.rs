@@ -1,0 +1,129 @@
+//! Waiting requests of one connection, in virtual time.
+
+use std::cell::RefCell;
+use std::net::IpAddr;
+
+use futures_util::future::join_all;
+use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
+use tokio::time::sleep;
+
+use super::*;
+
+const ADDRESS: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 1));
+
+fn limited(requests: u32, writes: u32) -> Admission {
+    let admission = Admission::new(Arc::new(Busiest::new(clock::now())), Arc::default());
+    let limit = Limit {
+        address: ADDRESS.to_string(),
+        requests: Some(requests),
+        writes: Some(writes),
+        ..Limit::default()
+    };
+    admission.set_limits(vec![(1, limit)]);
+    admission
+}
+
+fn arrival(is_write: bool, lifeline: Option<Lifeline>) -> Arrival<'static> {
+    let client = Client {
+        address: ADDRESS,
+        connection: None,
+    };
+    Arrival {
+        request: Request {
+            client,
+            user: "",
+            is_administrator: false,
+            is_write,
+        },
+        lifeline,
+        bytes: 0,
+        tally: Tally::default(),
+    }
+}
+
+/// Random reads, writes and deregistrations arrive on one connection, under a random limit that is removed at some time.
+/// Each either starts or is refused within the longest wait. Those that start do so in order, except that a lifeline
+/// may overtake reads. Nothing starts while a delayed write is under way, and no lifeline is refused.
+#[tokio::test(start_paused = true)]
+async fn order_is_kept_and_nobody_waits_for_ever() {
+    let (mut delayed, mut refused) = (0, 0);
+    for seed in 0..30 {
+        let mut dice = StdRng::seed_from_u64(seed);
+        let admission = limited(dice.random_range(1..20), dice.random_range(0..5));
+        let (seat, started) = (admission.seat(ADDRESS), RefCell::new(Vec::new()));
+        let (admission, seat, started, writing) = (&admission, &seat, &started, &AtomicBool::new(false));
+        let mut at_ms = 0;
+        let requests = (0..300).map(|number| {
+            at_ms += dice.random_range(1..20);
+            let (at_ms, kind) = (at_ms, dice.random_range(0..10));
+            let arrival = arrival(kind < 4, (kind == 0).then_some(Lifeline::Upkeep));
+            async move {
+                sleep(Duration::from_millis(at_ms)).await;
+                if number == 150 + seed * 10 {
+                    admission.set_limits(Vec::new());
+                }
+                let arrived = clock::now();
+                let turn = admission.enter(seat, &arrival).await;
+                assert!(clock::now() <= arrived + WAIT_MAX + LATE_MAX, "seed {seed}");
+                let Ok(turn) = turn else {
+                    assert!(arrival.lifeline.is_none(), "seed {seed}");
+                    return None;
+                };
+                assert!(!writing.load(Relaxed), "seed {seed}");
+                started.borrow_mut().push((number, kind));
+                if turn.lasts {
+                    writing.store(true, Relaxed);
+                    sleep(Duration::from_millis(7)).await;
+                    writing.store(false, Relaxed);
+                }
+                Some(turn.waited)
+            }
+        });
+        let waits = join_all(requests).await;
+        refused += waits.iter().filter(|wait| wait.is_none()).count();
+        delayed += waits.iter().flatten().filter(|wait| !wait.is_zero()).count();
+        let is_sorted = |kinds: std::ops::Range<u32>| {
+            let started = started.borrow();
+            started
+                .iter()
+                .filter(|(_, kind)| kinds.contains(kind))
+                .is_sorted()
+        };
+        assert!(is_sorted(0..4) && is_sorted(1..10), "seed {seed}");
+        assert!(!seat.is_busy() && admission.waiting_bytes.load(Relaxed) == 0);
+    }
+    assert!(delayed > 500 && refused > 500, "{delayed} and {refused}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_so_many_wait_on_a_connection_and_probes_pass_them() {
+    let admission = limited(0, 0);
+    let (seat, began) = (admission.seat(ADDRESS), clock::now());
+    let enter = async |lifeline| {
+        let has_started = admission.enter(&seat, &arrival(false, lifeline)).await.is_ok();
+        (has_started, clock::now() - began)
+    };
+    let lifelines = [None; WAITING_MAX + 1].into_iter().chain([Some(Lifeline::Probe)]);
+    let ends = join_all(lifelines.map(enter)).await;
+    assert_eq!(ends[..WAITING_MAX], [(false, WAIT_MAX); WAITING_MAX]);
+    assert_eq!(
+        ends[WAITING_MAX..],
+        [(false, Duration::ZERO), (true, Duration::ZERO)]
+    );
+    let probes = (0..50).filter(|_| admission.takes_lifeline(&seat, Lifeline::Probe));
+    assert_eq!(probes.count(), 10);
+}
+
+/// Its client has given up meanwhile, and may have sent a newer write to another node.
+#[tokio::test(start_paused = true)]
+async fn a_write_that_waited_while_the_process_stood_still_is_refused() {
+    let admission = limited(1, 1);
+    let (seat, write) = (admission.seat(ADDRESS), arrival(true, None));
+    for _ in 0..10 {
+        assert!(admission.enter(&seat, &write).await.is_ok());
+    }
+    let stands_still = tokio::time::advance(Duration::from_secs(30));
+    let (turn, ()) = tokio::join!(biased; admission.enter(&seat, &write), stands_still);
+    assert!(turn.is_err());
+}

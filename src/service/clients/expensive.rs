@@ -1,0 +1,215 @@
+//! Shares processors and memory between expensive reads: searches, exports, long lists and downloads of skills.
+//!
+//! A read needs a *place* while it makes its answer, and *bytes* until its client has taken the answer. One address gets
+//! neither all places nor all bytes. Of those who wait, the address that holds least is next.
+
+use std::collections::{HashMap, VecDeque};
+use std::net::IpAddr;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+
+use super::admission::{Counts, EXPENSIVE};
+use engine::error::{Error, Result};
+
+/// Memory that is reserved for a search, a list or an export, in bytes.
+pub const LIST_BYTES: usize = 8 << 20;
+/// Memory that is reserved for unpacking a skill, in bytes.
+pub const SKILL_BYTES: usize = 64 << 20;
+
+/// Memory of all expensive reads, in bytes. One address gets three quarters of it.
+const BYTES_MAX: usize = 256 << 20;
+/// Maximum number of reads that wait. One address may send a quarter of them. Further ones are refused.
+const WAITING_MAX: usize = 4_096;
+/// Time after which a waiting read is refused. People and tools send these reads, and are more patient than SDKs.
+const WAIT_MAX: Duration = Duration::from_secs(60);
+
+/// The expensive reads of this node.
+#[derive(Debug)]
+pub struct Expensive {
+    /// Number of places that one address gets. There is one more for the others.
+    places: usize,
+    state: Mutex<State>,
+    counts: Arc<Counts>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    all: Amount,
+    /// Only addresses that hold something.
+    held: HashMap<IpAddr, Amount>,
+    waiting: VecDeque<(IpAddr, usize, oneshot::Sender<Room>)>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Amount {
+    places: usize,
+    bytes: usize,
+}
+
+/// What one read holds, until this is dropped.
+#[derive(Debug)]
+pub struct Room {
+    of: Arc<Expensive>,
+    address: IpAddr,
+    amount: Amount,
+}
+
+impl Expensive {
+    pub(super) fn new(processors: usize, counts: Arc<Counts>) -> Expensive {
+        Expensive {
+            places: processors.max(2),
+            state: Mutex::default(),
+            counts,
+        }
+    }
+
+    /// Waits for a place and for so many bytes. Cancel safe.
+    ///
+    /// # Errors
+    /// Too many wait, or the wait is too long.
+    pub async fn enter(self: &Arc<Self>, address: IpAddr, bytes: usize) -> Result<Room> {
+        let (grant, mut granted) = oneshot::channel();
+        self.change(|state| {
+            let of_address = state.waiting.iter().filter(|(other, ..)| *other == address);
+            if state.waiting.len() < WAITING_MAX && of_address.count() < WAITING_MAX / 4 {
+                state.waiting.push_back((address, bytes, grant));
+            }
+        });
+        match granted.try_recv() {
+            Ok(room) => return Ok(room),
+            Err(oneshot::error::TryRecvError::Closed) => {}
+            Err(oneshot::error::TryRecvError::Empty) => {
+                self.counts.delayed[EXPENSIVE].fetch_add(1, Relaxed);
+                if let Ok(Ok(room)) = timeout(WAIT_MAX, granted).await {
+                    return Ok(room);
+                }
+            }
+        }
+        self.counts.shed[EXPENSIVE].fetch_add(1, Relaxed);
+        Err(Error::Overloaded(
+            "too many searches, exports and downloads at a time: try again later".to_owned(),
+        ))
+    }
+
+    /// Changes the state, and lets those start who fit then.
+    fn change(self: &Arc<Self>, change: impl FnOnce(&mut State)) {
+        let mut granted = Vec::new();
+        let mut state = self.state();
+        state.waiting.retain(|(.., grant)| !grant.is_closed());
+        change(&mut state);
+        while let Some((address, bytes, grant)) = self.next(&state).and_then(|at| state.waiting.remove(at)) {
+            let (of, amount) = (Arc::clone(self), Amount { places: 1, bytes });
+            state.exchange(address, Amount::default(), amount);
+            granted.push((grant, Room { of, address, amount }));
+        }
+        // IMPORTANT: a room that nobody takes is dropped, which needs the lock.
+        drop(state);
+        for (grant, room) in granted {
+            drop(grant.send(room));
+        }
+    }
+
+    /// Position of the waiting read that starts next.
+    fn next(&self, state: &State) -> Option<usize> {
+        if state.all.places > self.places {
+            return None;
+        }
+        let fitting = state
+            .waiting
+            .iter()
+            .enumerate()
+            .filter_map(|(at, (address, bytes, _))| {
+                let held = state.held.get(address).copied().unwrap_or_default();
+                let fits = held.places < self.places
+                    && held.bytes + bytes <= BYTES_MAX / 4 * 3
+                    && state.all.bytes + bytes <= BYTES_MAX;
+                fits.then_some((held, at))
+            });
+        fitting.min().map(|(_, at)| at)
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl State {
+    fn exchange(&mut self, address: IpAddr, old: Amount, new: Amount) {
+        let held = self.held.entry(address).or_default();
+        for sum in [&mut self.all, &mut *held] {
+            sum.places = sum.places + new.places - old.places;
+            sum.bytes = sum.bytes + new.bytes - old.bytes;
+        }
+        if *held == Amount::default() {
+            self.held.remove(&address);
+        }
+    }
+}
+
+impl Room {
+    /// The answer is made, or is sent while it is made. Gives the place back, and keeps only so many bytes.
+    pub fn keep(&mut self, bytes: usize) {
+        let (address, new) = (self.address, Amount { places: 0, bytes });
+        let old = std::mem::replace(&mut self.amount, new);
+        self.of.change(|state| state.exchange(address, old, new));
+    }
+}
+
+impl Drop for Room {
+    fn drop(&mut self) {
+        self.keep(0);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    fn address(last: u8) -> IpAddr {
+        IpAddr::from([10, 0, 0, last])
+    }
+
+    fn at_once(expensive: &Arc<Expensive>, last: u8, bytes: usize) -> Option<Room> {
+        expensive.enter(address(last), bytes).now_or_never()?.ok()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn whoever_holds_least_is_next() {
+        let expensive = Arc::new(Expensive::new(2, Arc::default()));
+        let mut greedy: Vec<_> = std::iter::from_fn(|| at_once(&expensive, 1, LIST_BYTES)).collect();
+        assert_eq!(greedy.len(), 2);
+        let _other = at_once(&expensive, 2, LIST_BYTES).expect("a place is left for others");
+        let (mut earlier, mut later) = (
+            pin!(expensive.enter(address(1), LIST_BYTES)),
+            pin!(expensive.enter(address(3), LIST_BYTES)),
+        );
+        assert!(earlier.as_mut().now_or_never().is_none() && later.as_mut().now_or_never().is_none());
+        greedy.pop();
+        let _later = later.await.expect("a place");
+        assert!(earlier.await.is_err(), "nobody waits for ever");
+    }
+
+    #[tokio::test]
+    async fn answers_that_nobody_takes_keep_their_bytes_and_no_place() {
+        let expensive = Arc::new(Expensive::new(2, Arc::default()));
+        let unread = |last| {
+            let mut room = at_once(&expensive, last, SKILL_BYTES)?;
+            room.keep(SKILL_BYTES);
+            Some(room)
+        };
+        let greedy: Vec<_> = std::iter::from_fn(|| unread(1)).collect();
+        let others: Vec<_> = (2..10).filter_map(unread).collect();
+        assert_eq!((greedy.len(), others.len()), (3, 1));
+        drop((greedy, others));
+        let state = expensive.state();
+        assert!(state.all == Amount::default() && state.held.is_empty() && state.waiting.is_empty());
+    }
+}

@@ -1,0 +1,99 @@
+//! The limits that operators set for clients. They are documents, so every node has all of them, and enforces them by itself.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use super::admission::Admission;
+use crate::service::caller::Caller;
+use crate::service::documents::{self, ATTEMPTS_MAX, Documents};
+use crate::service::log::ReplicatedLog;
+use crate::service::shared::Shared;
+use domain::kinds::document;
+use domain::overload::LIMITS_MAX;
+pub use domain::overload::Limit;
+use domain::state::{LEVEL_4, Reader};
+use engine::clock;
+use engine::error::{Error, Result};
+
+/// The limits of the cluster.
+#[derive(Debug)]
+pub struct Limits {
+    log: ReplicatedLog,
+    state: Arc<Reader>,
+    documents: Documents,
+    admission: Arc<Admission>,
+    /// The documents from which the enforced limits were read, and when the first of those ends, ms since 1970.
+    enforced: Mutex<(Arc<document::Documents>, i64)>,
+}
+
+impl Limits {
+    pub(super) fn new(shared: &Shared, admission: Arc<Admission>) -> Limits {
+        Limits {
+            log: shared.log.clone(),
+            state: Arc::clone(&shared.state),
+            documents: Documents::new(&shared.log, &shared.state),
+            admission,
+            enforced: Mutex::default(),
+        }
+    }
+
+    /// The limits whose time is not over, with their numbers. One that cannot be read is listed without figures, so that it
+    /// can be removed.
+    pub fn all(&self) -> Vec<(u32, Limit)> {
+        let stored = (1..=LIMITS_MAX).filter_map(|number| {
+            let limit = self.documents.get::<Limit>(&number).transpose()?;
+            Some((number, limit.unwrap_or_default()))
+        });
+        let now_ms = clock::wall_ms();
+        stored.filter(|(_, limit)| !limit.has_ended(now_ms)).collect()
+    }
+
+    /// Adds a limit under the lowest free number, and returns that number.
+    ///
+    /// # Errors
+    /// The limit is invalid, or there are too many; otherwise as for any write.
+    pub async fn add(&self, limit: Limit, caller: &Caller) -> Result<u32> {
+        limit.check().map_err(|wrong| Error::Invalid(wrong.to_owned()))?;
+        self.log.needs_level(LEVEL_4, "limits need")?;
+        for _ in 0..ATTEMPTS_MAX {
+            let mut places = (1..=LIMITS_MAX).map(|number| (number, self.documents.seen::<Limit>(&number)));
+            let is_over = |old: Option<Limit>| old.is_none_or(|old| old.has_ended(clock::wall_ms()));
+            let Some((number, seen)) = places.find(|(_, seen)| seen.value().is_ok_and(is_over)) else {
+                return Err(Error::Invalid(format!(
+                    "there are {LIMITS_MAX} limits already: remove one"
+                )));
+            };
+            if self.documents.replace(caller, &seen, Some(&limit)).await? {
+                self.enforce();
+                return Ok(number);
+            }
+        }
+        Err(documents::contended())
+    }
+
+    /// Removes a limit.
+    ///
+    /// # Errors
+    /// There is none with this number; otherwise as for any write.
+    pub async fn remove(&self, number: u32, caller: &Caller) -> Result<()> {
+        let removal = |seen: &document::Seen| match seen.exists() {
+            true => Ok(None),
+            false => Err(Error::NotFound(format!("there is no limit {number}"))),
+        };
+        self.documents.update::<Limit>(caller, &number, removal).await?;
+        self.enforce();
+        Ok(())
+    }
+
+    /// Gives the present limits to the admission, if they may have changed.
+    pub(super) fn enforce(&self) {
+        let mut enforced = self.enforced.lock().unwrap_or_else(PoisonError::into_inner);
+        let documents = self.state.documents();
+        if Arc::ptr_eq(&enforced.0, &documents) && clock::wall_ms() < enforced.1 {
+            return;
+        }
+        let all = self.all();
+        let first_end_ms = all.iter().filter_map(|(_, limit)| limit.until_ms).min();
+        *enforced = (documents, first_end_ms.unwrap_or(i64::MAX));
+        self.admission.set_limits(all);
+    }
+}

@@ -1,0 +1,67 @@
+//! Measures how well the workers of this node keep up.
+//!
+//! A timer that fires late shows that tasks wait for a worker. It is also late if other programs take the processors, and
+//! slowing clients down does not help then. So it only counts while the workers are busy.
+
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use tokio::runtime::Handle;
+use tokio::time::sleep_until;
+
+use super::Clients;
+use domain::overload::Strain;
+use engine::clock;
+
+/// Maximum number of unary gRPC requests that are handled at a time, for all clients. Requests that wait for their turn do
+/// not count. Beyond it, all but lifelines get 503 and are not carried out.
+pub const REQUESTS_MAX: u64 = 32_768;
+
+/// Intervals of the measurements without pressure, and with it.
+const CALM_EVERY: Duration = Duration::from_millis(100);
+const PRESSED_EVERY: Duration = Duration::from_millis(50);
+/// A timer that is later than this shows strain.
+const LATE_FROM: Duration = Duration::from_millis(20);
+/// Part of their time for which workers must be busy for that, and below which they are idle.
+const BUSY_FROM: f64 = 0.5;
+const IDLE_BELOW: f64 = 0.25;
+
+impl Clients {
+    /// Measures this node, and follows the stored limits. Ends with its task.
+    pub async fn watch_pressure(&self) {
+        let (mut measured, mut worked, mut busy) = (clock::now(), worked_by_a_worker(), 0.0);
+        loop {
+            let had_pressure = self.admission.has_pressure();
+            let due = measured + if had_pressure { PRESSED_EVERY } else { CALM_EVERY };
+            sleep_until(due).await;
+            let (now, worked_now) = (clock::now(), worked_by_a_worker());
+            // Workers report their time in bursts, so one interval says little.
+            let part = worked_now.saturating_sub(worked).div_duration_f64(now - measured);
+            busy = 0.6 * busy + 0.4 * part.min(2.0);
+            (measured, worked) = (now, worked_now);
+            self.admission.tick(match now.saturating_duration_since(due) {
+                late if late > LATE_FROM && busy >= BUSY_FROM => Strain::Over,
+                _ if self.is_nearly_full() => Strain::Over,
+                _ if busy < IDLE_BELOW => Strain::Idle,
+                _ => Strain::Busy,
+            });
+            self.limits.enforce();
+        }
+    }
+
+    /// True if three quarters of a bound that all clients share are in use.
+    fn is_nearly_full(&self) -> bool {
+        self.metrics.grpc.in_flight.load(Relaxed) >= REQUESTS_MAX / 4 * 3
+            || self.log.consensus().is_nearly_full()
+    }
+}
+
+/// Mean time for which the workers have been busy since their start.
+fn worked_by_a_worker() -> Duration {
+    let runtime = Handle::current().metrics();
+    let workers = 0..runtime.num_workers();
+    let all: Duration = workers
+        .map(|worker| runtime.worker_total_busy_duration(worker))
+        .sum();
+    all.div_f64(runtime.num_workers() as f64)
+}

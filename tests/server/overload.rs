@@ -1,0 +1,411 @@
+//! One client does not take the others down: pressure, limits, connections, and the restart of a proxy.
+//!
+//! Most tests delay requests with a limit, because that needs no load.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use proto::grpc::FrameDecoder;
+use proto::nacos::config::{ConfigPublishRequest, ConfigQueryRequest};
+use proto::nacos::naming::{Instance, InstanceRequest};
+use proto::nacos::remote::{HealthCheckRequest, ServerCheckRequest};
+use proto::nacos::{self, Message, Payload};
+use serde_json::Value;
+use support::door::{Answer, Door, read_answer};
+use support::grpc_client::{self, Client, Outcome, Stream};
+use support::wait::{until, within};
+use tokio::io::AsyncWriteExt as _;
+use tokio::net::{TcpSocket, TcpStream};
+
+const LIMITS: &str = "/nacos/v3/console/rnacos/limits";
+const CONFIG: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
+const OPEN: (&str, &str) = ("RNACOS_ENABLE_CONSOLE_AUTH", "false");
+
+/// A connection from the loopback address with this last number.
+async fn connect(last: u8, to: SocketAddr) -> TcpStream {
+    let socket = TcpSocket::new_v4().expect("a socket");
+    socket.bind(([127, 0, 0, last], 0).into()).expect("an address");
+    socket.connect(to).await.expect("a connection")
+}
+
+/// `line` is a method and a target.
+async fn ask(socket: &mut TcpStream, line: &str) -> Answer {
+    let request = format!("{line} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
+    socket.write_all(request.as_bytes()).await.expect("a request");
+    read_answer(socket).await
+}
+
+async fn ask_from(last: u8, server: &Door, line: &str) -> Answer {
+    ask(&mut connect(last, server.address()).await, line).await
+}
+
+fn data(answer: &Answer) -> Value {
+    let mut body: Value = serde_json::from_str(&answer.body).expect("JSON");
+    assert_eq!(answer.status, 200, "{body}");
+    body["data"].take()
+}
+
+async fn metric(server: &Door, name: &str) -> u64 {
+    let page = server.get("/metrics").await.body;
+    let value = page
+        .lines()
+        .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+    value.expect("the metric").parse().expect("a number")
+}
+
+async fn delayed(server: &Door, reason: &str) -> u64 {
+    metric(
+        server,
+        &format!("rnacos_requests_delayed_total{{reason=\"{reason}\"}}"),
+    )
+    .await
+}
+
+/// Why `rnacos clients` says that an address is delayed.
+async fn delayed_by(server: &Door, address: &str) -> Value {
+    let busiest = data(&server.get("/nacos/v3/console/rnacos/clients/busiest").await);
+    let mut clients = busiest["clients"].as_array().expect("a list").iter();
+    clients
+        .find(|client| client["address"] == address)
+        .expect("the client")["delayedBy"]
+        .clone()
+}
+
+async fn sdk(last: u8, server: &Door) -> (Client, Stream) {
+    let client = Client::over(connect(last, server.grpc_address()).await).await;
+    let (client, stream, _) = client.registered().await;
+    (client, stream)
+}
+
+fn frame(message: &impl Message) -> Bytes {
+    nacos::request_frame(message, &[], "10.1.2.3")
+}
+
+fn instance(kind: &'static str, service: &str, port: i32) -> Bytes {
+    frame(&InstanceRequest {
+        service_name: service.into(),
+        kind: kind.into(),
+        instance: Instance {
+            ip: "10.0.0.1".into(),
+            port,
+            ..Instance::default()
+        },
+        ..InstanceRequest::default()
+    })
+}
+
+async fn listed(server: &Door, service: &str) -> usize {
+    let list = server
+        .get(&format!("/nacos/v1/ns/instance/list?serviceName={service}"))
+        .await;
+    let list: Value = serde_json::from_str(&list.body).expect("JSON");
+    list["hosts"].as_array().expect("a list").len()
+}
+
+/// Sends all requests before it reads an answer. Returns the type and the error code of each answer.
+async fn all_at_once(client: &mut Client, frames: impl IntoIterator<Item = Bytes>) -> Vec<(String, i64)> {
+    let mut responses = Vec::new();
+    for frame in frames {
+        let (response, mut body) = client.begin("/Request/request", &[]).await.expect("a stream");
+        body.send_data(frame, true).expect("a request");
+        responses.push(response);
+    }
+    let answers = responses.into_iter().map(async |response| {
+        let (mut body, mut decoder) = (
+            response.await.expect("a head").into_body(),
+            FrameDecoder::default(),
+        );
+        while let Some(chunk) = body.data().await {
+            decoder.push(chunk.expect("a body"));
+        }
+        let frame = decoder.next_frame().expect("a frame").expect("an answer");
+        let payload = Payload::decode(frame.message).expect("a payload");
+        let code = grpc_client::json(&payload)["errorCode"].as_i64();
+        (payload.type_name().to_owned(), code.expect("a code"))
+    });
+    within("the answers", join_all(answers)).await
+}
+
+/// A server that allows 127.0.0.2 four writes a second, a client there, and the registrations that use up its burst.
+async fn with_few_writes() -> (Door, (Client, Stream), Vec<Bytes>) {
+    let server = Door::open(&[OPEN]).await;
+    data(&server.post(LIMITS, "address=127.0.0.2&writes=4").await);
+    let client = sdk(2, &server).await;
+    (
+        server,
+        client,
+        vec![instance("registerInstance", "burst", 80); 40],
+    )
+}
+
+#[tokio::test]
+async fn delayed_publishes_keep_their_order_and_refused_ones_are_not_made() {
+    let (server, (mut client, _stream), burst) = with_few_writes().await;
+    let publishes = (0..50).map(|number: usize| {
+        frame(&ConfigPublishRequest {
+            data_id: "a".into(),
+            group: "g".into(),
+            content: number.to_string().into(),
+            ..ConfigPublishRequest::default()
+        })
+    });
+    let answers = all_at_once(&mut client, burst.into_iter().chain(publishes))
+        .await
+        .split_off(40);
+    assert!(
+        answers.iter().all(|(kind, _)| kind == "ConfigPublishResponse"),
+        "{answers:?}"
+    );
+    assert!(answers.iter().any(|(_, code)| *code == 503), "{answers:?}");
+    // On a slow machine a publish may be late. It is then unknown whether it was made.
+    let last_made = answers.iter().rposition(|(_, code)| *code == 0);
+    let stored: Option<usize> = server.get(CONFIG).await.body.parse().ok();
+    assert!(stored >= last_made, "{stored:?} of {answers:?}");
+    assert!(
+        stored.is_none_or(|number| answers[number].1 != 503),
+        "{stored:?} of {answers:?}"
+    );
+    assert_eq!(delayed_by(&server, "127.0.0.2").await, "limit 1");
+    server.close().await;
+}
+
+#[tokio::test]
+async fn a_deregistration_is_not_followed_by_its_delayed_registration() {
+    let (server, (mut client, _stream), burst) = with_few_writes().await;
+    let mut last = vec![instance("registerInstance", "s", 80); 6];
+    last.push(instance("deregisterInstance", "s", 80));
+    let answers = all_at_once(&mut client, burst.into_iter().chain(last)).await;
+    assert_eq!(answers.last(), Some(&("InstanceResponse".to_owned(), 0)));
+    assert_eq!(listed(&server, "s").await, 0);
+    server.close().await;
+}
+
+#[tokio::test]
+async fn lifelines_pass_a_limit_that_refuses_everything_else() {
+    let server = Door::open(&[OPEN]).await;
+    let (mut client, _stream) = sdk(2, &server).await;
+    all_at_once(&mut client, [instance("registerInstance", "s", 80)]).await;
+    let named = "serviceName=h&ip=10.0.0.1&port=80";
+    assert_eq!(server.post("/nacos/v1/ns/instance", named).await.body, "ok");
+    data(&server.post(LIMITS, "address=127.0.0.2&requests=0").await);
+
+    let query = ConfigQueryRequest {
+        data_id: "a".into(),
+        group: "g".into(),
+        ..ConfigQueryRequest::default()
+    };
+    let frames = [
+        frame(&query),
+        frame(&HealthCheckRequest::default()),
+        instance("deregisterInstance", "s", 80),
+    ];
+    let lines = [
+        format!("GET {CONFIG}"),
+        format!("PUT /nacos/v1/ns/instance/beat?{named}1"),
+        format!("PUT /nacos/v1/ns/instance/beat?{named}"),
+        "DELETE /nacos/v1/ns/instance?serviceName=other&ip=10.0.0.1&port=80".to_owned(),
+        "GET /health".to_owned(),
+        "GET /metrics".to_owned(),
+        format!("GET {LIMITS}"),
+    ];
+    let over_http = join_all(
+        lines
+            .iter()
+            .map(async |line| ask_from(2, &server, line).await.status),
+    );
+    let (over_grpc, over_http) = tokio::join!(all_at_once(&mut client, frames), over_http);
+    let over_grpc: Vec<_> = over_grpc.iter().map(|(kind, code)| (&**kind, *code)).collect();
+    assert_eq!(
+        over_grpc,
+        [
+            ("ConfigQueryResponse", 503),
+            ("HealthCheckResponse", 0),
+            ("InstanceResponse", 0)
+        ]
+    );
+    assert_eq!(over_http, [503, 503, 200, 200, 200, 200, 200]);
+    assert_eq!(
+        metric(&server, "rnacos_requests_shed_total{reason=\"limit\"}").await,
+        3
+    );
+    assert_eq!(ask_from(3, &server, &lines[0]).await.status, 404);
+    server.close().await;
+}
+
+#[tokio::test]
+async fn an_administrator_cannot_shut_himself_out() {
+    let server = Door::open(&[("RNACOS_INIT_ADMIN_PASSWORD", "correct-horse-9")]).await;
+    let log_in = async || {
+        let answer = server
+            .post("/nacos/v1/auth/login", "username=nacos&password=correct-horse-9")
+            .await;
+        let answer: Value = serde_json::from_str(&answer.body).unwrap_or_default();
+        answer["accessToken"]
+            .as_str()
+            .map(|token| format!("accessToken={token}"))
+            .ok_or(answer.clone())
+    };
+    let token = until("the administrator exists", log_in).await;
+    let nothing = "address=127.0.0.0/8&requests=0&connections=0";
+    data(&server.post(LIMITS, &format!("{token}&{nothing}")).await);
+    assert_eq!(server.get(CONFIG).await.status, 503);
+    let mut stranger = Client::connect(server.grpc_address()).await;
+    assert_eq!(stranger.call(&ServerCheckRequest::default()).await.codes().1, 503);
+
+    let token = log_in().await.expect("a login");
+    assert_eq!(server.get(&format!("{CONFIG}&{token}")).await.status, 404);
+    data(&ask_from(1, &server, &format!("DELETE {LIMITS}?number=1&{token}")).await);
+    assert_eq!(server.get(CONFIG).await.status, 404);
+    let audit = data(
+        &server
+            .get(&format!("/nacos/v3/console/rnacos/audit?action=limit&{token}"))
+            .await,
+    )
+    .to_string();
+    let target = "1 (address=127.0.0.0/8 requests=0 connections=0)";
+    assert_eq!(audit.matches(target).count(), 2, "{audit}");
+    assert!(
+        audit.contains("limit.add") && audit.contains("limit.remove"),
+        "{audit}"
+    );
+    server.close().await;
+}
+
+#[tokio::test]
+async fn a_limit_observes_and_ends_by_itself() {
+    let server = Door::open(&[OPEN]).await;
+    data(
+        &server
+            .post(LIMITS, "address=127.0.0.2&requests=0&observe=true")
+            .await,
+    );
+    assert_eq!(ask_from(2, &server, &format!("GET {CONFIG}")).await.status, 404);
+    assert_eq!(delayed(&server, "observed").await, 1);
+    assert_eq!(delayed_by(&server, "127.0.0.2").await, "limit 1 (observed)");
+    let short = "address=127.0.0.3&connections=0&seconds=1";
+    assert_eq!(data(&server.post(LIMITS, short).await)["number"], 2);
+    until("the limit ends", async || {
+        ask_from(3, &server, &format!("GET {CONFIG}")).await.status == 404
+    })
+    .await;
+    assert_eq!(data(&server.get(LIMITS).await).as_array().map(Vec::len), Some(1));
+    assert_eq!(data(&server.post(LIMITS, short).await)["number"], 2);
+    server.close().await;
+}
+
+#[tokio::test]
+async fn limits_need_feature_level_4() {
+    let server = Door::open(&[OPEN, ("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
+    let refused = server.post(LIMITS, "user=shop&writes=1").await;
+    assert!(
+        refused.body.contains("limits need feature level 4"),
+        "{refused:?}"
+    );
+    server.close().await;
+}
+
+/// The test blocks the one thread of its server again and again, which is pressure on any machine. Searches then take long,
+/// and so cost much.
+#[tokio::test]
+async fn under_pressure_a_flood_is_delayed_only_when_somebody_else_needs_the_node() {
+    const SEARCH: &str = "GET /nacos/v1/cs/configs?search=blur&dataId=&group=&pageNo=1&pageSize=9";
+    let server = Door::open(&[OPEN]).await;
+    let blocking = tokio::spawn(async {
+        loop {
+            std::thread::sleep(Duration::from_millis(130));
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    });
+    until("there is pressure", async || {
+        metric(&server, "rnacos_pressure").await == 1
+    })
+    .await;
+    let flood = async || join_all((0..6).map(|_| ask_from(2, &server, SEARCH))).await;
+    for _ in 0..2 {
+        assert!(flood().await.iter().all(|answer| answer.status == 200));
+    }
+    assert_eq!(delayed(&server, "pressure").await, 0, "a lone client");
+    until("the flood is delayed", async || {
+        let quiet = format!("GET {CONFIG}");
+        let (_, answer) = tokio::join!(flood(), ask_from(3, &server, &quiet));
+        assert_eq!(answer.status, 404);
+        delayed(&server, "pressure").await > 0
+    })
+    .await;
+    blocking.abort();
+    assert_eq!(delayed_by(&server, "127.0.0.2").await, "pressure");
+    assert_eq!(delayed_by(&server, "127.0.0.3").await, "");
+    until("the pressure ends", async || {
+        metric(&server, "rnacos_pressure").await == 0
+    })
+    .await;
+    server.close().await;
+}
+
+#[tokio::test]
+async fn new_applications_connect_beside_one_that_leaks_connections() {
+    let server = Door::open(&[
+        ("RNACOS_GRPC_CONNECTIONS_MAX", "110"),
+        ("RNACOS_HTTP_CONNECTIONS_MAX", "110"),
+    ])
+    .await;
+    let mut leaked = Vec::new();
+    for _ in 0..110 {
+        leaked.push(sdk(2, &server).await);
+    }
+    let mut beyond = Client::over(connect(2, server.grpc_address()).await).await;
+    let refused = beyond.call(&ServerCheckRequest::default()).await;
+    assert!(
+        matches!(refused, Outcome::Status(..) | Outcome::Broken(_)),
+        "{refused:?}"
+    );
+    sdk(3, &server).await;
+
+    let mut sockets = Vec::new();
+    for _ in 0..115 {
+        sockets.push(connect(2, server.address()).await);
+    }
+    assert!(metric(&server, "rnacos_http_connections_refused_total").await >= 5);
+    drop((leaked, sockets));
+    server.close().await;
+}
+
+#[tokio::test]
+async fn instances_behind_a_failed_proxy_are_kept_until_their_clients_say_otherwise() {
+    let server = Door::open(&[OPEN, ("RNACOS_NAMING_KEEP_LOST", "127.0.0.2")]).await;
+    let registered = async |last, port| {
+        let (mut client, stream) = sdk(last, &server).await;
+        all_at_once(&mut client, [instance("registerInstance", "s", port)]).await;
+        (client, stream)
+    };
+    let kept = async || metric(&server, "rnacos_naming_kept_instances").await;
+    let mut clients = join_all((1..=62).map(|port| registered(2, port))).await;
+    let (direct, _stream) = registered(3, 100).await;
+
+    // A single application that dies leaves the list, also behind the proxy.
+    clients.pop().expect("a client").0.driver.abort();
+    direct.driver.abort();
+    until("both have gone", async || listed(&server, "s").await == 61).await;
+    all_at_once(&mut clients[60].0, [instance("deregisterInstance", "s", 61)]).await;
+
+    clients.iter().for_each(|(client, _)| client.driver.abort());
+    until("the instances are kept", async || kept().await == 60).await;
+    assert_eq!(listed(&server, "s").await, 60);
+    let shown = server
+        .get("/nacos/v3/console/ns/instance/list?serviceName=s&pageNo=1&pageSize=1")
+        .await;
+    assert_eq!(data(&shown)["pageItems"][0]["isKept"], true);
+
+    let (mut returned, _stream) = registered(2, 1).await;
+    let (mut leaving, _stream) = sdk(2, &server).await;
+    all_at_once(&mut leaving, [instance("deregisterInstance", "s", 2)]).await;
+    assert_eq!((kept().await, listed(&server, "s").await), (58, 59));
+    all_at_once(&mut returned, [instance("deregisterInstance", "s", 1)]).await;
+    assert_eq!(listed(&server, "s").await, 58);
+
+    let dropped = ask_from(1, &server, "DELETE /nacos/v3/console/rnacos/services/kept").await;
+    assert_eq!((data(&dropped), listed(&server, "s").await), (58.into(), 0));
+    server.close().await;
+}
