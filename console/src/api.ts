@@ -322,6 +322,8 @@ export interface Instance {
   check?: { atMs: number; error: string | null; failures: number } | null;
   /** Since when it is healthy, or is not, ms since 1970. */
   sinceMs?: number | null;
+  /** Its connection through a proxy has ended, and it stays until its client returns. */
+  isKept?: boolean;
   /** When it is put back by itself, ms since 1970. */
   untilMs?: number | null;
 }

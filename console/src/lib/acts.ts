@@ -50,6 +50,8 @@ export const ACTS: Record<string, string> = {
   'webhook.add': say('Webhook added'),
   'webhook.set': say('Webhook changed'),
   'webhook.remove': say('Webhook deleted'),
+  'limit.add': say('Limit added'),
+  'limit.remove': say('Limit removed'),
   'follow.begin': say('Following started'),
   'follow.pause': say('Following paused'),
   'follow.resume': say('Following resumed'),
@@ -66,7 +68,7 @@ export const ACTS: Record<string, string> = {
 };
 
 /** Only administrators get rows with these actions. */
-export const isOfAdministrators = (action: string): boolean => /^(user|role|permission|logins|token|audit|webhook|follow)\./.test(action);
+export const isOfAdministrators = (action: string): boolean => /^(user|role|permission|logins|token|audit|webhook|limit|follow)\./.test(action);
 
 /** As much of a row as tells what was done. */
 type Row = Pick<AuditRow, 'action' | 'target' | 'kind' | 'namespaceId' | 'isEmergency' | 'name' | 'version'>;
@@ -207,6 +209,7 @@ const OTHERS: Record<string, (target: string, action: string) => Omit<Target, 'm
   },
   logins: () => ({ name: say('Applications'), isText: true, path: '/access/refused' }),
   webhook: name => ({ name, path: '/webhooks' }),
+  limit: name => ({ name, path: '/clients/limits' }),
   follow: name => ({ ...(name ? { name } : { name: say('The other registry'), isText: true }), path: '/migration/following' }),
 };
 

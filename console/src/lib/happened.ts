@@ -34,7 +34,7 @@ export const KINDS = {
   ai: AI_KINDS,
   namespaces: ['namespace', 'approvalRule', 'syntaxRule', 'quota', 'namespaceSetting'],
   access: ['user', 'role', 'permission', 'token', 'loginSetting'],
-  administration: ['switch', 'webhook', 'follow', 'audit'],
+  administration: ['switch', 'webhook', 'clientLimit', 'follow', 'audit'],
   logins: [],
 } as const;
 

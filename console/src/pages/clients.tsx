@@ -3,6 +3,7 @@ import { useParams } from 'react-router';
 import { Head, Tabs } from '../ui/parts';
 import { Busiest } from './clients/busiest';
 import { Connected } from './clients/connected';
+import { Limits } from './clients/limits';
 
 export function Clients() {
   const { t } = useTranslation();
@@ -10,6 +11,7 @@ export function Clients() {
   const pages = [
     { tab: '', name: t('Connected'), Page: Connected },
     { tab: 'busiest', name: t('Busiest'), Page: Busiest },
+    { tab: 'limits', name: t('Limits'), Page: Limits },
   ];
   const Page = pages.find(page => page.tab === tab)?.Page ?? Connected;
   return (

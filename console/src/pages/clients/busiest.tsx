@@ -1,35 +1,46 @@
 import { useQuery } from '@tanstack/react-query';
+import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { get } from '../../api';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
+import { LimitDialog } from './limits';
 import { SilentNodes } from './silent';
 
 interface Busy {
   silent: number[];
-  clients: { address: string; client: string; application: string; requests: number; perSecond: number; mostly: string }[];
+  clients: { address: string; client: string; application: string; requests: number; perSecond: number; mostly: string; costPerSecond: number; delayed: number; delayedBy: string }[];
 }
 
 /** Java sends `unknown` when nobody has named the application. */
 const isNamed = ({ application }: Busy['clients'][number]): boolean => application !== '' && application !== 'unknown';
 
-/** Which clients sent the most requests during the last minutes, over HTTP and gRPC, on all nodes. */
+/** Which clients caused the most work during the last minutes, over HTTP and gRPC, on all nodes. */
 export function Busiest() {
   const { t, i18n } = useTranslation();
   const query = useQuery({ queryKey: ['busiest'], queryFn: () => get<Busy>('v3/console/rnacos/clients/busiest'), refetchInterval: 10_000 });
   const number = (value: number): string => value.toLocaleString(i18n.language, { maximumFractionDigits: value < 10 ? 1 : 0 });
+  const [limiting, setLimiting] = useState('');
+  const why = ({ delayed, delayedBy }: Busy['clients'][number]): string => {
+    const values = { delayed: number(delayed), number: /\d+/.exec(delayedBy)?.[0] };
+    if (delayedBy === 'pressure') return t('{{delayed}} delayed: the node is overloaded', values);
+    return delayedBy.endsWith('(observed)') ? t('{{delayed}} beyond limit {{number}}', values) : t('{{delayed}} delayed by limit {{number}}', values);
+  };
   return (
     <Loaded query={query} empty={found => found.clients.length === 0 && found.silent.length === 0 && <Empty title={t('No client has sent a request')} />}>
       {found => (
         <>
           <SilentNodes ids={found.silent} />
           <table>
-            <Columns names={[t('Address'), t('Application'), [t('Mostly'), 'no-phone'], [t('Requests'), 'n no-phone'], [t('Per second'), 'n']]} />
+            <Columns
+              names={[t('Address'), t('Application'), [t('Mostly'), 'no-phone'], [t('Requests'), 'n no-phone'], [t('Per second'), 'n'], [t('Cost per second'), 'n no-phone'], [t('Action'), 'hidden']]}
+            />
             <tbody>
               {found.clients.map(row => (
                 <tr key={`${row.address}/${row.client}/${row.application}`} className="two">
                   <th scope="row" className="mono">
                     {row.address}
+                    {row.delayed > 0 && <span className="under warn">{why(row)}</span>}
                   </th>
                   <td>
                     {isNamed(row) ? row.application : row.client || '–'}
@@ -38,11 +49,18 @@ export function Busiest() {
                   <td className="mono no-phone second">{row.mostly}</td>
                   <td className="n no-phone">{number(row.requests)}</td>
                   <td className="n">{number(row.perSecond)}</td>
+                  <td className="n no-phone">{number(row.costPerSecond)}</td>
+                  <td className="n">
+                    <button type="button" className="button" onClick={() => setLimiting(row.address)}>
+                      {t('Limit…')}
+                    </button>
+                  </td>
                 </tr>
               ))}
             </tbody>
           </table>
-          <div className="foot">{t('Requests over HTTP and gRPC during the last five minutes.')}</div>
+          <div className="foot">{t('Requests over HTTP and gRPC during the last five minutes.')} {t('A read costs 1, a write 5; large answers and searches cost more.')}</div>
+          {limiting && <LimitDialog address={limiting} onClose={() => setLimiting('')} />}
         </>
       )}
     </Loaded>

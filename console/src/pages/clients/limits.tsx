@@ -1,0 +1,122 @@
+import { useQuery } from '@tanstack/react-query';
+import { useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import { get, post, remove } from '../../api';
+import { useRefresh } from '../../session';
+import { Columns } from '../../ui/columns';
+import { Empty, Loaded } from '../../ui/loaded';
+import { Field, FormDialog, Time } from '../../ui/parts';
+
+const LIMITS = 'v3/console/rnacos/limits';
+
+interface Limit {
+  number: number;
+  address: string;
+  user: string;
+  requests: number | null;
+  writes: number | null;
+  connections: number | null;
+  observes: boolean;
+  untilMs: number | null;
+}
+
+/** The limits that administrators have set for clients. */
+export function Limits() {
+  const { t } = useTranslation();
+  const refresh = useRefresh();
+  const [adding, setAdding] = useState(false);
+  const [ending, setEnding] = useState<Limit | null>(null);
+  const query = useQuery({ queryKey: ['limits'], queryFn: () => get<Limit[]>(LIMITS), refetchInterval: 10_000 });
+  const allowed = (limit: Limit): [string, number | null][] => [
+    [t('Requests per second'), limit.requests],
+    [t('Writes per second'), limit.writes],
+    [t('Connections'), limit.connections],
+  ];
+  return (
+    <>
+      <div className="bar row between">
+        <p className="second">{t('Requests beyond a limit wait for up to two seconds, and are then refused.')}</p>
+        <button type="button" className="button main" onClick={() => setAdding(true)}>
+          {t('New limit')}
+        </button>
+      </div>
+      <Loaded query={query} empty={found => found.length === 0 && <Empty title={t('No limits')} />}>
+        {found => (
+          <table>
+            <Columns names={[t('Limit'), t('Clients'), t('At most'), [t('Until'), 'no-phone'], [t('Action'), 'hidden']]} />
+            <tbody>
+              {found.map(limit => (
+                <tr key={limit.number}>
+                  <th scope="row">
+                    {limit.number}
+                    {limit.observes && <span className="tag">{t('only counts')}</span>}
+                  </th>
+                  <td>
+                    <span className="mono">{limit.address}</span> {limit.user}
+                  </td>
+                  <td>{allowed(limit).map(([name, figure]) => figure !== null && <div key={name}>{t('{{name}}: {{figure}}', { name, figure })}</div>)}</td>
+                  <td className="no-phone second">{limit.untilMs ? <Time ms={limit.untilMs} isExact /> : '–'}</td>
+                  <td className="n">
+                    <button type="button" className="button" onClick={() => setEnding(limit)}>
+                      {t('Remove…')}
+                    </button>
+                  </td>
+                </tr>
+              ))}
+            </tbody>
+          </table>
+        )}
+      </Loaded>
+      {adding && <LimitDialog address="" onClose={() => setAdding(false)} />}
+      {ending && (
+        <FormDialog
+          title={t('Remove limit {{number}}?', { number: ending.number })}
+          action={t('Remove')}
+          onClose={() => setEnding(null)}
+          onDo={() => remove(LIMITS, { number: ending.number }).then(refresh)}
+        >
+          <p className="second">{t('It no longer delays its clients.')}</p>
+        </FormDialog>
+      )}
+    </>
+  );
+}
+
+/** Adds a limit, by default for one address and for an hour. */
+export function LimitDialog({ address, onClose }: { address: string; onClose: () => void }) {
+  const { t } = useTranslation();
+  const refresh = useRefresh();
+  const add = (form: FormData) => post(LIMITS, Object.fromEntries(form) as Record<string, string>).then(refresh);
+  return (
+    <FormDialog title={t('New limit')} action={t('Add limit')} onClose={onClose} onDo={add}>
+      <Field name={t('Address')} help={t('An address or a network. The figures hold for each address on each node.')}>
+        <input name="address" className="mono" defaultValue={address} autoFocus={!address} />
+      </Field>
+      <Field name={t('User')} help={t('Administrators and health checks obey no limit.')}>
+        <input name="user" />
+      </Field>
+      <Field name={t('Requests per second')}>
+        <input name="requests" type="number" min={0} autoFocus={!!address} />
+      </Field>
+      <Field name={t('Writes per second')}>
+        <input name="writes" type="number" min={0} />
+      </Field>
+      <Field name={t('Connections')}>
+        <input name="connections" type="number" min={0} />
+      </Field>
+      <Field name={t('Lasts for')}>
+        <select name="seconds" defaultValue={3600}>
+          <option value={3600}>{t('1 hour')}</option>
+          <option value={8 * 3600}>{t('8 hours')}</option>
+          <option value="">{t('Until it is removed')}</option>
+        </select>
+      </Field>
+      <Field name={t('Beyond the limit')}>
+        <select name="observe">
+          <option value="false">{t('Delay and refuse')}</option>
+          <option value="true">{t('Only count')}</option>
+        </select>
+      </Field>
+    </FormDialog>
+  );
+}
