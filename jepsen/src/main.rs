@@ -272,7 +272,7 @@ struct Hostile {
     /// Seed of what is random.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Seconds of each of the two rounds.
+    /// Seconds of each of the two rounds, or of a flood.
     #[arg(long, default_value_t = 30)]
     seconds: u64,
     /// Only these attacks.
@@ -281,9 +281,18 @@ struct Hostile {
     /// Connections that send nothing.
     #[arg(long, default_value_t = 2_000)]
     silent: usize,
-    /// Milliseconds within which 99 of 100 requests of those who behave must be answered.
-    #[arg(long, default_value_t = 1_000)]
-    p99: u64,
+    /// Milliseconds within which 99 of 100 requests of those who behave must be answered [default: 1000; 50 with --case].
+    #[arg(long)]
+    p99: Option<u64>,
+    /// Instead of attacks: this kind of overload on three nodes, with released SDKs as judges.
+    #[arg(long, value_parser = hostile::overload::CASES, conflicts_with = "only")]
+    case: Option<String>,
+    /// Folder of the SDKs that `tests/suites/sdk/run --prepare` has built.
+    #[arg(long, default_value = "target/sdk")]
+    sdks: PathBuf,
+    /// Clients that return in the case `storm`.
+    #[arg(long, default_value_t = 15_000)]
+    clients: u32,
 }
 
 #[derive(Debug, Args)]
@@ -473,12 +482,22 @@ async fn replace_nodes(
 }
 
 async fn strangers(server: &std::path::Path, scratch: &Scratch, hostile: Hostile) -> anyhow::Result<Report> {
+    if let Some(case) = hostile.case {
+        let plan = hostile::overload::Plan {
+            case,
+            sdks: hostile.sdks,
+            flooded: Duration::from_secs(hostile.seconds),
+            clients: hostile.clients,
+            p99_max: Duration::from_millis(hostile.p99.unwrap_or(50)),
+        };
+        return Box::pin(hostile::overload::run(server, scratch, &plan)).await;
+    }
     let plan = hostile::Plan {
         seed: hostile.seed,
         attacked: Duration::from_secs(hostile.seconds),
         only: hostile.only,
         silent: hostile.silent,
-        p99_max: Duration::from_millis(hostile.p99),
+        p99_max: Duration::from_millis(hostile.p99.unwrap_or(1_000)),
     };
     hostile::run(server, scratch, &plan).await
 }

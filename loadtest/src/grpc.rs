@@ -23,6 +23,7 @@ use proto::nacos::remote::{
     HealthCheckResponse, ServerCheckRequest, ServerCheckResponse,
 };
 use proto::nacos::{self, Message as _, Payload, SUCCESS, Text, config, naming, remote};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
@@ -188,7 +189,27 @@ impl Sdk {
         on_push: OnPush,
     ) -> Result<Self, CallError> {
         socket.set_nodelay(true).map_err(broken)?;
-        let own_ip = socket.local_addr().map_err(broken)?.ip().to_string();
+        let own_ip = socket.local_addr().map_err(broken)?.ip();
+        Self::register(socket, own_ip, address, manner, on_push).await
+    }
+
+    /// Like [`Sdk::open`], over a stream from `source` that is connected already, for example with TLS. Pushes are ignored.
+    pub async fn open_over(
+        stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
+        source: IpAddr,
+        address: SocketAddr,
+    ) -> Result<Self, CallError> {
+        Self::register(stream, source, address, Manner::PLAIN, silent()).await
+    }
+
+    async fn register(
+        socket: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
+        own_ip: IpAddr,
+        address: SocketAddr,
+        manner: Manner,
+        on_push: OnPush,
+    ) -> Result<Self, CallError> {
+        let own_ip = own_ip.to_string();
         let (requests, connection) = h2::client::Builder::new()
             .initial_window_size(WINDOW_BYTES)
             .initial_connection_window_size(WINDOW_BYTES)

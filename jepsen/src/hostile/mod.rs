@@ -24,8 +24,11 @@ use attacks::{ATTACKS, Attack, Stage};
 use honest::Diary;
 
 mod attacks;
+mod crowd;
 mod honest;
+mod judges;
 mod naming;
+pub mod overload;
 mod wire;
 
 /// Parameters and requirements of the scenario.

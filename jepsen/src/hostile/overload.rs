@@ -1,0 +1,429 @@
+//! Overload without malice: a flood, a leak, a storm, and a proxy that dies.
+//!
+//! Three nodes get 0.4 of a processor each. Released SDKs work on the leader meanwhile, and judge. In every case they must get
+//! only right answers, and the cluster must keep its leader.
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
+
+use anyhow::Context as _;
+use futures_util::future::join_all;
+use loadtest::grpc::{Sdk, beside, silent};
+use loadtest::process::{Program, Scratch};
+use loadtest::share::Share;
+use loadtest::{ports, procfs};
+use serde_json::{Value, json};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+use super::crowd;
+use super::honest::PATIENCE;
+use super::judges::{Judge, SDKS, Seen};
+use crate::api::{Client, GROUP, Outcome};
+use crate::cluster::{Cluster, HEAL_PATIENCE, START_PATIENCE};
+use crate::verdict::Report;
+
+/// Names of the cases.
+pub const CASES: [&str; 5] = ["reads", "writes", "leak", "storm", "proxy"];
+
+const CORES: f64 = 0.4;
+const PASSWORD: &str = "correct-horse-9";
+/// Connections of a flood.
+const FLOOD_CONNECTIONS: &str = "2000";
+/// Limit of connections in the case `leak`.
+const CONNECTIONS_MAX: usize = 120;
+/// Providers behind the proxy, and the address from which it connects.
+const PROVIDERS: u16 = 240;
+const PROXY: &str = "127.0.66.200";
+/// Time after which a client of the storm counts as not served.
+const STORM_WITHIN: Duration = Duration::from_secs(120);
+
+/// Parameters of a case.
+#[derive(Clone, Debug)]
+pub struct Plan {
+    /// One of [`CASES`].
+    pub case: String,
+    /// Folder of the built SDKs.
+    pub sdks: PathBuf,
+    /// Duration of a flood.
+    pub flooded: Duration,
+    /// Number of clients in the storm.
+    pub clients: u32,
+    /// Time within which 99 of 100 requests of the judges must be answered during a flood.
+    pub p99_max: Duration,
+}
+
+/// What the cases work with.
+struct Scene<'a> {
+    plan: &'a Plan,
+    folder: &'a Path,
+    cluster: Cluster,
+    /// HTTP address of the leader.
+    leader: SocketAddr,
+    certificate: rcgen::Certificate,
+    report: Report,
+}
+
+/// Runs one case.
+pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Report> {
+    let shares = [Share::new(CORES)?, Share::new(CORES)?, Share::new(CORES)?];
+    let mut scene = Scene::start(server, scratch.path(), plan, &shares).await?;
+    let login = match &*plan.case {
+        "storm" => json!({"username": "nacos", "password": PASSWORD}),
+        _ => json!({}),
+    };
+    let mut judges = Vec::new();
+    for name in SDKS {
+        let mut judge = Judge::start(name, &plan.sdks, &scene.folder.join(name))?;
+        judge.connect("judge", scene.leader, login.clone()).await?;
+        // The first requests load classes.
+        judge.work(|round| round < 20).await;
+        judges.push(judge);
+    }
+    let quiet = join_all(judges.iter_mut().map(|judge| judge.work(|round| round < 100))).await;
+    if let Some(error) = quiet.iter().flat_map(|seen| &seen.errors).next() {
+        scene.report.void(format!("an SDK fails without load: {error}"));
+    }
+    let (term, setups) = (scene.term().await?, scene.setups().await?);
+    let has_ended = AtomicBool::new(false);
+    let judging = join_all(
+        judges
+            .iter_mut()
+            .map(|judge| judge.work(|_| !has_ended.load(Relaxed))),
+    );
+    let (played, loaded) = tokio::join!(
+        async {
+            let played = Box::pin(scene.play()).await;
+            has_ended.store(true, Relaxed);
+            played
+        },
+        judging
+    );
+    played?;
+    let elections = scene.term().await? - term;
+    scene.report.figure("elections", elections);
+    scene.require(elections == 0, || format!("{elections} elections"));
+    if matches!(&*plan.case, "reads" | "writes") {
+        let reconnects = scene.setups().await? - setups;
+        scene.report.figure("reconnects", reconnects);
+        scene.require(reconnects == 0.0, || format!("{reconnects} reconnects"));
+    }
+    for ((name, quiet), loaded) in SDKS.into_iter().zip(&quiet).zip(&loaded) {
+        scene.judge(name, quiet, loaded);
+    }
+    scene.report.figure("load average", procfs::load_average()?);
+    Ok(scene.report)
+}
+
+impl<'a> Scene<'a> {
+    async fn start(
+        server: &Path,
+        folder: &'a Path,
+        plan: &'a Plan,
+        shares: &[Share],
+    ) -> anyhow::Result<Scene<'a>> {
+        let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])?;
+        let [certificate, key] = ["cert.pem", "key.pem"].map(|name| folder.join(name).display().to_string());
+        std::fs::write(&certificate, made.cert.pem())?;
+        std::fs::write(&key, made.signing_key.serialize_pem())?;
+        let connections_max = CONNECTIONS_MAX.to_string();
+        let settings = match &*plan.case {
+            "leak" => vec![("RNACOS_GRPC_CONNECTIONS_MAX", &*connections_max)],
+            "storm" => vec![
+                ("RNACOS_GRPC_TLS_CERT_FILE", &*certificate),
+                ("RNACOS_GRPC_TLS_KEY_FILE", &*key),
+                ("RNACOS_PEER_TLS", "off"),
+                ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
+                ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
+            ],
+            "proxy" => vec![("RNACOS_NAMING_KEEP_LOST", PROXY)],
+            // wrk cannot choose its address, so it names one as a proxy would.
+            _ => vec![("RNACOS_TRUSTED_PROXIES", "127.0.0.1")],
+        };
+        let mut specs = Cluster::specs(server, shares.len(), folder)?;
+        for (spec, share) in specs.iter_mut().zip(shares) {
+            let within = share.around(program(folder, "env", &[]));
+            spec.wrapper = [within.path.into()].into_iter().chain(within.arguments).collect();
+            spec.extra = settings
+                .iter()
+                .map(|(name, value)| ((*name).into(), (*value).into()))
+                .collect();
+        }
+        let mut cluster = Cluster {
+            nodes: specs.into_iter().map(crate::node::Node::new).collect(),
+        };
+        for node in &mut cluster.nodes {
+            node.start()?;
+            let mut client = node.client(PATIENCE);
+            let is_ready = async || matches!(client.call("GET", "/health").await, Outcome::Done(reply) if reply.status == 200);
+            wait_until("a node is ready", START_PATIENCE, is_ready).await?;
+        }
+        loadtest::grpc::wait_until_open(&cluster.addresses()).await?;
+        Ok(Scene {
+            plan,
+            folder,
+            // The founder leads. An election would be reported.
+            leader: cluster.addresses()[0],
+            cluster,
+            certificate: made.cert,
+            report: Report::new(&format!("hostile {}", plan.case)),
+        })
+    }
+
+    async fn play(&mut self) -> anyhow::Result<()> {
+        match &*self.plan.case {
+            "leak" => self.leak().await,
+            "storm" => self.storm().await,
+            "proxy" => self.proxy().await,
+            _ => self.flood().await,
+        }
+    }
+
+    /// `wrk` reads or publishes one config as fast as it can.
+    async fn flood(&mut self) -> anyhow::Result<()> {
+        let published = Client::new(self.leader, PATIENCE).publish("flood", "x").await;
+        anyhow::ensure!(published.is_done(), "{published:?}");
+        let method = if self.plan.case == "writes" { "POST" } else { "GET" };
+        let script =
+            format!("wrk.method = '{method}'\nwrk.body = ''\nwrk.headers['X-Forwarded-For'] = '10.66.0.1'\n");
+        std::fs::write(self.folder.join("flood.lua"), script)?;
+        let url = format!(
+            "http://{}/nacos/v1/cs/configs?dataId=flood&group={GROUP}&content=x",
+            self.leader
+        );
+        let seconds = self.plan.flooded.as_secs().to_string();
+        let arguments = [
+            "-t1",
+            "-c",
+            FLOOD_CONNECTIONS,
+            "-d",
+            &seconds,
+            "--timeout",
+            "3",
+            "-s",
+            "flood.lua",
+            &url,
+        ];
+        let mut wrk = program(self.folder, "wrk", &arguments).start()?;
+        wait_until("wrk ends", self.plan.flooded + HEAL_PATIENCE, async || {
+            !matches!(wrk.ended(), Ok(None))
+        })
+        .await?;
+        let said = wrk.said();
+        let lines = said
+            .lines()
+            .filter(|line| line.contains("Requests/sec") || line.contains("Non-2xx"));
+        let lines: Vec<_> = lines.map(str::trim).collect();
+        anyhow::ensure!(!lines.is_empty(), "wrk: {said}");
+        self.report.figure("wrk", lines.join("; "));
+        let delayed = self
+            .metric(self.leader, "rnacos_requests_delayed_total{reason=\"pressure\"}")
+            .await;
+        self.report.figure("delayed", delayed.unwrap_or_default());
+        Ok(())
+    }
+
+    /// A Java program makes a new client for each call, until the node is full. Then other applications start.
+    async fn leak(&mut self) -> anyhow::Result<()> {
+        let mut leaking = Judge::start(SDKS[0], &self.plan.sdks, &self.folder.join("leaking"))?;
+        let refused = "rnacos_grpc_connections_refused_total{reason=\"too_many\"}";
+        let mut clients = 0;
+        while self.metric(self.leader, refused).await? == 0.0 {
+            anyhow::ensure!(clients < 2 * CONNECTIONS_MAX, "the node does not fill up");
+            clients += 1;
+            let name = clients.to_string();
+            leaking.connect(&name, self.leader, json!({})).await?;
+            // The last one fails.
+            drop(
+                leaking
+                    .call(&name, json!({"op": "get", "dataId": "a", "group": GROUP}))
+                    .await,
+            );
+        }
+        let open = |number: u32| {
+            timeout(
+                PATIENCE,
+                Sdk::open_from(crowd::address(number * 64), beside(self.leader), silent()),
+            )
+        };
+        let new = join_all((0..10_u32).map(open)).await;
+        let connected = new.iter().filter(|sdk| matches!(sdk, Ok(Ok(_)))).count();
+        self.report.figure("leaked clients", clients);
+        self.report.figure(
+            "new applications that connect",
+            format!("{connected} of {}", new.len()),
+        );
+        self.require(connected == new.len(), || {
+            "new applications cannot connect".to_owned()
+        });
+        Ok(())
+    }
+
+    /// Clients with TLS and logins return within one second, a third of them to each node.
+    async fn storm(&mut self) -> anyhow::Result<()> {
+        let form = format!("username=nacos&password={PASSWORD}");
+        let Outcome::Done(login) = Client::new(self.leader, PATIENCE)
+            .post("/nacos/v1/auth/login", &form)
+            .await
+        else {
+            anyhow::bail!("no answer to a login");
+        };
+        let login: Value = serde_json::from_str(&login.body)?;
+        let token: Arc<str> = login["accessToken"].as_str().context("no token")?.into();
+        let (tls, pids) = (
+            crowd::trusting(self.certificate.der().clone())?,
+            self.cluster.pids(),
+        );
+        let (before, begun, mut returning) = (procfs::usage(&pids)?, Instant::now(), JoinSet::new());
+        for (number, http) in (0..self.plan.clients).zip(self.cluster.addresses().into_iter().cycle()) {
+            returning.spawn(crowd::listener(number, http, tls.clone(), Arc::clone(&token)));
+        }
+        let mut served = Vec::new();
+        while let Ok(Some(client)) = timeout_at(begun + STORM_WITHIN, returning.join_next()).await {
+            served.push(client?);
+        }
+        let took = begun.elapsed();
+        let needed = procfs::usage(&pids)?
+            .since(before)
+            .cpu
+            .div_f64(CORES * pids.len() as f64);
+        self.report
+            .figure("served", format!("{} of {}", served.len(), self.plan.clients));
+        self.report.figure(
+            "failed attempts",
+            served.iter().map(|(_, failures)| failures).sum::<u32>(),
+        );
+        self.report.figure(
+            "time",
+            format!("{took:.1?}; the CPU of the nodes needs {needed:.1?}"),
+        );
+        self.require(returning.is_empty(), || "clients were not served".to_owned());
+        self.require(took <= needed.mul_f64(1.5), || {
+            "the storm took more than 1.5 times the time that its CPU needs".to_owned()
+        });
+        Ok(())
+    }
+
+    /// `haproxy` is killed and started again. Providers and subscribers are behind it.
+    async fn proxy(&mut self) -> anyhow::Result<()> {
+        let front = SocketAddr::new(self.leader.ip(), ports::pairs(1)?[0]);
+        let mut text = format!(
+            "global\n maxconn 2000\nlisten grpc\n mode tcp\n timeout connect 5s\n timeout client 10m\n timeout server 10m\n \
+             balance leastconn\n bind {}\n source {PROXY}\n",
+            beside(front)
+        );
+        for (number, http) in self.cluster.addresses().into_iter().enumerate() {
+            text.push_str(&format!(" server node{number} {}\n", beside(http)));
+        }
+        std::fs::write(self.folder.join("haproxy.cfg"), text)?;
+        let haproxy = program(self.folder, "haproxy", &["-db", "-f", "haproxy.cfg"]);
+        let (mut running, mut providers, mut subscribers) = (haproxy.start()?, JoinSet::new(), Vec::new());
+        for number in 0..PROVIDERS {
+            providers.spawn(crowd::provider(number, front));
+        }
+        for name in SDKS {
+            let mut judge = Judge::start(
+                name,
+                &self.plan.sdks,
+                &self.folder.join(format!("{name}-subscriber")),
+            )?;
+            judge.connect("judge", front, json!({"domain": "naming"})).await?;
+            let subscribe = json!({"op": "subscribe", "service": crowd::SERVICE, "group": GROUP, "clusters": [], "listener": "l"});
+            judge.call("judge", subscribe).await?;
+            subscribers.push(judge);
+        }
+        let all = usize::from(PROVIDERS);
+        let have_all = async || subscribers.iter().all(|judge| judge.listed() == all);
+        wait_until("the subscribers have all instances", HEAL_PATIENCE, have_all).await?;
+        let killed = Instant::now();
+        running.kill()?;
+        let _running = haproxy.start()?;
+        // The Python SDK subscribes again within 30 s.
+        sleep(Duration::from_secs(35)).await;
+        for judge in &subscribers {
+            let ((time, least), name) = (judge.short_since(killed, all), judge.name);
+            self.report.figure(
+                &format!("{name}, short list"),
+                format!("{time:.1?}, at least {least} of {all}"),
+            );
+            self.require(time <= Duration::from_secs(1), || {
+                format!("{name} had a short list for {time:.1?}")
+            });
+        }
+        Ok(())
+    }
+
+    fn judge(&mut self, name: &str, quiet: &Seen, loaded: &Seen) {
+        let is_flood = matches!(&*self.plan.case, "reads" | "writes");
+        for (kind, quiet, loaded) in [
+            ("reads", &quiet.reads, &loaded.reads),
+            ("writes", &quiet.writes, &loaded.writes),
+        ] {
+            self.report
+                .figure(&format!("{name}, {kind}"), format!("{loaded}; before: {quiet}"));
+            let p99 = loaded.percentile(99);
+            self.require(!is_flood || p99 <= self.plan.p99_max, || {
+                format!("{name}: p99 of {} ms for {kind}", p99.as_millis())
+            });
+        }
+        if let Some(first) = loaded.errors.first() {
+            self.report.violate(format!(
+                "{name}: {} errors, the first: {first}",
+                loaded.errors.len()
+            ));
+        }
+    }
+
+    fn require(&mut self, holds: bool, otherwise: impl FnOnce() -> String) {
+        if !holds {
+            self.report.violate(otherwise());
+        }
+    }
+
+    /// The highest term of a node.
+    async fn term(&self) -> anyhow::Result<u64> {
+        let mut highest = 0.0_f64;
+        for http in self.cluster.addresses() {
+            highest = highest.max(self.metric(http, "rnacos_raft_term").await?);
+        }
+        Ok(format!("{highest}").parse()?)
+    }
+
+    /// Number of connections that SDKs have made to the leader.
+    async fn setups(&self) -> anyhow::Result<f64> {
+        self.metric(self.leader, "rnacos_grpc_setups_total{result=\"registered\"}")
+            .await
+    }
+
+    async fn metric(&self, http: SocketAddr, name: &str) -> anyhow::Result<f64> {
+        let value = Client::new(http, HEAL_PATIENCE).metric(name).await;
+        value.with_context(|| format!("{http} does not report {name}"))
+    }
+}
+
+/// A program from the search path, with its output in the folder.
+fn program(folder: &Path, name: &str, arguments: &[&str]) -> Program {
+    Program {
+        path: name.into(),
+        arguments: arguments.iter().map(Into::into).collect(),
+        environment: Vec::new(),
+        directory: folder.to_owned(),
+        output: folder.join(format!("{name}.log")),
+    }
+}
+
+async fn wait_until(
+    what: &str,
+    patience: Duration,
+    mut holds: impl AsyncFnMut() -> bool,
+) -> anyhow::Result<()> {
+    let deadline = Instant::now() + patience;
+    while !holds().await {
+        anyhow::ensure!(Instant::now() < deadline, "not within {patience:?}: {what}");
+        sleep(Duration::from_millis(100)).await;
+    }
+    Ok(())
+}
