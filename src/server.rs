@@ -128,7 +128,7 @@ impl Server {
         let writer = core.log_metrics();
         let (peers, has_token) = (&connections.peers, connections.has_token());
         peers.attach(handle.clone(), inbox, Arc::clone(&reader), has_token);
-        drop(node.spawn(core.run()));
+        drop(node.spawn(engine::urgent::urgent(Box::pin(core.run()))));
         let removed = upkeep::start(&settings, &connections, &handle, &reader, &node);
         observers.start(&handle, &reader, &settings.naming, &node);
 

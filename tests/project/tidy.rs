@@ -56,6 +56,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "server",
         &[
+            "urgent",
             "capacity",
             "backup",
             "lock",
@@ -184,6 +185,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         "listener",
         &[
             "addresses",
+            "urgent",
             "capacity",
             "cluster",
             "clock",
@@ -233,7 +235,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "syntax",
         ],
     ),
-    ("cluster", &["capacity", "tls", "clock", "shutdown", "settings"]),
+    ("cluster", &["capacity", "tls", "clock", "shutdown", "settings", "urgent"]),
     ("syntax", &["config", "model"]),
     ("ai", &["archive", "model"]),
     ("proposal", &["ai", "config", "access", "syntax", "model"]),
@@ -275,6 +277,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("seeded", &[]),
     ("telemetry", &["settings"]),
     ("terminal", &[]),
+    ("urgent", &[]),
     ("tls", &["clock"]),
     // The topics of `src/service`. Those that are not in `SERVICE_BASE` may also use all of that.
     ("service::activity", &["access", "services"]),

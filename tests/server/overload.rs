@@ -409,3 +409,23 @@ async fn instances_behind_a_failed_proxy_are_kept_until_their_clients_say_otherw
     assert_eq!((data(&dropped), listed(&server, "s").await), (58.into(), 0));
     server.close().await;
 }
+
+/// The only worker is blocked until the urgent work has answered, so only the spare thread can have run it.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn urgent_work_goes_on_while_the_workers_are_taken() {
+    let (begin, begun) = tokio::sync::oneshot::channel();
+    let (ask, asked) = tokio::sync::oneshot::channel();
+    let (answer, answered) = std::sync::mpsc::sync_channel(1);
+    let work = tokio::spawn(engine::urgent::urgent(async move {
+        begin.send(()).expect("the test waits");
+        asked.await.expect("a question");
+        answer.send(()).expect("the test waits");
+    }));
+    begun.await.expect("the work begins");
+    let flood = tokio::spawn(async move {
+        ask.send(()).expect("the work waits");
+        answered.recv_timeout(support::wait::PATIENCE)
+    });
+    assert_eq!(flood.await.expect("no panic"), Ok(()));
+    within("the work ends", work).await.expect("no panic");
+}

@@ -23,6 +23,7 @@ pub mod shutdown;
 pub mod telemetry;
 pub mod terminal;
 pub mod tls;
+pub mod urgent;
 pub mod zone;
 
 #[cfg(test)]

@@ -42,6 +42,7 @@ use super::wire::{self, DecodeError, Unframer};
 use crate::clock;
 use crate::shutdown::Shutdown;
 use crate::tls::peer::Binding;
+use crate::urgent::urgent;
 
 pub(super) const HANDSHAKE_PATH: &str = "/rnacos.cluster.Peer/Handshake";
 pub(super) const RAFT_PATH: &str = "/rnacos.cluster.Peer/Raft";
@@ -248,7 +249,7 @@ impl Visit {
                 Ok(Box::pin(self.clone().shake_hands(exchange)))
             }
             Standing::Proven(from) if path == RAFT_PATH && from.kind == Kind::Member => {
-                Ok(Box::pin(self.clone().take_messages(from, exchange)))
+                Ok(Box::pin(urgent(self.clone().take_messages(from, exchange))))
             }
             Standing::Proven(from) if path == CALL_PATH => {
                 Ok(Box::pin(self.clone().answer_call(from, exchange)))

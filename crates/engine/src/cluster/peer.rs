@@ -16,6 +16,7 @@ use super::refused::Refused;
 use super::service::PeerService;
 use crate::clock;
 use crate::shutdown::Shutdown;
+use crate::urgent::urgent;
 
 /// One incarnation of a node, with the connections to it.
 pub(super) struct Peer {
@@ -135,12 +136,12 @@ impl Peer {
         });
         for lane in &peer.lanes {
             let (lane, peer, stop) = (lane.clone(), peer.clone(), shutdown.begun());
-            drop(shutdown.spawn(async move {
+            drop(shutdown.spawn(urgent(async move {
                 tokio::select! {
                     () = Box::pin(lane.run(peer)) => {}
                     () = stop => {}
                 }
-            }));
+            })));
         }
         peer
     }

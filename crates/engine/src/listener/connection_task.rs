@@ -5,7 +5,7 @@
 //! authentication state, a timer and `accept` would be simpler, but would lock each of them again for every request.
 //! Here a turn without events costs one atomic load.
 
-use std::future::Future;
+use std::future::{Future, poll_fn};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -22,6 +22,7 @@ use super::own_waker::OwnWaker;
 use super::{GrpcStatus, Guest, STOPPING, Server, TLS_ONLY, TOO_MANY, refuse};
 use crate::clock;
 use crate::cluster::{Exchange, Standing, Visit, WINDOW_BYTES as PEER_WINDOW_BYTES};
+use crate::urgent::urgent;
 
 /// The HTTP/2 connection.
 pub(super) type Http = h2::server::Connection<Wire, Bytes>;
@@ -93,6 +94,17 @@ impl ConnectionTask {
             task.server.limits.first_request_within
         });
         task
+    }
+
+    /// Serves the connection until it ends. Once a peer has authenticated on it, it no longer waits behind clients.
+    pub(super) async fn run(mut self: Box<Self>) {
+        let is_peer = poll_fn(|cx| match Pin::new(&mut *self).poll(cx) {
+            Poll::Pending if self.is_peer => Poll::Ready(true),
+            polled => polled.map(|()| false),
+        });
+        if is_peer.await {
+            urgent(self).await;
+        }
     }
 
     fn close_in(&mut self, within: Duration) {

@@ -486,7 +486,7 @@ impl Server {
             Ok(Ok((http, kept_out))) => {
                 let mut connection = ConnectionTask::new(self.clone(), line, http, reserved);
                 connection.kept_out = kept_out;
-                connection.await;
+                Box::new(connection).run().await;
             }
             // Nothing is wrong: it has ended before it began, as the checks of load balancers and stopping nodes do.
             Ok(Err(error)) if is_hang_up(&error) => {
