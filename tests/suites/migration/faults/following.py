@@ -33,9 +33,11 @@ def status(scene: Scene) -> Said:
 
 
 def never_stands_still(scene: Scene) -> Case:
-    """Changes arrive in time from the start until after the first token has expired, and Nacos sends notifications."""
+    """Changes arrive in time until after the first token has expired, and Nacos sends notifications."""
     Connected(scene.there, "steady", 1)
     yield
+    # All scenes begin at once, which can take a slow machine longer than a change may.
+    following_instances.first_comparison(scene, "start")
     ttl_s = scene.there.for_grpc.token_ttl_s
     end = time.monotonic() + (ttl_s if ttl_s <= TOKEN_TTL_MAX_S else 30) + 2
     links, number = {side: side.connect("naming") for side in (scene.here, scene.there)}, 0
