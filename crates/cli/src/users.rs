@@ -2,11 +2,11 @@
 //! password for an administrator who has lost it. These commands only work on the machine of a running node, through
 //! its data folder; see `local_command`.
 
-use std::io::Read as _;
 use std::path::Path;
 use std::time::Duration;
 
 use crate::arguments::access::{PermissionCommand, RoleCommand, UserCommand};
+use crate::config::text_file::read_text;
 use crate::{CommandResult, Failure, Output};
 use domain::access::PasswordHash;
 use engine::clock;
@@ -157,12 +157,10 @@ fn password(from_input: bool, strong: bool) -> Result<(String, Option<String>), 
     Ok((hash.expose().to_owned(), made))
 }
 
-/// The password from standard input, without the line ending.
+/// The password from standard input, without the line ending and without the byte order mark that Windows may add.
 fn given() -> Result<String, String> {
-    let mut text = String::new();
-    std::io::stdin()
-        .take(4_096)
-        .read_to_string(&mut text)
-        .map_err(|error| format!("standard input: {error}"))?;
+    let text = read_text(Path::new("-"))
+        .map_err(|failure| failure.to_string())?
+        .text;
     Ok(text.trim_end_matches(['\r', '\n']).to_owned())
 }
