@@ -147,7 +147,11 @@ fn a_new_password_ends_logins_unless_they_are_to_be_kept() {
         "--password-stdin",
         "--keep-logins",
     ];
-    run(folder, &command, "Long-enough-4\n");
+    // As PowerShell passes it on.
+    run(folder, &command, "\u{feff}Long-enough-4\r\n");
+    let url = format!("http://shop:Long-enough-4@127.0.0.1:{http}");
+    let told = run(folder, &["config", "ls", "--url", &url], "");
+    assert!(!told.contains("Long-enough"), "{told}");
     assert!(is_served(&node, &shop));
     let newest = login(&node, "username=shop&password=Long-enough-4").expect("a login");
     assert!(is_served(&node, &newest));

@@ -1,22 +1,24 @@
 //! Carries encoded messages to and from the gRPC port of a server. Only this file uses tonic.
 
 use std::convert::Infallible;
-use std::path::Path;
+use std::error::Error;
+use std::fmt::Display;
 use std::time::Duration;
 
 use bytes::{Buf as _, BufMut as _, Bytes};
 use futures_util::stream;
 use http::uri::PathAndQuery;
+use hyper_util::rt::TokioIo;
 use proto::nacos::Payload;
 use tokio::sync::mpsc;
 use tonic::client::Grpc;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
-use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
+use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Status};
 
 use super::transport::Login;
 use super::{ClientError, Result, Transport, broken};
-use crate::http::{Route, TlsFiles};
+use crate::http::{Route, open_for_http2};
 
 /// Difference between the gRPC port and the HTTP port. SDKs rely on it.
 const PORT_OFFSET: u16 = 1_000;
@@ -25,85 +27,48 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 /// Maximum size of a message from the server. A notification has all instances of its service.
 const MESSAGE_BYTES_MAX: usize = 256 << 20;
 
-/// What gRPC needs besides the HTTP route.
-#[derive(Clone, Debug)]
-pub(super) struct GrpcSettings {
-    /// The gRPC port, if it is not the HTTP port + 1000.
-    port: Option<u16>,
-    tls: Option<ClientTlsConfig>,
-}
-
-impl GrpcSettings {
-    pub(super) fn new(route: &Route) -> Result<GrpcSettings> {
-        let tls = route.tls.as_ref().filter(|_| route.url.is_tls);
-        Ok(GrpcSettings {
-            port: None,
-            tls: tls.map(|tls| settings(tls.files())).transpose()?,
-        })
-    }
-}
-
-fn settings(files: &TlsFiles) -> Result<ClientTlsConfig> {
-    let read = |path: &Path| {
-        let unusable = |error| ClientError::Unreachable(format!("{}: {error}", path.display()));
-        std::fs::read(path).map_err(unusable)
-    };
-    let mut config = match &files.authorities {
-        Some(file) => ClientTlsConfig::new().ca_certificate(Certificate::from_pem(read(file)?)),
-        None => ClientTlsConfig::new().with_native_roots(),
-    };
-    if let Some((certificate, key)) = files.of_client()? {
-        config = config.identity(Identity::from_pem(read(certificate)?, read(key)?));
-    }
-    Ok(config)
-}
-
 impl Transport {
     /// Sets the gRPC port, for servers with a non-standard one.
     #[must_use]
     pub fn with_grpc_port(mut self, port: Option<u16>) -> Transport {
-        self.grpc.port = port;
+        self.grpc_port = port;
         self
     }
 
     /// Connects to the gRPC port. Also returns the token for it, which is empty if there is none.
     pub(super) async fn connect_grpc(&mut self) -> Result<(Calls, String)> {
-        let (endpoint, token) = self.over_grpc().await?;
-        let unreachable = |error| {
-            let uri = endpoint.uri();
-            ClientError::Unreachable(format!("no server answers over gRPC at {uri} ({error})"))
-        };
-        let channel = endpoint.connect().await.map_err(unreachable)?;
-        let calls = Grpc::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-        Ok((Calls(calls), token))
-    }
-
-    /// The endpoint of the gRPC port and the token for it.
-    async fn over_grpc(&mut self) -> Result<(Endpoint, String)> {
         self.log_in().await?;
         if let Login::Machine(folder, token_of) = &self.login {
             // A new one for each connection, because a restart of the node ends the validity of the last one.
             self.token = token_of(folder);
         }
-        let unusable = |why: String| ClientError::Unreachable(format!("no connection over gRPC: {why}"));
-        let route = self.http.route();
-        let mut url = route.url.clone();
-        url.port = self
-            .grpc
-            .port
-            .or(url.port.checked_add(PORT_OFFSET))
-            .ok_or_else(|| unusable("there is no port".to_owned()))?;
-        let scheme = if url.is_tls { "https" } else { "http" };
-        let mut endpoint = Endpoint::from_shared(format!("{scheme}://{}", url.authority()))
-            .map_err(|error| unusable(error.to_string()))?
-            .connect_timeout(route.limits.connect);
-        if let Some(tls) = &self.grpc.tls {
-            endpoint = endpoint
-                .tls_config(tls.clone())
-                .map_err(|error| unusable(error.to_string()))?;
-        }
-        Ok((endpoint, self.token.clone().unwrap_or_default()))
+        let mut route = self.http.route().clone();
+        let port = self.grpc_port.or(route.url.port.checked_add(PORT_OFFSET));
+        route.url.port = port.ok_or_else(|| unreachable("there is no port"))?;
+        let calls = Grpc::new(connect(route).await?).max_decoding_message_size(MESSAGE_BYTES_MAX);
+        Ok((Calls(calls), self.token.clone().unwrap_or_default()))
     }
+}
+
+/// tonic gets a finished connection, so that addresses and certificates are treated as over HTTP.
+async fn connect(route: Route) -> Result<Channel> {
+    let scheme = if route.url.is_tls { "https" } else { "http" };
+    let origin = format!("{scheme}://{}", route.url.host_header());
+    // For `https`, tonic would want to make the TLS connection itself.
+    let endpoint = Endpoint::from_static("http://connected").origin(origin.parse().map_err(unreachable)?);
+    let connector = tower::service_fn(move |_| {
+        let route = route.clone();
+        async move { open_for_http2(&route).await.map(TokioIo::new) }
+    });
+    let connected = endpoint.connect_with_connector(connector).await;
+    connected.map_err(|error| {
+        let cause = std::iter::successors(Some(&error as &dyn Error), |error| (*error).source()).last();
+        unreachable(cause.unwrap_or(&error))
+    })
+}
+
+fn unreachable(why: impl Display) -> ClientError {
+    ClientError::Unreachable(format!("no connection over gRPC: {why}"))
 }
 
 /// A connection. Its clones share it.

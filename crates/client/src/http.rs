@@ -23,6 +23,8 @@ use hyper::client::conn::http1::SendRequest;
 use tokio::time::timeout;
 
 pub use self::body::Body;
+#[cfg(feature = "grpc")]
+pub(crate) use self::connect::open_for_http2;
 pub use self::connect::open_socket;
 pub use self::race::first_success;
 pub use self::tls::{Tls, TlsFiles};

@@ -9,8 +9,6 @@ use http::{Method, Request, Response, StatusCode, request};
 use percent_encoding::percent_decode;
 use tokio::time::Instant;
 
-#[cfg(feature = "grpc")]
-use super::grpc::GrpcSettings;
 use super::{ClientError, Result, refusals};
 use crate::http::{Body, HttpClient, Route, Tls, TlsFiles, Url};
 use engine::clock;
@@ -92,8 +90,9 @@ pub fn nacos_url(text: &str) -> crate::http::Result<Url> {
 #[derive(Clone, Debug)]
 pub struct Transport {
     pub(super) http: HttpClient,
+    /// The gRPC port, if it is not the HTTP port + 1000.
     #[cfg(feature = "grpc")]
-    pub(super) grpc: GrpcSettings,
+    pub(super) grpc_port: Option<u16>,
     pub(super) login: Login,
     /// The token received by the login.
     pub(super) token: Option<String>,
@@ -105,7 +104,7 @@ pub struct Transport {
 
 impl Transport {
     /// Creates the access to `url`: `http://host:port`, optionally followed by the prefix of the server's paths. The
-    /// default prefix is `/nacos`.
+    /// default prefix is `/nacos`. A name and password in the URL are used unless `login` has some.
     ///
     /// # Errors
     /// The text is not an HTTP URL, or a file for TLS is unusable.
@@ -129,10 +128,17 @@ impl Transport {
         if route.url.prefix.is_empty() {
             "/nacos".clone_into(&mut route.url.prefix);
         }
+        let login = match (login, &route.url.login) {
+            (Login::None | Login::Machine(..), Some(in_url)) => {
+                let (name, password) = in_url.name_and_password();
+                Login::Password(name, vec![password])
+            }
+            (login, _) => login,
+        };
         let http = HttpClient::new(route)?;
         Ok(Transport {
             #[cfg(feature = "grpc")]
-            grpc: GrpcSettings::new(http.route())?,
+            grpc_port: None,
             http,
             login,
             token: None,

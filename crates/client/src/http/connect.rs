@@ -23,14 +23,31 @@ type Sender = SendRequest<Full<Bytes>>;
 
 /// Opens a connection over which requests can be sent.
 pub(super) async fn connect(route: &Route) -> Result<Sender> {
+    in_time(route, connect_without_timeout(route)).await
+}
+
+/// Opens a connection for gRPC. It does not pass the proxy, since proxies seldom allow other ports than those of the web.
+#[cfg(feature = "grpc")]
+pub(crate) async fn open_for_http2(
+    route: &Route,
+) -> Result<impl AsyncRead + AsyncWrite + Unpin + Send + use<>> {
+    use tokio_util::either::Either;
+
+    let opening = async {
+        let (socket, url) = (open(route).await?, &route.url);
+        let Some(tls) = route.tls.as_ref().filter(|_| url.is_tls) else {
+            return Ok(Either::Left(socket));
+        };
+        let secured = tls.for_http2().connect(&url.host, socket).await;
+        Ok(Either::Right(secured.map_err(|why| unreachable(url, why))?))
+    };
+    in_time(route, opening).await
+}
+
+async fn in_time<T>(route: &Route, connecting: impl Future<Output = Result<T>>) -> Result<T> {
     let within = route.limits.connect;
-    match timeout(within, connect_without_timeout(route)).await {
-        Ok(connected) => connected,
-        Err(_) => Err(unreachable(
-            &route.url,
-            format!("no connection within {} s", within.as_secs()),
-        )),
-    }
+    let late = |_| unreachable(&route.url, format!("no connection within {} s", within.as_secs()));
+    timeout(within, connecting).await.map_err(late)?
 }
 
 async fn connect_without_timeout(route: &Route) -> Result<Sender> {

@@ -86,11 +86,6 @@ impl Tls {
         })
     }
 
-    /// The files that were read.
-    pub fn files(&self) -> &TlsFiles {
-        &self.files
-    }
-
     /// The settings, for connections of other protocols.
     pub fn config(&self) -> Arc<ClientConfig> {
         Arc::clone(self.connector.config())
@@ -105,6 +100,17 @@ impl Tls {
         let trust = self.trust.only(address.into());
         config.dangerous().set_certificate_verifier(Arc::new(trust));
         Arc::new(config)
+    }
+
+    /// The same settings, which ask the server for HTTP/2.
+    #[cfg(feature = "grpc")]
+    pub(super) fn for_http2(&self) -> Tls {
+        let mut config = ClientConfig::clone(self.connector.config());
+        config.alpn_protocols = vec![b"h2".to_vec()];
+        Tls {
+            connector: TlsConnector::from(Arc::new(config)),
+            ..self.clone()
+        }
     }
 
     pub(super) async fn connect<S>(&self, host: &str, socket: S) -> std::result::Result<TlsStream<S>, String>

@@ -27,6 +27,13 @@ pub struct Url {
 pub struct UrlLogin(Vec<u8>);
 
 impl UrlLogin {
+    /// Both parts. A name has no colon.
+    pub(crate) fn name_and_password(&self) -> (String, String) {
+        let both = String::from_utf8_lossy(&self.0);
+        let (name, password) = both.split_once(':').unwrap_or((&both, ""));
+        (name.to_owned(), password.to_owned())
+    }
+
     /// The value of a header for the scheme Basic (RFC 7617).
     pub fn basic(&self) -> HeaderValue {
         let value = HeaderValue::try_from(format!("Basic {}", BASE64_STANDARD.encode(&self.0)));
@@ -90,7 +97,7 @@ impl Url {
 
     /// The value of the header `Host`. As in browsers, it has no default port: some servers make their own name of it. The
     /// zone of an address means nothing to another machine (RFC 6874, section 4).
-    pub(super) fn host_header(&self) -> String {
+    pub(crate) fn host_header(&self) -> String {
         let host = self.host.split('%').next().unwrap_or_default();
         let host = if host.contains(':') {
             format!("[{host}]")
