@@ -85,6 +85,7 @@ pub struct Server {
     /// sent.
     network: Shutdown,
     discovery: Arc<Discovery>,
+    gateway: Weak<Gateway>,
 }
 
 impl Server {
@@ -149,7 +150,7 @@ impl Server {
         observers.disconnect_on_reload(Arc::clone(gateway.connections()));
         let counters = Arc::clone(&services.operation.metrics.grpc);
         ports.certificates.follow(&clients);
-        listener.serve(Some(door), gateway, counters, &clients, &network);
+        listener.serve(Some(door), gateway.clone(), counters, &clients, &network);
         let starting = parts::start(&services, &foundation, committed);
         let is_repair_due = ports.during(starting).await?;
         let (http_address, grpc_address) = (ports.http_address, ports.grpc_address);
@@ -172,6 +173,7 @@ impl Server {
             node,
             network,
             discovery: observers.discovery,
+            gateway: Arc::downgrade(&gateway),
         })
     }
 
@@ -183,6 +185,12 @@ impl Server {
     /// Address of the gRPC port, used by SDKs and by other nodes.
     pub fn grpc_address(&self) -> SocketAddr {
         self.grpc_address
+    }
+
+    /// What answers the SDKs, for a benchmark that connects them without sockets.
+    #[doc(hidden)]
+    pub fn gateway(&self) -> Option<Arc<Gateway>> {
+        self.gateway.upgrade()
     }
 
     /// The raft core.

@@ -1,18 +1,25 @@
 //! The memory of one listener, subscription or instance among very many.
 
+use std::cell::Cell;
 use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use tokio::time::sleep;
+use proto::nacos::naming::{QueryServiceResponse, ServiceQueryRequest};
+use tokio::time::{Instant, sleep};
 
-use super::{CapacityPlan, Case, Figures, bytes_each, listen, register, with_each};
-use crate::grpc::Sdk;
+use super::{CapacityPlan, Case, Figures, PATIENCE, ask, bytes_each, listen, register, with_each};
+use crate::grpc::{Sdk, understood};
 use crate::metrics::metric;
+use crate::naming::GROUP;
 use crate::naming::fanout::subscribe;
 
 /// Time for the pushes that follow the last request.
 const SETTLE: Duration = Duration::from_secs(2);
+/// Time for which a node with all instances is watched. Each of its regular tasks runs in it.
+const REST: Duration = Duration::from_secs(70);
+/// Pause of the client that measures how long lists take.
+const READ_EVERY: Duration = Duration::from_millis(5);
 /// Instances that one connection registers at most.
 const CONNECTION_INSTANCES: usize = 50_000;
 
@@ -64,21 +71,79 @@ pub(super) async fn instances(plan: &CapacityPlan) -> anyhow::Result<Figures> {
         .max(super::AT_ONCE);
     let mut clients = plan.open_many(connections).await?;
     let (empty, described) = (plan.usage()?, "m".repeat(plan.metadata_bytes));
-    with_each(&mut clients, async |client, sdk| {
-        for service in (client..services).step_by(connections) {
-            let numbers = service * each..(service + 1) * each;
-            register(sdk, &format!("service-{service}"), numbers, &described).await?;
+    let (mut reader, count) = (plan.open().await?, services * each);
+    let filling = async {
+        with_each(&mut clients, async |client, sdk| {
+            for service in (client..services).step_by(connections) {
+                let numbers = service * each..(service + 1) * each;
+                register(sdk, &format!("service-{service}"), numbers, &described).await?;
+            }
+            Ok(())
+        })
+        .await
+    };
+    let while_filling = longest_read(&mut reader, filling).await?;
+    let resting = async {
+        sleep(REST.mul_f64(plan.scale).max(SETTLE)).await;
+        Ok(())
+    };
+    let at_rest = longest_read(&mut reader, resting).await?;
+    let (full, listed) = (plan.usage()?, listed_count(plan).await?);
+    anyhow::ensure!(listed == count as f64, "{listed} of {count} instances are listed");
+    // One connection takes its instances with it.
+    clients.pop();
+    let leaving = async {
+        let deadline = Instant::now() + PATIENCE;
+        while listed_count(plan).await? == listed {
+            anyhow::ensure!(
+                Instant::now() < deadline,
+                "the instances of a closed connection stay"
+            );
+            sleep(SETTLE).await;
         }
         Ok(())
-    })
-    .await?;
-    sleep(SETTLE).await;
-    let (full, count) = (plan.usage()?, services * each);
-    let listed = metric(plan.address, "rnacos_naming_instances").await;
-    let listed = listed.context("the node has no metric rnacos_naming_instances")?;
-    anyhow::ensure!(listed == count as f64, "{listed} of {count} instances are listed");
+    };
+    let while_leaving = longest_read(&mut reader, leaving).await?;
     Ok(vec![
         ("instances", count as f64),
         ("bytes each", bytes_each(empty, full, count)),
+        ("ms for a list at most while they arrive", while_filling),
+        ("at rest", at_rest),
+        ("while some leave", while_leaving),
     ])
+}
+
+async fn listed_count(plan: &CapacityPlan) -> anyhow::Result<f64> {
+    let listed = metric(plan.address, "rnacos_naming_instances").await;
+    listed.context("the node has no metric rnacos_naming_instances")
+}
+
+/// Asks for a list again and again during some work. Returns the longest time for an answer in ms. No lock of the
+/// registry was held for much longer.
+async fn longest_read(
+    reader: &mut Sdk,
+    work: impl Future<Output = anyhow::Result<()>>,
+) -> anyhow::Result<f64> {
+    let is_over = Cell::new(false);
+    let reading = async {
+        let mut longest = Duration::ZERO;
+        for number in (0_u64..).take_while(|_| !is_over.get()) {
+            let query = ServiceQueryRequest {
+                service_name: format!("service-{number}").into(),
+                group_name: GROUP.into(),
+                ..Default::default()
+            };
+            let begun = Instant::now();
+            understood::<QueryServiceResponse<'_>>(&ask(reader, &query).await?)?;
+            longest = longest.max(begun.elapsed());
+            sleep(READ_EVERY).await;
+        }
+        anyhow::Ok(longest.as_secs_f64() * 1e3)
+    };
+    let working = async {
+        work.await?;
+        is_over.set(true);
+        Ok(())
+    };
+    Ok(tokio::try_join!(reading, working)?.0)
 }

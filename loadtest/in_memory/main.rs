@@ -1,0 +1,131 @@
+//! Memory and CPU time of more gRPC connections than a process may have open files.
+//!
+//! `cargo run --release --example in_memory -- 10000 200000` starts a node in this process for each number, and connects
+//! that many clients through pipes in memory. Each client checks its health every five seconds, as an SDK does. The
+//! figures include the clients and their pipes, which are small, but not the sockets of the kernel.
+
+mod client;
+
+use std::io::Write as _;
+use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+
+use anyhow::Context as _;
+use engine::listener::{self, Limits, WireKind};
+use engine::metrics::Grpc;
+use engine::shutdown::Shutdown;
+use loadtest::procfs;
+use rnacos::server::Server;
+use rnacos::settings::Settings;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use self::client::Client;
+
+/// The allocator of the program `rnacos`.
+#[cfg(all(feature = "jemalloc", not(debug_assertions)))]
+#[global_allocator]
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+
+const CHECK_EVERY: Duration = Duration::from_secs(5);
+/// Duration of the measurement. The node looks for silent clients several times in it.
+const MEASURED: Duration = Duration::from_secs(30);
+/// Bytes in transit in either direction of a pipe, at most.
+const PIPE_BYTES: usize = 64 << 10;
+
+fn main() -> anyhow::Result<()> {
+    let counts: Vec<String> = std::env::args().skip(1).collect();
+    if let [count] = &*counts {
+        let count = count.parse().context("a number of connections")?;
+        return tokio::runtime::Runtime::new()?.block_on(Box::pin(measure(count)));
+    }
+    anyhow::ensure!(!counts.is_empty(), "name one or more numbers of connections");
+    // A process uses freed memory again, so each number gets a new one.
+    for count in counts {
+        let status = Command::new(std::env::current_exe()?).arg(&count).status()?;
+        anyhow::ensure!(status.success(), "the run with {count} connections has failed");
+    }
+    Ok(())
+}
+
+async fn measure(count: u32) -> anyhow::Result<()> {
+    let folder = tempfile::tempdir()?;
+    let settings = Settings::with(&[
+        ("RNACOS_DATA_DIR", &folder.path().to_string_lossy()),
+        ("RNACOS_SDK_HOST", "127.0.0.1"),
+        ("RNACOS_HTTP_PORT", "0"),
+        ("RNACOS_HTTP_CONSOLE_PORT", "0"),
+    ])?;
+    let server = Server::start(settings).await?;
+    let (local, running) = (server.grpc_address(), Shutdown::new());
+    let limits = Limits {
+        connections_max: count as usize,
+        ..Limits::default()
+    };
+    let (gateway, metrics) = (
+        server.gateway().context("no gateway")?,
+        Grpc::new(std::iter::empty()),
+    );
+    let port = listener::Server::new(
+        None,
+        gateway,
+        limits,
+        local,
+        Arc::new(metrics),
+        &running,
+        &running,
+    );
+    let (port, process) = (Arc::new(port), [std::process::id()]);
+
+    let (empty_bytes, checks, mut clients) =
+        (procfs::anonymous_bytes(&process)?, Arc::default(), JoinSet::new());
+    let begun = Instant::now();
+    for number in 0..count {
+        let (ours, theirs) = tokio::io::duplex(PIPE_BYTES);
+        let remote = (std::net::Ipv4Addr::from((10 << 24) + number), 40_000);
+        port.attend(remote.into(), local, WireKind::Memory(theirs));
+        let client = Client::registered(ours).await;
+        let client = client.with_context(|| format!("connection {number}"))?;
+        let first_check = Instant::now() + CHECK_EVERY * number / count;
+        clients.spawn(check_health(client, first_check, Arc::clone(&checks)));
+    }
+    let connecting = begun.elapsed();
+
+    sleep(2 * CHECK_EVERY).await;
+    let (before, checks_before) = (procfs::usage(&process)?, checks.load(Relaxed));
+    tokio::select! {
+        () = sleep(MEASURED) => {}
+        Some(ended) = clients.join_next() => anyhow::bail!("a connection has ended: {:?}", ended?),
+    }
+    let (cpu, checked) = (
+        procfs::usage(&process)?.since(before).cpu,
+        checks.load(Relaxed) - checks_before,
+    );
+    let grown_bytes = procfs::anonymous_bytes(&process)?.saturating_sub(empty_bytes);
+    writeln!(
+        std::io::stdout(),
+        "{count} connections in {:.1} s: {:.1} KiB each, {:.0} health checks a second, {:.1} µs of CPU each",
+        connecting.as_secs_f64(),
+        grown_bytes as f64 / 1_024.0 / f64::from(count),
+        checked as f64 / MEASURED.as_secs_f64(),
+        cpu.as_secs_f64() * 1e6 / checked as f64,
+    )?;
+    clients.shutdown().await;
+    anyhow::ensure!(server.stop().await, "the node has not stopped in time");
+    Ok(())
+}
+
+/// Returns only if a check fails.
+async fn check_health(mut client: Client, mut due: Instant, checks: Arc<AtomicU64>) -> anyhow::Error {
+    loop {
+        sleep_until(due).await;
+        match client.is_known().await {
+            Ok(true) => checks.fetch_add(1, Relaxed),
+            Ok(false) => return anyhow::anyhow!("the node has forgotten the client"),
+            Err(error) => return error,
+        };
+        due += CHECK_EVERY;
+    }
+}
