@@ -25,7 +25,7 @@
 //! 7. *After a reconnect, the Rust SDK does not report its configs for up to a minute.* Until then it is notified of
 //!    every change in its namespace (`silent`).
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -113,7 +113,8 @@ impl Drop for Listening<'_> {
 #[derive(Debug)]
 struct Inner {
     watch: Watch,
-    by_key: HashMap<ConfigKey, Slot>,
+    /// A hash table that has just doubled would take more memory than all else of a listener.
+    by_key: BTreeMap<ConfigKey, Slot>,
     /// Configs by slot.
     watched: Vec<Option<WatchedConfig>>,
     /// Configs that the client has asked for and may not read, with the version that it has. It is not told of them
@@ -214,7 +215,7 @@ impl ConfigWatch {
             watcher: Arc::clone(watch.watcher()),
             inner: Mutex::new(Inner {
                 watch,
-                by_key: HashMap::new(),
+                by_key: BTreeMap::new(),
                 watched: Vec::new(),
                 withheld: HashMap::new(),
                 asked: silence.is_some().then_some(came),
