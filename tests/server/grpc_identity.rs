@@ -86,6 +86,12 @@ impl App {
         self.client.acknowledge(&push, &answer).await;
         text
     }
+
+    /// Expects a notification of this config, and reads it. Otherwise a slow run would be reminded of it.
+    async fn follows(&mut self, name: &str) {
+        assert_eq!(self.told().await, name);
+        self.read(name).await;
+    }
 }
 
 fn listen(names: &[&str]) -> ConfigBatchListenRequest<'static> {
@@ -247,7 +253,7 @@ async fn a_new_password_ends_older_logins_unless_they_are_kept() {
     };
     change("2&keepTokens=true").await;
     publish(&door, &admin, "a", "1").await;
-    assert_eq!(app.told().await, "a");
+    app.follows("a").await;
 
     change("").await;
     publish(&door, &admin, "a", "2").await;
@@ -258,7 +264,7 @@ async fn a_new_password_ends_older_logins_unless_they_are_kept() {
     );
     app.token = token(&door, "reader").await;
     app.read("other").await;
-    assert_eq!(app.told().await, "a");
+    app.follows("a").await;
     door.close().await;
 }
 
@@ -276,11 +282,11 @@ async fn a_forbidden_config_hides_no_other_and_is_told_once_it_is_allowed() {
     assert_eq!(app.listen(&["b"]).await, Err(403.into()));
     publish(&door, &admin, "b", "2").await;
     publish(&door, &admin, "a", "2").await;
-    assert_eq!(app.told().await, "a");
+    app.follows("a").await;
 
     // The client sends no new request.
     grant(&door, &admin, "of-reader", "dev:g:config/b").await;
-    assert_eq!(app.told().await, "b");
+    app.follows("b").await;
     delete(
         &door,
         &admin,
@@ -290,9 +296,9 @@ async fn a_forbidden_config_hides_no_other_and_is_told_once_it_is_allowed() {
     reviewed(&door, &admin).await;
     publish(&door, &admin, "b", "3").await;
     publish(&door, &admin, "a", "3").await;
-    assert_eq!(app.told().await, "a");
+    app.follows("a").await;
     grant(&door, &admin, "of-reader", "dev:g:config/b").await;
-    assert_eq!(app.told().await, "b");
+    app.follows("b").await;
     door.close().await;
 }
 

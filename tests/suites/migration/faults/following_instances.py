@@ -89,6 +89,7 @@ def offline_instance_moves(scene: Scene) -> Case:
     until("Nacos has lost it", lambda: len(scene.there.instances(scene.namespace, GROUP, "offline", "DEFAULT")), 1)
     Connected(scene.here, "offline", 2)
     must(scene.here.served(scene.namespace, "offline") == {1: 1}, "it is online here after its move")
+    until("Nacos has its copy", lambda: len(scene.there.instances(scene.namespace, GROUP, "offline", "DEFAULT")), 2)
     scene.both_serve("offline", {1: 1}, LASTS_S)
     scene.here.change("offline", 2, enabled=True)
     scene.both_serve("offline", {1: 1, 2: 1})
