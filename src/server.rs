@@ -126,9 +126,8 @@ impl Server {
 
         let core = core_parts(opened, state, &connections, &observers, &tuning, &node);
         let (core, handle, inbox) = Node::start(core)?;
-        let writer = core.log_metrics();
-        let (peers, has_token) = (&connections.peers, connections.has_token());
-        peers.attach(handle.clone(), inbox, Arc::clone(&reader), has_token);
+        let (writer, peers) = (core.log_metrics(), &connections.peers);
+        peers.attach(handle.clone(), inbox, reader.clone(), connections.has_token());
         drop(node.spawn(engine::urgent::urgent(Box::pin(core.run()))));
         let removed = upkeep::start(&settings, &connections, &handle, &reader, &node);
         observers.start(&handle, &reader, &settings.naming, &node);
@@ -145,7 +144,7 @@ impl Server {
             stopping: &clients,
         };
         let services = parts::services(&foundation, company);
-        connections.peers.attach_services(&services);
+        peers.attach_services(&services);
         let gateway = Gateway::new(Arc::clone(&services), settings.network.compress, clients.clone());
         observers.disconnect_on_reload(Arc::clone(gateway.connections()));
         let counters = Arc::clone(&services.operation.metrics.grpc);
