@@ -1,0 +1,267 @@
+//! The DNS port of a running server. tests/suites/dns asks it with real resolvers.
+
+use std::collections::BTreeSet;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+
+use hickory_proto::op::{Message, MessageType, OpCode, Query, ResponseCode};
+use hickory_proto::rr::{Name, RecordType};
+use rnacos::server::Server;
+use rnacos::settings::Settings;
+use serde_json::{Value, json};
+use support::door::Door;
+use support::wait::{until, within};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpStream, UdpSocket};
+
+const OPEN: (&str, &str) = ("RNACOS_ENABLE_CONSOLE_AUTH", "false");
+
+/// A DNS port on loopback.
+struct Port {
+    address: SocketAddr,
+    number: String,
+}
+
+impl Port {
+    fn free() -> Port {
+        let port = support::ports::free();
+        Port {
+            address: (Ipv4Addr::LOCALHOST, port).into(),
+            number: port.to_string(),
+        }
+    }
+
+    fn setting(&self) -> (&'static str, &str) {
+        ("RNACOS_DNS_PORT", &self.number)
+    }
+
+    /// Asks over UDP, and repeats the question as a resolver does: a server under pressure drops it.
+    async fn ask(&self, name: &str) -> Message {
+        let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a socket");
+        until("an answer over UDP", async || {
+            socket.send_to(&question(name), self.address).await.expect("sent");
+            let mut buffer = [0; 512];
+            let answer = tokio::time::timeout(std::time::Duration::from_secs(1), socket.recv(&mut buffer));
+            let length = answer.await.ok()?.expect("received");
+            Some(Message::from_vec(&buffer[..length]).expect("an answer"))
+        })
+        .await
+    }
+
+    async fn until_code(&self, name: &str, code: ResponseCode) -> Message {
+        until(&format!("{name} is answered with {code}"), async || {
+            let answer = self.ask(name).await;
+            if answer.response_code == code {
+                Ok(answer)
+            } else {
+                Err(answer)
+            }
+        })
+        .await
+    }
+
+    async fn connect(&self) -> TcpStream {
+        TcpStream::connect(self.address).await.expect("a connection")
+    }
+}
+
+fn question(name: &str) -> Vec<u8> {
+    let mut message = Message::new(7, MessageType::Query, OpCode::Query);
+    message.add_query(Query::query(
+        Name::from_ascii(name).expect("a name"),
+        RecordType::A,
+    ));
+    message.to_vec().expect("a message")
+}
+
+fn framed(message: &[u8]) -> Vec<u8> {
+    [&(message.len() as u16).to_be_bytes(), message].concat()
+}
+
+/// The next answer on a connection; `None` if the server has closed it.
+async fn next(stream: &mut TcpStream) -> Option<Message> {
+    let length = within("an answer over TCP", stream.read_u16()).await.ok()?;
+    let mut bytes = vec![0; usize::from(length)];
+    within("its end", stream.read_exact(&mut bytes))
+        .await
+        .expect("a whole answer");
+    Some(Message::from_vec(&bytes).expect("an answer"))
+}
+
+fn addresses(answer: &Message) -> String {
+    let all: BTreeSet<String> = answer
+        .answers
+        .iter()
+        .map(|record| record.data.to_string())
+        .collect();
+    all.into_iter().collect::<Vec<_>>().join(" ")
+}
+
+async fn register(door: &Door, form: &str) {
+    let answer = door
+        .post("/nacos/v1/ns/instance", &format!("port=80&{form}"))
+        .await;
+    assert_eq!(answer.body, "ok");
+}
+
+async fn data(door: &Door, target: &str) -> Value {
+    let answer = door.get(&format!("/nacos/v3/console/rnacos/{target}")).await;
+    let mut json: Value = serde_json::from_str(&answer.body).expect("JSON");
+    json["data"].take()
+}
+
+#[tokio::test]
+async fn answers_follow_the_registry() {
+    let port = Port::free();
+    let door = Door::open(&[port.setting(), ("RNACOS_DNS_NAMESPACES", "public,dev")]).await;
+    port.until_code("orders.nacos.", ResponseCode::NXDomain).await;
+    register(&door, "serviceName=orders&ip=10.0.0.1").await;
+    assert_eq!(addresses(&port.ask("orders.nacos.").await), "10.0.0.1");
+    register(&door, "serviceName=orders&ip=10.0.0.2").await;
+    register(&door, "serviceName=orders&ip=10.0.0.1&enabled=false").await;
+    assert_eq!(addresses(&port.ask("orders.nacos.").await), "10.0.0.2");
+    register(&door, "serviceName=orders&ip=10.0.0.2&healthy=false").await;
+    let empty = port.ask("orders.nacos.").await;
+    assert_eq!(
+        (empty.response_code, addresses(&empty).as_str()),
+        (ResponseCode::NoError, "")
+    );
+
+    register(&door, "namespaceId=dev&groupName=g&serviceName=s&ip=10.0.1.1").await;
+    register(&door, "namespaceId=prod&groupName=g&serviceName=s&ip=10.0.2.1").await;
+    let mut stream = port.connect().await;
+    let both = ["s.g.dev.nacos.", "s.g.prod.nacos."].map(|name| framed(&question(name)));
+    stream.write_all(&both.concat()).await.expect("sent");
+    assert_eq!(
+        addresses(&next(&mut stream).await.expect("the first")),
+        "10.0.1.1"
+    );
+    assert_eq!(
+        next(&mut stream).await.expect("the second").response_code,
+        ResponseCode::NXDomain
+    );
+    stream.write_all(&[0xFF; 2]).await.expect("sent");
+    assert_eq!(
+        next(&mut stream).await,
+        None,
+        "an oversized message ends the connection"
+    );
+
+    let metrics = door.get("/metrics").await.body;
+    for result in ["answered", "unknown", "malformed"] {
+        let line = format!("rnacos_dns_questions_total{{transport=\"tcp\",result=\"{result}\"}} 1\n");
+        assert!(metrics.contains(&line), "{line}");
+    }
+    door.close().await;
+}
+
+#[tokio::test]
+async fn with_logins_only_named_namespaces_are_served() {
+    let (folder, port) = (Arc::new(tempfile::tempdir().expect("a folder")), Port::free());
+    let door = Door::open_in(Arc::clone(&folder), &[port.setting()]).await;
+    until("a persistent instance", async || {
+        let form = "serviceName=db&ip=10.0.0.1&port=80&ephemeral=false";
+        door.post("/nacos/v1/ns/instance", form).await.status == 200
+    })
+    .await;
+    port.until_code("db.nacos.", ResponseCode::NoError).await;
+    door.close().await;
+
+    let logins = ("RNACOS_ENABLE_OPEN_API_AUTH", "true");
+    let door = Door::open_in(Arc::clone(&folder), &[port.setting(), logins]).await;
+    for name in ["db.nacos.", "other.nacos."] {
+        assert_eq!(port.ask(name).await.response_code, ResponseCode::Refused);
+    }
+    door.close().await;
+
+    let door = Door::open_in(
+        folder,
+        &[port.setting(), logins, ("RNACOS_DNS_NAMESPACES", "public")],
+    )
+    .await;
+    assert_eq!(
+        addresses(&port.until_code("db.nacos.", ResponseCode::NoError).await),
+        "10.0.0.1"
+    );
+    door.close().await;
+}
+
+#[tokio::test]
+async fn a_node_that_waits_for_its_cluster_denies_nothing() {
+    let (folder, port) = (tempfile::tempdir().expect("a folder"), Port::free());
+    let settings = Settings::with(&[
+        ("RNACOS_DATA_DIR", &folder.path().to_string_lossy()),
+        ("RNACOS_SDK_HOST", "127.0.0.1"),
+        ("RNACOS_HTTP_PORT", "0"),
+        ("RNACOS_RAFT_NODE_ID", "2"),
+        (
+            "RNACOS_RAFT_JOIN_ADDR",
+            &format!("127.0.0.1:{}", support::ports::free()),
+        ),
+        port.setting(),
+    ]);
+    tokio::select! {
+        started = Server::start(settings.expect("settings")) => panic!("there is no cluster to join: {started:?}"),
+        answer = port.ask("orders.nacos.") => assert_eq!(answer.response_code, ResponseCode::ServFail),
+    }
+    until("the abandoned start frees the port", async || {
+        UdpSocket::bind(port.address).await
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn silent_connections_make_room_for_new_ones() {
+    let port = Port::free();
+    let door = Door::open(&[port.setting()]).await;
+    let mut open = Vec::new();
+    for _ in 0..260 {
+        let mut stream = port.connect().await;
+        stream
+            .write_all(&framed(&question("1-2-3-4.addr.nacos.")))
+            .await
+            .expect("sent");
+        assert_eq!(addresses(&next(&mut stream).await.expect("an answer")), "1.2.3.4");
+        open.push(stream);
+    }
+    let metrics = door.get("/metrics").await.body;
+    let count = metrics
+        .lines()
+        .find_map(|line| line.strip_prefix("rnacos_dns_connections "));
+    assert!(count.expect("the metric").parse::<usize>().expect("a number") <= 256);
+    assert_eq!(next(&mut open[0]).await, None);
+    door.close().await;
+}
+
+#[tokio::test]
+async fn the_console_gets_the_name_or_the_reason() {
+    let port = Port::free();
+    let door = Door::open(&[OPEN, port.setting(), ("RNACOS_DNS_SUFFIX", "svc.example")]).await;
+    for name in ["pay", "Pay", "providers:a"] {
+        register(&door, &format!("serviceName={name}&ip=10.0.0.1")).await;
+    }
+    let other = |name| json!([{"namespaceId": "public", "groupName": "DEFAULT_GROUP", "name": name}]);
+    for (service, name, reason, others) in [
+        ("pay", Some("pay.svc.example"), None, other("Pay")),
+        ("Pay", None, Some("case"), other("pay")),
+        ("providers:a", None, Some("characters"), json!([])),
+        ("pay&namespaceId=dev", None, Some("namespace"), json!([])),
+    ] {
+        let expected = json!({"address": port.address, "name": name, "reason": reason, "others": others});
+        assert_eq!(
+            data(&door, &format!("services/dns?serviceName={service}")).await,
+            expected
+        );
+    }
+    let list = data(&door, "services?pageNo=1&pageSize=10").await;
+    let rows = list["pageItems"].as_array().expect("services").iter();
+    let marked = rows
+        .filter(|row| row["lacksDnsName"] == true)
+        .map(|row| row["name"].as_str());
+    assert_eq!(marked.flatten().collect::<Vec<_>>(), ["Pay", "providers:a"]);
+    door.close().await;
+
+    let door = Door::open(&[OPEN]).await;
+    assert_eq!(data(&door, "services/dns?serviceName=pay").await["reason"], "off");
+    door.close().await;
+}
