@@ -159,6 +159,6 @@ export const services: Record<string, string> = {
   'DNS ignores case, and prefers the name in lower case.': 'DNS 不区分大小写，只有全小写的名称会被解析。',
   'Its name means another service.': '它的名称已指向另一个服务。',
   'It gets a name with its first instance.': '第一个实例注册后才会有名称。',
-  'Not reachable by DNS, because only the case differs:': '以下服务仅大小写不同，无法通过 DNS 访问：',
+  'These services differ only in case, and are not reachable by DNS:': '以下服务仅大小写不同，无法通过 DNS 访问：',
   'Services with the same DNS name:': 'DNS 名称相同的服务：',
 };

@@ -52,7 +52,12 @@ export function DnsName({ service, saysOff }: { service: ServiceName; saysOff: b
           <strong>{t('Not reachable by DNS.')}</strong> {reason && reasons[reason]}
         </>
       )}
-      {others.length > 0 && ` ${name ? t('Not reachable by DNS, because only the case differs:') : t('Services with the same DNS name:')} `}
+      {others.length > 0 && (
+        <>
+          <br />
+          {name ? t('These services differ only in case, and are not reachable by DNS:') : t('Services with the same DNS name:')}{' '}
+        </>
+      )}
       {others.map((one, at) => (
         <span key={servicePath(one.namespaceId, one.groupName, one.name)}>
           {at > 0 && punct(', ')}
