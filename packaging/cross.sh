@@ -35,11 +35,12 @@ prepare_targets() {
   export CARGO_ENCODED_RUSTFLAGS
 }
 
-# cross zigbuild|check TARGET [FLAGS OF CARGO]
+# cross zigbuild|rustc|check TARGET [FLAGS OF CARGO]
 cross() {
   local command=$1 target=$2 library=()
   shift 2
   has_library "$target" || library=('-Zbuild-std=std,panic_unwind')
   [[ $target != *-linux-gnu ]] || target+=.$glibc
-  cargo-zigbuild "$command" --locked --bin rnacos --features mysql,sqlite --target "$target" "${library[@]}" "$@"
+  # The linker for Windows writes a time into the program.
+  SOURCE_DATE_EPOCH=0 cargo-zigbuild "$command" --locked --bin rnacos --features mysql,sqlite --target "$target" "${library[@]}" "$@"
 }

@@ -2,16 +2,17 @@
 
 # Rust's standard library gets random numbers from a library of Windows 10 that Wine has only from version 9 on.
 prepare_wine() {
-  export WINEPREFIX=$PWD/wine WINEDEBUG=-all
+  export WINEPREFIX=$project/target/install/wine WINEDEBUG=-all WINEDLLOVERRIDES='mscoree,mshtml='
+  mkdir -p "$WINEPREFIX"
   wineboot --init >> "$scratch/log" 2>&1
   wineserver --persistent || true
   local library=$WINEPREFIX/drive_c/windows/system32/bcryptprimitives.dll
   [ ! -e "$library" ] || return 0
-  cat > random.c <<'END'
-unsigned char SystemFunction036(void *bytes, unsigned long count);
-__declspec(dllexport) int ProcessPrng(void *bytes, unsigned long long count) { return SystemFunction036(bytes, count); }
-END
-  python3 -m ziglang cc -target x86_64-windows-gnu -shared -o "$library" random.c -ladvapi32
+  printf '%s\n' 'LIBRARY bcryptprimitives.dll' EXPORTS ProcessPrng=advapi32.SystemFunction036 > random.def
+  touch empty.c
+  python3 -m ziglang clang -target x86_64-windows-gnu -c empty.c -o empty.obj
+  python3 -m ziglang lld-link -dll -noentry -machine:x64 -def:random.def -out:random.dll empty.obj
+  mv random.dll "$library"
 }
 
 # refuses TEXT COMMAND...: the command fails, and says this.
@@ -34,7 +35,7 @@ windows() {
   # Instances are kept in a file that is replaced while it is open.
   start "${rnacos[@]}"
   [ "$(curl -s -X POST "$url/nacos/v1/ns/instance?serviceName=shop&ip=127.0.0.1&port=80")" = ok ]
-  refuses 'another process' "${rnacos[@]}" --http-port 8858
+  refuses 'is in use by process' "${rnacos[@]}" --http-port 8858
   refuses 'gRPC port' "${rnacos[@]}" --http-port 8858 --grpc-port 9848 --data-dir other
   refuses 'single node' "${rnacos[@]}" --http-port 8858 --data-dir other --raft-node-id 2 --raft-join-addr 127.0.0.1:9848
   tar -xzf "$release"/rnacos-*-linux-x86_64.tar.gz --strip-components=1
