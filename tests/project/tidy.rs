@@ -235,7 +235,10 @@ const ARROWS: &[(&str, &[&str])] = &[
             "syntax",
         ],
     ),
-    ("cluster", &["capacity", "tls", "clock", "shutdown", "settings", "urgent"]),
+    (
+        "cluster",
+        &["capacity", "tls", "clock", "shutdown", "settings", "urgent"],
+    ),
     ("syntax", &["config", "model"]),
     ("ai", &["archive", "model"]),
     ("proposal", &["ai", "config", "access", "syntax", "model"]),
