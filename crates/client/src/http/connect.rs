@@ -23,7 +23,7 @@ type Sender = SendRequest<Full<Bytes>>;
 
 /// Opens a connection over which requests can be sent.
 pub(super) async fn connect(route: &Route) -> Result<Sender> {
-    in_time(route, connect_without_timeout(route)).await
+    in_time(route, Box::pin(connect_without_timeout(route))).await
 }
 
 /// Opens a connection for gRPC. It does not pass the proxy, since proxies seldom allow other ports than those of the web.
@@ -41,7 +41,7 @@ pub(crate) async fn open_for_http2(
         let secured = tls.for_http2().connect(&url.host, socket).await;
         Ok(Either::Right(secured.map_err(|why| unreachable(url, why))?))
     };
-    in_time(route, opening).await
+    in_time(route, Box::pin(opening)).await
 }
 
 async fn in_time<T>(route: &Route, connecting: impl Future<Output = Result<T>>) -> Result<T> {
