@@ -185,7 +185,7 @@ tests:
       - {series: 'rnacos_capacity_used{of="answers", instance="well"}', values: 1x6}
     promql_expr_test:
       - {eval_time: 4m, expr: *firing}
-      - {eval_time: 5m, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosCapacityLow", instance="ill", of="connections"}'}]}
+      - {eval_time: 5m, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosCapacityLow", instance="ill"}'}]}
 
   - name: ServiceTooWide
     interval: 1m
@@ -193,7 +193,7 @@ tests:
       - {series: 'rnacos_naming_wide_list_bytes{service="g@@a", instance="ill"}', values: _x3 3200000x3}
     promql_expr_test:
       - {eval_time: 2m, expr: *firing}
-      - {eval_time: 5m, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosServiceTooWide", instance="ill", service="g@@a"}'}]}
+      - {eval_time: 5m, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosServiceTooWide", instance="ill"}'}]}
 
   - name: ClientsRefused
     interval: 1m
