@@ -1,6 +1,7 @@
 //! Checks the manual against the code. `REWRITE=1` updates the tables in docs/ that are generated from the code, and the
 //! files that are generated from the list of alarms.
 
+mod chinese;
 mod constants;
 mod limits;
 mod links;

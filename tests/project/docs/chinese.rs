@@ -1,0 +1,288 @@
+//! The Chinese pages say what their English sources say. See "Chinese pages" in CONTRIBUTING.md.
+//!
+//! Below each Chinese heading, a mark names the English section and its checksum at the time of the translation.
+//! `REWRITE=1` does not renew the marks, because only a reader can tell whether a translation is still right.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use regex::Regex;
+
+use super::pages::{anchors, checksum, headings, pages, read};
+
+/// Chinese page, its source, and the sections that it translates with their subsections. An empty list means all.
+const TRANSLATIONS: [(&str, &str, &[&str]); 8] = [
+    ("README.zh.md", "README.md", &[]),
+    ("docs/zh/getting-started.md", "docs/getting-started.md", &[]),
+    ("docs/zh/install.md", "docs/install.md", &[]),
+    ("docs/zh/migration.md", "docs/migration.md", &[]),
+    ("docs/zh/following.md", "docs/following.md", &[]),
+    ("docs/zh/backup.md", "docs/backup.md", &[]),
+    (
+        "docs/zh/runbooks.md",
+        "docs/operations.md",
+        &[
+            "runbooks",
+            "several-nodes",
+            "data-volume",
+            "users-on-the-machine-of-a-node",
+        ],
+    ),
+    (
+        "docs/zh/runbooks.md",
+        "docs/overload.md",
+        &["a-node-is-overloaded"],
+    ),
+];
+
+/// "The English text of this section is newer, and counts." A section with this line is not compared.
+const OUTDATED: &str = "> 本节的英文原文已更新，请以英文版为准。";
+
+#[test]
+fn chinese_pages_follow_their_sources() {
+    let mut wrong = Vec::new();
+    for (page, source, parts) in TRANSLATIONS {
+        wrong.extend(problems((page, &read(page)), (source, &read(source)), parts));
+    }
+    assert!(
+        wrong.is_empty(),
+        "\n\n{}\n\nIf you cannot write Chinese, put this line below the mark of such a section instead. It sends readers to \
+         the English page:\n    {OUTDATED}\nCheck with: cargo test --workspace --test project chinese\n",
+        wrong.join("\n\n")
+    );
+}
+
+#[test]
+fn each_chinese_page_has_a_source_and_links_to_it() {
+    for page in pages().into_keys().filter(|page| page.starts_with("docs/zh")) {
+        assert!(
+            TRANSLATIONS.iter().any(|(known, ..)| page.as_os_str() == *known),
+            "add {} to TRANSLATIONS in tests/project/docs/chinese.rs",
+            page.display()
+        );
+    }
+    let links = TRANSLATIONS.map(|(page, source, _)| (page, source.replace("docs/", "../")));
+    for (page, target) in links
+        .into_iter()
+        .chain([("README.md", "README.zh.md".to_owned())])
+    {
+        let is_linked = read(page)
+            .lines()
+            .next()
+            .is_some_and(|line| line.contains(&format!("]({target})")));
+        assert!(is_linked, "the first line of {page} must link to {target}");
+    }
+}
+
+/// A heading with the text up to the next heading of any level.
+struct Section {
+    line: usize,
+    level: usize,
+    anchor: String,
+    text: String,
+}
+
+/// Compares a Chinese page with its source. Each is given as its path and its text. Each problem says what to do.
+fn problems((page, chinese): (&str, &str), (source, english): (&str, &str), parts: &[&str]) -> Vec<String> {
+    static MARK: LazyLock<Regex> = LazyLock::new(|| pattern(r"(?m)^<!-- source: (\S+)#(\S+) (\S+) -->$"));
+    let mut wrong = Vec::new();
+    let mut untranslated = selected(sections(english), parts);
+    for part in parts
+        .iter()
+        .filter(|part| !untranslated.iter().any(|it| it.anchor == **part))
+    {
+        wrong.push(format!(
+            "{source} has no section #{part} any more. Correct TRANSLATIONS in tests/project/docs/chinese.rs."
+        ));
+    }
+    // A page that translates only some sections has a title of its own.
+    for section in sections(chinese).iter().skip(usize::from(!parts.is_empty())) {
+        let place = format!("{page}:{}", section.line);
+        let mark = MARK.captures(&section.text).map(|found| found.extract::<3>());
+        let is_other_source =
+            |named| named != source && TRANSLATIONS.iter().any(|it| (it.0, it.1) == (page, named));
+        if mark.is_some_and(|(_, [named, ..])| is_other_source(named)) {
+            continue;
+        }
+        let index =
+            mark.and_then(|(_, [_, anchor, _])| untranslated.iter().position(|it| it.anchor == anchor));
+        let (Some((mark, [.., old_checksum])), Some(index)) = (mark, index) else {
+            wrong.push(format!(
+                "{place}: this section has no mark that names a section of {source}, or another one has the same mark.\n  \
+                 If the English section is gone, delete this one. If it is new or has another heading, use its mark from below."
+            ));
+            continue;
+        };
+        let original = untranslated.remove(index);
+        if section.text.lines().any(|line| line == OUTDATED) {
+            continue;
+        }
+        let (wanted, origin) = (mark_of(source, &original), format!("{source}:{}", original.line));
+        if mark != wanted {
+            wrong.push(format!(
+                "{place}: the English text at {origin} has changed.\n  \
+                 1. See how: git diff $(git log -1 --format=%h -S {old_checksum} -- {page}) -- {source}\n  \
+                 2. Make the same change in the Chinese section.\n  \
+                 3. Replace its mark with: {wanted}"
+            ));
+        }
+        let differences = differences(&original.text, &section.text.replace(mark, ""));
+        if !differences.is_empty() {
+            wrong.push(format!(
+                "{place}: make these the same as at {origin}:{differences}"
+            ));
+        }
+    }
+    for original in untranslated {
+        wrong.push(format!(
+            "{source}:{}: this section is missing in {page}.\n  \
+             Translate it there, and put this mark below its heading: {}",
+            original.line,
+            mark_of(source, &original)
+        ));
+    }
+    wrong
+}
+
+/// The text before the first heading belongs to no section.
+fn sections(page: &str) -> Vec<Section> {
+    let mut names = anchors(&page.split("```").step_by(2).collect::<String>()).into_iter();
+    let mut sections: Vec<Section> = Vec::new();
+    let mut is_code = false;
+    for (index, line) in page.lines().enumerate() {
+        is_code ^= line.trim_start().starts_with("```");
+        if !is_code && headings(line).next().is_some() {
+            sections.push(Section {
+                line: index + 1,
+                level: line.bytes().take_while(|byte| *byte == b'#').count(),
+                anchor: names.next().expect("an anchor for each heading"),
+                text: String::new(),
+            });
+        }
+        if let Some(section) = sections.last_mut() {
+            section.text.extend([line, "\n"]);
+        }
+    }
+    sections
+}
+
+fn selected(mut sections: Vec<Section>, parts: &[&str]) -> Vec<Section> {
+    let mut part_level = None;
+    sections.retain(|section| {
+        if part_level.is_none_or(|level| section.level <= level) {
+            part_level = parts.contains(&section.anchor.as_str()).then_some(section.level);
+        }
+        parts.is_empty() || part_level.is_some()
+    });
+    sections
+}
+
+/// The checksum stays the same if a paragraph is only wrapped anew.
+fn mark_of(source: &str, section: &Section) -> String {
+    let checksum = checksum(&in_one_line(&section.text));
+    format!("<!-- source: {source}#{} {checksum} -->", section.anchor)
+}
+
+/// One line for each fact that is not as often in one text as in the other.
+fn differences(english: &str, chinese: &str) -> String {
+    let mut counts: BTreeMap<String, [usize; 2]> = BTreeMap::new();
+    for (side, text) in [english, chinese].into_iter().enumerate() {
+        for fact in facts(text) {
+            counts.entry(fact).or_default()[side] += 1;
+        }
+    }
+    let different = counts.iter().filter(|(_, [english, chinese])| english != chinese);
+    different
+        .map(|(fact, [english, chinese])| format!("\n  {english} in English, {chinese} in Chinese: {fact}"))
+        .collect()
+}
+
+/// What a translation must keep: the lines of code blocks without their comments, code in the text, settings, and
+/// numbers that are written in digits.
+fn facts(text: &str) -> Vec<String> {
+    static COMMENT: LazyLock<Regex> = LazyLock::new(|| pattern(r"(^\s*|\s\s)(#|//) .*"));
+    static TARGET: LazyLock<Regex> = LazyLock::new(|| pattern(r"\]\([^)\s]*\)"));
+    static FACT: LazyLock<Regex> =
+        LazyLock::new(|| pattern(r"`[^`]+`|RNACOS_[A-Z0-9_]+|(?-u:\b)[0-9]+(,[0-9]{3})*(\.[0-9]+)*"));
+    let mut facts = Vec::new();
+    for (index, part) in text.split("```").enumerate() {
+        if index % 2 == 1 {
+            let lines = part
+                .lines()
+                .map(|line| COMMENT.replace(line, "").trim_end().to_owned());
+            let block = lines.collect::<Vec<_>>().join("\n      ");
+            facts.push(format!("code block {}, ```{}", index / 2 + 1, block.trim_end()));
+        } else {
+            let prose = in_one_line(&TARGET.replace_all(part, "]"));
+            facts.extend(FACT.find_iter(&prose).map(|found| found.as_str().to_owned()));
+        }
+    }
+    facts
+}
+
+fn in_one_line(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+fn pattern(text: &str) -> Regex {
+    Regex::new(text).expect("a pattern")
+}
+
+#[test]
+fn each_kind_of_difference_is_noticed() {
+    let english =
+        "# Start\nWait 30 s for\n`rnacos health`, or set RNACOS_A.\n```sh\n# First\nrun 1  # once\n```\n";
+    let mark = mark_of("en.md", &sections(english)[0]);
+    let chinese = format!(
+        "# 启动\n{mark}\n用 `rnacos health` 等 30 秒，或设置 RNACOS_A。\n```sh\n# 首先\nrun 1  # 一次\n```\n"
+    );
+    let check =
+        |english: &str, chinese: &str| problems(("zh.md", chinese), ("en.md", english), &[]).join("\n");
+    assert_eq!(check(english, &chinese), "");
+    assert_eq!(check(&english.replace("for\n", "for "), &chinese), "");
+
+    for (old, new, said) in [
+        (
+            "Wait",
+            "Sleep",
+            "zh.md:1: the English text at en.md:1 has changed",
+        ),
+        ("# Start", "# Begin", "<!-- source: en.md#begin "),
+        (
+            "once\n```\n",
+            "once\n```\n## Stop\n",
+            "en.md:8: this section is missing in zh.md",
+        ),
+    ] {
+        let found = check(&english.replace(old, new), &chinese);
+        assert!(found.contains(said), "{found}");
+    }
+    for (old, new, said) in [
+        ("30 秒", "20 秒", "1 in English, 0 in Chinese: 30"),
+        ("RNACOS_A", "RNACOS_B", "0 in English, 1 in Chinese: RNACOS_B"),
+        (
+            "health`",
+            "status`",
+            "0 in English, 1 in Chinese: `rnacos status`",
+        ),
+        ("run 1", "run 2", "0 in English, 1 in Chinese: code block 1"),
+        (&mark, "", "zh.md:1: this section has no mark"),
+    ] {
+        let found = check(english, &chinese.replace(old, new));
+        assert!(found.contains(said), "{found}");
+    }
+    assert_eq!(
+        check(&english.replace("30", "20"), &format!("{chinese}{OUTDATED}\n")),
+        ""
+    );
+}
+
+#[test]
+fn a_selected_section_includes_its_subsections() {
+    let all = sections("# A\n## B\n### C\n## D\n### E\n### F\n");
+    let anchors: Vec<_> = selected(all, &["b", "e"])
+        .into_iter()
+        .map(|it| it.anchor)
+        .collect();
+    assert_eq!(anchors, ["b", "c", "e"]);
+}
