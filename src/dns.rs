@@ -90,6 +90,11 @@ impl Drop for DnsPort {
 }
 
 impl Answerer {
+    fn has_pressure(&self) -> bool {
+        let services = self.services.get();
+        services.is_some_and(|services| services.clients.admission.has_pressure())
+    }
+
     fn answer(
         &self,
         message: &[u8],

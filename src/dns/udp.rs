@@ -9,6 +9,7 @@ use tokio::time::sleep;
 
 use super::{Answerer, ERROR_PAUSE};
 use engine::clock;
+use engine::metrics::DnsOutcome;
 use engine::zone::{Budgets, Scratch, Transport};
 
 /// Any datagram fits into the buffer, because Windows reports an error for one that does not.
@@ -29,9 +30,14 @@ pub(super) async fn serve(socket: UdpSocket, answerer: Arc<Answerer>) {
                 continue;
             }
         };
+        let now_ms = (clock::now() - began).as_millis() as u64;
+        if answerer.has_pressure() && !budgets.admit_under_pressure(now_ms, asker.ip()) {
+            answerer.counters.count_udp(DnsOutcome::Shed);
+            continue;
+        }
         let transport = Transport::Udp {
             budgets: &mut budgets,
-            now_ms: (clock::now() - began).as_millis() as u64,
+            now_ms,
         };
         let outcome = answerer.answer(&buffer[..length], asker.ip(), transport, &mut scratch);
         answerer.counters.count_udp(outcome);

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
+use std::time::Duration;
 
 use hickory_proto::op::{Message, MessageType, OpCode, Query, ResponseCode};
 use hickory_proto::rr::{Name, RecordType};
@@ -41,7 +42,7 @@ impl Port {
         until("an answer over UDP", async || {
             socket.send_to(&question(name), self.address).await.expect("sent");
             let mut buffer = [0; 512];
-            let answer = tokio::time::timeout(std::time::Duration::from_secs(1), socket.recv(&mut buffer));
+            let answer = tokio::time::timeout(Duration::from_secs(1), socket.recv(&mut buffer));
             let length = answer.await.ok()?.expect("received");
             Some(Message::from_vec(&buffer[..length]).expect("an answer"))
         })
@@ -54,7 +55,7 @@ impl Port {
             if answer.response_code == code {
                 Ok(answer)
             } else {
-                Err(answer)
+                Err(answer.to_string())
             }
         })
         .await
@@ -102,6 +103,14 @@ async fn register(door: &Door, form: &str) {
         .post("/nacos/v1/ns/instance", &format!("port=80&{form}"))
         .await;
     assert_eq!(answer.body, "ok");
+}
+
+async fn metric(door: &Door, series: &str) -> u64 {
+    let page = door.get("/metrics").await.body;
+    let value = page
+        .lines()
+        .find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
+    value.expect("the metric").parse().expect("a number")
 }
 
 async fn data(door: &Door, target: &str) -> Value {
@@ -224,12 +233,45 @@ async fn silent_connections_make_room_for_new_ones() {
         assert_eq!(addresses(&next(&mut stream).await.expect("an answer")), "1.2.3.4");
         open.push(stream);
     }
-    let metrics = door.get("/metrics").await.body;
-    let count = metrics
-        .lines()
-        .find_map(|line| line.strip_prefix("rnacos_dns_connections "));
-    assert!(count.expect("the metric").parse::<usize>().expect("a number") <= 256);
+    assert!(metric(&door, "rnacos_dns_connections").await <= 256);
     assert_eq!(next(&mut open[0]).await, None);
+    door.close().await;
+}
+
+#[tokio::test]
+async fn under_pressure_a_flood_over_udp_is_dropped() {
+    const NAME: &str = "1-2-3-4.addr.nacos.";
+    let port = Port::free();
+    let door = Door::open(&[port.setting()]).await;
+    // The server runs on the thread of this test, so its timers are late.
+    let blocking = tokio::spawn(async {
+        loop {
+            std::thread::sleep(Duration::from_millis(130));
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    });
+    let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a socket");
+    until("questions are dropped", async || {
+        for _ in 0..50 {
+            socket.send_to(&question(NAME), port.address).await.expect("sent");
+        }
+        metric(
+            &door,
+            r#"rnacos_dns_questions_total{transport="udp",result="shed"}"#,
+        )
+        .await
+            > 0
+    })
+    .await;
+    let mut stream = port.connect().await;
+    stream.write_all(&framed(&question(NAME))).await.expect("sent");
+    assert_eq!(addresses(&next(&mut stream).await.expect("an answer")), "1.2.3.4");
+    assert_eq!(
+        addresses(&port.ask(NAME).await),
+        "1.2.3.4",
+        "a slow asker is served"
+    );
+    blocking.abort();
     door.close().await;
 }
 
