@@ -2,7 +2,6 @@
 
 mod support;
 
-use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
@@ -24,19 +23,20 @@ async fn every_pair_of_members_has_one_link_of_each_kind() {
     nodes
         .iter()
         .for_each(|linked| linked.set_members(&membership(&members)));
+    // Nothing is sent before all links stand: waiting for a link discards frames.
+    let mut links = Vec::new();
     for linked in &nodes {
-        let mut seen = BTreeMap::new();
-        while seen.len() < 4 {
-            let (kind, peer, link) = linked
-                .wait_for("a link", |told| match told {
-                    LinkEvent::Opened(kind, peer, link) => Some((kind, peer, link)),
-                    _ => None,
-                })
-                .await;
-            let hello = format!("{kind:?} from {} to {peer}", linked.node.id);
-            link.send(hello.into()).unwrap();
-            seen.insert((kind, peer), link);
+        for _ in 0..4 {
+            let link = linked.wait_for("a link", |told| match told {
+                LinkEvent::Opened(_, _, link) => Some(link),
+                _ => None,
+            });
+            links.push((linked.node.id, link.await));
         }
+    }
+    for (id, link) in &links {
+        let hello = format!("{:?} from {id} to {}", link.kind(), link.peer());
+        link.send(hello.into()).unwrap();
     }
     for linked in &nodes {
         let mut heard = Vec::new();
