@@ -75,6 +75,7 @@ impl Follower {
         let is_accepted = |restored: Restored| restored.site == id && restored.confirmed < confirmed;
         if kept.site.is_empty() || kept.restored.is_some_and(is_accepted) {
             // Nothing is copied before a successor would know from where.
+            let _reporting = self.reporting.lock().await;
             let mut report = self.current_report();
             (report.kept.site, report.kept.restored) = (id, None);
             self.store_report(&report).await?;
@@ -88,7 +89,9 @@ impl Follower {
 
     /// Stores the report, which says why, and pauses.
     async fn pause(&self, why: String) -> Result<()> {
+        let reporting = self.reporting.lock().await;
         self.store_report(&self.current_report()).await?;
+        drop(reporting);
         tracing::warn!(url = %self.task.public_url(), "the other registry is no longer followed: {why}");
         self.parts.follow.turn(Phase::Paused, &Caller::follower()).await?;
         Err(FollowError::NeedsOperator(why))

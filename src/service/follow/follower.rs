@@ -40,6 +40,8 @@ pub(super) struct Follower {
     pub(super) beating: RwLock<()>,
     /// Held while the namespaces of both sides are compared.
     pub(super) comparing_namespaces: tokio::sync::Mutex<()>,
+    /// Held from reading the report until it is stored, so that an older report does not replace a newer one.
+    pub(super) reporting: tokio::sync::Mutex<()>,
     memory: Mutex<Memory>,
     report: Mutex<Report>,
     progress: Mutex<Progress>,
@@ -57,6 +59,7 @@ impl Follower {
     pub(super) async fn open(
         parts: &Arc<FollowerParts>,
         task: Task,
+        before: Report,
         is_confirmed: bool,
     ) -> Option<Arc<Follower>> {
         let state = Arc::clone(&parts.follow.state);
@@ -66,18 +69,17 @@ impl Follower {
             read.map(|()| memory)
         });
         let memory = memory.await?;
-        let before = parts.follow.seen().clone().map(|(_, report)| report);
-        let confirmed = match &before {
-            Some(report) if is_confirmed => Confirmed {
-                configs: report.config_removals.unconfirmed,
-                instances: report.instance_removals.unconfirmed,
+        let confirmed = match is_confirmed {
+            true => Confirmed {
+                configs: before.config_removals.unconfirmed,
+                instances: before.instance_removals.unconfirmed,
             },
-            _ => Confirmed::default(),
+            false => Confirmed::default(),
         };
         let mut report = Report {
             node: parts.follow.node.id(),
             since_ms: clock::wall_ms(),
-            ..before.unwrap_or_default()
+            ..before
         };
         if task.phase == Phase::Running {
             report.displaced_by.clear();
@@ -92,6 +94,7 @@ impl Follower {
             report: Mutex::new(report),
             beating: RwLock::default(),
             comparing_namespaces: tokio::sync::Mutex::default(),
+            reporting: tokio::sync::Mutex::default(),
             progress: Mutex::default(),
         }))
     }

@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::follower::{Follower, FollowerParts};
 use super::instances::TheirServices;
 use super::keeping::keep_equal;
+use super::report::Report;
 use super::theirs::Theirs;
 use domain::follow::{Phase, Task};
 use engine::clock;
@@ -46,13 +47,13 @@ pub async fn run(parts: Arc<FollowerParts>) {
         if now < since + HANDOVER_WAIT {
             continue;
         }
-        let Some(task) = task(&parts).await else {
+        let Some((task, report)) = task(&parts).await else {
             confirmed = None;
             sleep(IDLE_EVERY).await;
             continue;
         };
         let is_confirmed = *confirmed.get_or_insert(task.confirmed) != task.confirmed;
-        let Some(follower) = Follower::open(&parts, task, is_confirmed).await else {
+        let Some(follower) = Follower::open(&parts, task, report, is_confirmed).await else {
             continue;
         };
         // `resume --remove` confirms first. A pause must not use that up.
@@ -77,11 +78,11 @@ fn leads(parts: &FollowerParts) -> bool {
     parts.follow.log.consensus().status().leads()
 }
 
-/// The task; `None` if there is none or it cannot be read at the moment.
-async fn task(parts: &Arc<FollowerParts>) -> Option<Task> {
+/// The task and its newest report; `None` if there is none or it cannot be read at the moment.
+async fn task(parts: &Arc<FollowerParts>) -> Option<(Task, Report)> {
     let follow = Arc::clone(&parts.follow);
     let read = parts.follow.task_failures.check_blocking(move || follow.task());
-    read.await.flatten().map(|(task, _)| task)
+    read.await.flatten()
 }
 
 /// Ends when this node no longer leads, or has not heard a majority for [`HANDOVER_WAIT`].
@@ -101,7 +102,7 @@ async fn loses_majority(parts: &FollowerParts) {
 impl Follower {
     /// Ends when the task has changed.
     async fn is_outdated(&self) {
-        while task(&self.parts).await.is_none_or(|task| task == self.task) {
+        while task(&self.parts).await.is_none_or(|(task, _)| task == self.task) {
             sleep(CHECK_EVERY).await;
         }
     }

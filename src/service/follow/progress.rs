@@ -74,6 +74,7 @@ impl Follower {
         let failures = FailureLog::new("storing how far the follower is");
         let mut stored: Option<(Report, Instant)> = None;
         loop {
+            let reporting = self.reporting.lock().await;
             let report = self.current_report();
             let is_known = |(before, at): &(Report, Instant)| {
                 at.elapsed() < REPORT_EVERY && before.lag_ms(0).is_some() && before.has_problems_of(&report)
@@ -86,6 +87,7 @@ impl Follower {
                     stored = Some((report, clock::now()));
                 }
             }
+            drop(reporting);
             sleep(URGENT_EVERY).await;
         }
     }
