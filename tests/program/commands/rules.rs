@@ -121,6 +121,8 @@ const IN_VAIN: &[(&str, &str)] = &[
     ("webhook test 9", "webhook 9"),
     ("webhook resume 9", "webhook 9"),
     ("webhook rm 9", "webhook 9"),
+    ("limit add --address nosuch --requests 1", "IP address"),
+    ("limit rm 9", "limit 9"),
     ("backup nosuch/file", "nosuch"),
     ("backup verify nosuch", "nosuch"),
     ("backup ls nosuch", "nosuch"),
@@ -150,15 +152,18 @@ const IN_VAIN: &[(&str, &str)] = &[
 
 /// Commands for which nothing can be missing: they list, search, wait for what may come, or make what is not there.
 const NEVER_IN_VAIN: &str = "config ls, config search, config watch, config edit, service ls, service lost, service watch, \
-    namespace ls, mcp ls, agent ls, prompt ls, skill ls, webhook ls, changes, clients, health, user list, role list, \
+    namespace ls, mcp ls, agent ls, prompt ls, skill ls, webhook ls, limit ls, changes, clients, health, user list, role list, \
     permission list, cluster status, completions, man";
 
 #[test]
 fn success_means_that_it_happened() {
     let lines = IN_VAIN.iter().map(|(line, _)| *line);
+    // The tests of the last two have their cases: one needs a feature, the other takes no settings file.
     assert_covered(
         &["Usage"],
-        lines.chain(NEVER_IN_VAIN.split(", ")).chain(["import mysql"]),
+        lines
+            .chain(NEVER_IN_VAIN.split(", "))
+            .chain(["import mysql", "dev"]),
     );
     let folder = tempfile::TempDir::new().expect("a folder");
     let folder = folder.path();
