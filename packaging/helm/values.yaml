@@ -22,7 +22,7 @@ existingSecret: rnacos
 # The limits for clients and instances follow from the memory limit: docs/operations.md, "Capacity".
 resources:
   requests: { cpu: 500m, memory: 256Mi }
-  limits: { memory: 2Gi }
+  limits: { memory: 3Gi }
 
 # The data volume of each node. `helm uninstall` keeps these volumes.
 storage:

@@ -6,6 +6,7 @@ mod copies;
 #[cfg(feature = "mysql")]
 mod database;
 mod folder;
+mod limits;
 mod moving;
 mod nacos;
 mod nacos_habits;

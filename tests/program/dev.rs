@@ -98,7 +98,9 @@ fn it_serves_its_folders_on_loopback_until_its_input_ends() {
     let project = Project::new();
     project.write("a=b/shop/db.properties", "user=shop");
     project.write(".env", "RNACOS_DATA_DIR=kept\nthis line is a mistake\n");
-    let mut command = project.rnacos("dev --load configs --load test=a=b --load ./a=b --free-ports --json");
+    fs::create_dir(project.0.path().join("none")).expect("a folder");
+    let loads = "--load configs --load test=a=b --load ./a=b --load empty=none";
+    let mut command = project.rnacos(&format!("dev {loads} --free-ports --json"));
     command
         .env("RNACOS_ENABLE_OPEN_API_AUTH", "true")
         .env("RNACOS_SDK_HOST", "127.0.0.2");
@@ -114,6 +116,11 @@ fn it_serves_its_folders_on_loopback_until_its_input_ends() {
     assert_eq!(get("app.yaml"), "port: 80\n");
     assert_eq!(get("db.properties -g shop -n test"), "user=shop");
     assert_eq!(get("db.properties -g shop"), "user=shop");
+    assert!(
+        project
+            .printed(&format!("namespace ls --url http://{address}"))
+            .contains("empty")
+    );
     TcpStream::connect((address.ip(), address.port() + 1_000)).expect("the port that SDKs use");
     let hosts = hosts_of(&server);
     assert!(
@@ -124,7 +131,7 @@ fn it_serves_its_folders_on_loopback_until_its_input_ends() {
 
     drop(server.stdin.take());
     let done = project.ended(server);
-    assert!(done.status.success(), "{done:?}");
+    assert!(done.status.success() && done.stderr.is_empty(), "{done:?}");
     assert!(!project.0.path().join("kept").exists());
 }
 
@@ -148,6 +155,8 @@ fn flags_can_require_logins_and_a_signal_ends_it() {
 fn a_failed_start_prints_no_address_and_leaves_nothing() {
     let project = Project::new();
     project.write("flat/app.yaml", "port: 80\n");
+    project.write("linked/G/app.yaml", "port: 80\n");
+    std::os::unix::fs::symlink("nowhere", project.0.path().join("linked/G/lost.yaml")).expect("a link");
     let taken = TcpListener::bind("127.0.0.1:0").expect("a port");
     let taken = format!(
         "--http-port {} --grpc-port 0",
@@ -156,6 +165,7 @@ fn a_failed_start_prints_no_address_and_leaves_nothing() {
     for (flags, code, reason) in [
         ("--free-ports --load missing", 1, "missing"),
         ("--free-ports --load flat", 1, "GROUP/DATA_ID"),
+        ("--free-ports --load linked", 1, "G/lost.yaml"),
         (&taken, 1, "--free-ports"),
         ("--sdk-host 0.0.0.0", 2, "loopback"),
         ("--console-host ::", 2, "loopback"),

@@ -246,7 +246,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("config", &["access", "model"]),
     ("follow", &["naming", "model"]),
     ("namespace", &["model"]),
-    ("overload", &["model"]),
+    ("overload", &["model", "access"]),
     ("naming", &["model", "seeded"]),
     (
         "discovery",

@@ -16,6 +16,8 @@ pub(crate) struct Context {
     pub(crate) json: bool,
     /// Whether every write must be confirmed by the user.
     pub(crate) is_protected: bool,
+    /// Whether the user is told how to take a release back.
+    pub(crate) offers_undo: bool,
 }
 
 impl Context {
@@ -79,6 +81,7 @@ impl Context {
         Ok(Context {
             client: Client::new(transport.with_warnings(|warning| complain(warning))),
             json: server.json,
+            offers_undo: true,
             is_protected: known.get("RNACOS_PROTECTED").is_some_and(|value| value == "true"),
         })
     }

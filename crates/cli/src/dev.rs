@@ -186,7 +186,8 @@ impl Dev {
     /// The system refuses a signal handler or a thread.
     pub fn endings(&self) -> io::Result<Endings> {
         // Under `nohup` the input is no terminal, and the signal must stay without effect.
-        let hangups = io::stdin().is_terminal().then(Hangups::listen).transpose()?;
+        let is_attached = self.command.json || io::stdin().is_terminal();
+        let hangups = is_attached.then(Hangups::listen).transpose()?;
         Ok(Endings {
             signals: StopSignals::listen()?,
             hangups,

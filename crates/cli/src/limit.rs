@@ -68,7 +68,7 @@ async fn add(mut context: Context, limit: &NewLimit) -> CommandResult {
     let figure = |figure: Option<u32>| figure.map(|figure| figure.to_string());
     let fields = [
         ("address", limit.address.clone()),
-        ("user", limit.user.clone()),
+        ("user", limit.of_user.clone()),
         ("requests", figure(limit.requests)),
         ("writes", figure(limit.writes)),
         ("connections", figure(limit.connections)),

@@ -51,7 +51,7 @@ pub(crate) fn summary(context: &Context, mut shown: String, released: &Released,
         };
         shown.push_str(&format!("\n{verb}{}", about_proposal(released, route)));
     }
-    if let Some(id) = released.release.filter(|_| !context.json) {
+    if let Some(id) = released.release.filter(|_| context.offers_undo && !context.json) {
         complain(format!("`rnacos config undo --release {id}` takes it back"));
     }
     Output {

@@ -7,6 +7,7 @@ use serde_json::json;
 
 use crate::http::answer::Answer;
 use crate::http::form;
+use crate::http::reply::warn;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::clients::limits::Limit;
 use engine::clock;
@@ -36,7 +37,10 @@ fn list(call: Call<'_>) -> Result<Answer> {
 /// Parameters: `address`, `user`, `requests`, `writes`, `connections`, `observe`, and `seconds` after which it ends.
 fn add(call: Call<'_>) -> Result<Answer> {
     let text = |name| call.params.get(name).unwrap_or_default().trim().to_owned();
-    let figure = |name| call.params.number::<u32>(name, "int");
+    let figure = |name| {
+        let wrong = |_| Error::Invalid(format!("{name} must be a whole number from 0 to {}", u32::MAX));
+        call.params.number::<u32>(name, "int").map_err(wrong)
+    };
     let seconds = figure("seconds")?;
     if seconds == Some(0) {
         return Err(Error::Invalid("a limit lasts for at least a second".to_owned()));
@@ -47,11 +51,20 @@ fn add(call: Call<'_>) -> Result<Answer> {
         requests: figure("requests")?,
         writes: figure("writes")?,
         connections: figure("connections")?,
-        observes: call.params.flag("observe")?.unwrap_or(false),
+        // The list has the second spelling, so a script may send that.
+        observes: (call.params.flag("observe")?.or(call.params.flag("observes")?)).unwrap_or(false),
         until_ms: seconds.map(|seconds| clock::wall_ms() + i64::from(seconds) * 1_000),
     };
-    let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.reply_later(async move { Ok(json!({"number": services.clients.limits.add(limit, &caller).await?})) })
+    let (services, caller, dialect) = (Arc::clone(call.services), call.caller(), call.route.dialect);
+    Ok(Answer::later(async move {
+        let limits = &services.clients.limits;
+        let warning = limits.warning(&limit);
+        let mut reply = dialect.reply(json!({"number": limits.add(limit, &caller).await?}));
+        if let Some(warning) = warning {
+            warn(reply.headers_mut(), warning);
+        }
+        Ok(reply)
+    }))
 }
 
 fn remove(call: Call<'_>) -> Result<Answer> {

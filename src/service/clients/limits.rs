@@ -70,6 +70,11 @@ impl Limits {
         Err(documents::contended())
     }
 
+    /// What an operator should know about a limit that would delay nobody.
+    pub fn warning(&self, limit: &Limit) -> Option<&'static str> {
+        limit.warning(&self.state.access())
+    }
+
     /// Removes a limit.
     ///
     /// # Errors

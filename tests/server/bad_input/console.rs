@@ -36,7 +36,7 @@ pub(crate) fn rows() -> Vec<Row> {
         case("user=shop&connections=1", 400, "connections have no user"),
         case(format!("user={}&writes=1", long(257)), 400, "no valid name"),
         case("user=shop&writes=1&seconds=0", 400, "at least a second"),
-        unreadable("user=shop&writes=-1", "int"),
+        case("user=shop&writes=-1", 400, "writes must be a whole number"),
     ];
     row("POST", "/v3/console/rnacos/limits", limits);
     let numbers = vec![missing("number"), case("number=7", 404, "there is no limit 7")];

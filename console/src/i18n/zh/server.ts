@@ -15,6 +15,8 @@ export const server: Record<string, string> = {
   'a limit needs an address or a user': '限流规则需要地址或用户',
   'connections have no user: limit them by their address alone': '连接不属于某个用户：请只按地址限制连接数',
   'the address of a limit is an IP address or a network such as 10.0.7.0/24': '限流规则的地址应为 IP 地址或网段，例如 10.0.7.0/24',
+  'the limit has no effect yet: no user or API token has this name': '限流规则暂不生效：没有该名称的用户或 API 令牌',
+  'the limit has no effect: administrators obey no limit': '限流规则不生效：管理员不受限流规则约束',
   'the user of a limit is no valid name': '限流规则的用户名无效',
   'there are {} limits already: remove one': '已有 {1} 条限流规则：请先移除一条',
   'there is no limit {}': '限流规则 {1} 不存在',

@@ -18,6 +18,9 @@ pub(crate) struct DevCommand {
     /// Print {"serverAddr":"HOST:PORT"} when all is loaded, and end when standard input is closed.
     #[arg(long)]
     pub(crate) json: bool,
+    /// Takes the place of the flag that all commands have, so that the help does not offer what is refused.
+    #[arg(short = 'e', long, hide = true)]
+    env_file: Option<PathBuf>,
 }
 
 /// A folder with the configs of a namespace.

@@ -38,9 +38,9 @@ pub(crate) struct NewLimit {
     /// Address of the clients, or a network such as 10.0.7.0/24.
     #[arg(long, value_name = "NETWORK", group = "whom")]
     pub(crate) address: Option<String>,
-    /// User or API token of the clients.
+    /// User of the clients, or the name of their API token.
     #[arg(long, value_name = "NAME", group = "whom")]
-    pub(crate) user: Option<String>,
+    pub(crate) of_user: Option<String>,
     /// Requests a second.
     #[arg(long, value_name = "NUMBER", group = "figures")]
     pub(crate) requests: Option<u32>,
@@ -48,7 +48,7 @@ pub(crate) struct NewLimit {
     #[arg(long, value_name = "NUMBER", group = "figures")]
     pub(crate) writes: Option<u32>,
     /// Open connections.
-    #[arg(long, value_name = "NUMBER", group = "figures", conflicts_with = "user")]
+    #[arg(long, value_name = "NUMBER", group = "figures", conflicts_with = "of_user")]
     pub(crate) connections: Option<u32>,
     /// End the limit after this time, for example 30m or 2h.
     #[arg(long = "for", value_name = "TIME", value_parser = interval)]

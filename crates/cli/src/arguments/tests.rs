@@ -22,6 +22,32 @@ fn help(arguments: &[&str]) -> String {
     }
 }
 
+/// `clap` checks this only with its debug assertions, and this workspace builds its dependencies without them.
+#[test]
+fn no_command_has_a_flag_twice() {
+    let mut open = vec![grammar()];
+    while let Some(command) = open.pop() {
+        let mut seen = std::collections::BTreeSet::new();
+        for flag in command.get_arguments() {
+            let long = flag.get_long().map(|long| format!("--{long}"));
+            let short = flag.get_short().map(|short| format!("-{short}"));
+            for name in long.into_iter().chain(short).chain([flag.get_id().to_string()]) {
+                assert!(
+                    seen.insert(name.clone()),
+                    "{} has {name} twice",
+                    command.get_name()
+                );
+            }
+        }
+        open.extend(command.get_subcommands().cloned());
+    }
+}
+
+#[test]
+fn the_help_of_dev_offers_no_settings_file() {
+    assert!(!help(&["dev", "--help"]).contains("--env-file"));
+}
+
 #[test]
 fn recover_takes_settings_before_and_behind_it() {
     let behind = invoke(&["recover", "accept-loss", "--yes", "--data-dir", "x"], &[]).unwrap();

@@ -75,7 +75,7 @@ pub(super) async fn push(
 }
 
 /// Fills a namespace of `rnacos dev`. Only warnings are printed.
-pub(crate) async fn load(context: Context, dir: &Path, namespace: &str) -> Result<(), Failure> {
+pub(crate) async fn load(mut context: Context, dir: &Path, namespace: &str) -> Result<(), Failure> {
     let tree = Tree::read(dir)?;
     if tree.configs.is_empty() && !tree.misplaced.is_empty() {
         return Err(Failure::NotDone(format!(
@@ -83,6 +83,14 @@ pub(crate) async fn load(context: Context, dir: &Path, namespace: &str) -> Resul
             dir.display()
         )));
     }
+    if !tree.broken_links.is_empty() {
+        return Err(Failure::NotDone(tree.broken_links.join("\n")));
+    }
+    // A push makes a namespace only for a config.
+    if !is_known(&mut context, namespace).await? {
+        context.client.add_namespace(namespace, namespace, "").await?;
+    }
+    context.offers_undo = false;
     let options = FolderOptions {
         namespace: namespace.to_owned(),
         prune: false,

@@ -37,6 +37,8 @@ pub(super) struct Tree {
     pub(super) configs: Vec<ConfigFile>,
     /// One line for each file in another place, and for each entry that is not a file.
     pub(super) misplaced: BTreeSet<String>,
+    /// The lines among these of links that lead nowhere.
+    pub(super) broken_links: Vec<String>,
 }
 
 impl Tree {
@@ -85,6 +87,7 @@ impl Tree {
         let why = if path.is_file() || path.is_dir() {
             "not at GROUP/DATA_ID"
         } else if about.is_symlink() {
+            self.broken_links.push(format!("{shown}: the link leads nowhere"));
             "the link leads nowhere"
         } else {
             "neither a file nor a folder"

@@ -42,8 +42,8 @@ pub(super) fn named(name: &str) -> String {
     format!("{NAMED}{name}")
 }
 
-/// Reverse of [`named`]: the name of the token.
-pub(super) fn name_of(named: &str) -> &str {
+/// The name of the token that appears under this user name; empty for a user.
+pub fn name_of(named: &str) -> &str {
     named.strip_prefix(NAMED).unwrap_or_default()
 }
 

@@ -17,7 +17,7 @@ mod secrets;
 mod token;
 mod visible;
 
-pub use api_token::{ApiToken, TokenHash, new_token};
+pub use api_token::{ApiToken, TokenHash, name_of as token_name_of, new_token};
 pub use company::{Account, CompanyLogin, CompanyUser, LDAP, MAPPED_ROLES_MAX};
 pub use denied::Denied;
 pub use directory::{

@@ -26,15 +26,25 @@ impl FromStr for Subnet {
         let address: IpAddr = address.parse().map_err(|_cause| WrongSubnet)?;
         let longest = if address.is_ipv4() { 32 } else { 128 };
         let bits = bits.unwrap_or(longest);
-        (bits <= longest)
-            .then_some(Subnet { address, bits })
-            .ok_or(WrongSubnet)
+        if bits > longest {
+            return Err(WrongSubnet);
+        }
+        // `::ffff:10.0.0.1` is a spelling of `10.0.0.1`, and 96 bits stand before that address.
+        Ok(match (address.to_canonical(), bits.checked_sub(96)) {
+            (address @ IpAddr::V4(_), Some(bits)) => Subnet { address, bits },
+            _ => Subnet { address, bits },
+        })
     }
 }
 
 impl Subnet {
     /// Returns whether the address is in the range.
     pub fn contains(&self, other: IpAddr) -> bool {
+        let other = if self.address.is_ipv4() {
+            other.to_canonical()
+        } else {
+            other
+        };
         let same_bits = match (self.address, other) {
             (IpAddr::V4(own), IpAddr::V4(other)) => (own.to_bits() ^ other.to_bits()).leading_zeros(),
             (IpAddr::V6(own), IpAddr::V6(other)) => (own.to_bits() ^ other.to_bits()).leading_zeros(),
@@ -67,6 +77,8 @@ mod tests {
         assert!(
             some.contains(IpAddr::from([10, 0, 255, 255])) && !some.contains(IpAddr::from([10, 2, 0, 0]))
         );
+        assert_eq!("::ffff:10.1.0.0/111".parse(), Ok(some));
+        assert!(some.contains("::ffff:10.1.2.3".parse().expect("an address")));
         let one: Subnet = "fe80::1".parse().expect("a network");
         assert!(one.contains("fe80::1".parse().expect("an address")));
         assert!(!one.contains("fe80::2".parse().expect("an address")));

@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::access::{Directory, token_name_of};
 use crate::model::Subnet;
 
 /// Maximum number of limits. They have the numbers from 1 to this one.
@@ -51,6 +52,25 @@ impl Limit {
             return Err("connections have no user: limit them by their address alone");
         }
         Ok(())
+    }
+
+    /// Why it delays nobody at the moment, if that is because of its user.
+    pub fn warning(&self, directory: &Directory) -> Option<&'static str> {
+        let user = self.user.as_str();
+        let is_token = directory.token(user).or(directory.token_named(user)).is_some();
+        if user.is_empty() || is_token {
+            return None;
+        }
+        if directory.user(user).is_none() {
+            return Some("the limit has no effect yet: no user or API token has this name");
+        }
+        let is_exempt = directory.is_administrator(user);
+        is_exempt.then_some("the limit has no effect: administrators obey no limit")
+    }
+
+    /// Whether it is meant for the user, or the API token, that appears under this name.
+    pub(super) fn holds_for(&self, user: &str) -> bool {
+        self.user.is_empty() || self.user == user || self.user == token_name_of(user)
     }
 
     /// True once its time is over.

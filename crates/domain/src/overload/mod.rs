@@ -188,7 +188,7 @@ impl Gate {
         }
         for (number, network, limit) in &self.limits {
             let is_meant = network.is_none_or(|network| network.contains(request.client.address))
-                && (limit.user.is_empty() || limit.user == request.user);
+                && limit.holds_for(request.user);
             let key = (*number, request.client);
             if !is_meant || (self.paces.len() >= CLIENTS_MAX && !self.paces.contains_key(&key)) {
                 continue;

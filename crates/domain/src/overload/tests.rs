@@ -191,6 +191,10 @@ fn a_limit_holds_for_its_user_and_kind_and_never_for_administrators() {
         gate.decide(&request, ms(0))
     };
     assert_eq!(decide("shop", true, false), Verdict::Refuse(Reason::Limit(1)));
+    assert_eq!(
+        decide("token shop", true, false),
+        Verdict::Refuse(Reason::Limit(1))
+    );
     for others in [("shop", false, false), ("pay", true, false), ("shop", true, true)] {
         assert_eq!(decide(others.0, others.1, others.2), Verdict::Go, "{others:?}");
     }

@@ -255,7 +255,7 @@ fn cluster(sources: &mut Sources, network: &Network) -> Cluster {
         colour: sources.take_optional("RNACOS_CLUSTER_COLOUR", value::colour),
         node_id,
         node_address,
-        client_address: sources.take_optional("RNACOS_CLIENT_ADDR", value::host_port),
+        client_address: sources.take_optional("RNACOS_CLIENT_ADDR", value::client_address),
         auto_init,
         join_address,
         members,

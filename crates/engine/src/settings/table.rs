@@ -125,7 +125,7 @@ pub const SETTINGS: &[Setting] = &[
         "http-connections-max",
         "COUNT",
         "open-file limit - 1024",
-        "Maximum number of open HTTP connections. Further connections get 503 and are closed. HTTP and gRPC connections also share the limit of open files.",
+        "Maximum number of open HTTP connections. Addresses with few connections get a further tenth. Other connections get 503 and are closed. HTTP and gRPC connections also share the limit of open files.",
     ),
     row(
         NETWORK,
@@ -134,7 +134,7 @@ pub const SETTINGS: &[Setting] = &[
         "grpc-connections-max",
         "COUNT",
         "by RNACOS_MEMORY, at least 16384",
-        "Maximum number of open gRPC connections of clients. Further connections are closed.",
+        "Maximum number of open gRPC connections of clients. Addresses with few connections get a further tenth. Other connections are closed.",
     ),
     row(
         NETWORK,
@@ -152,7 +152,7 @@ pub const SETTINGS: &[Setting] = &[
         "trusted-proxies",
         "LIST",
         "none",
-        "Networks of the proxies in front of the HTTP port, such as `10.0.0.0/8`. If set, the server accepts `X-Forwarded-For` only from these proxies, and notifies the clients behind them over UDP.",
+        "Networks of the proxies in front of the server, such as `10.0.0.0/8`. If set, the server accepts `X-Forwarded-For` only from these proxies, and notifies the clients behind them over UDP. Under pressure, each gRPC connection of such a proxy has a share of its own.",
     ),
     row(
         NETWORK,

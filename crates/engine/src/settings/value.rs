@@ -1,6 +1,6 @@
 //! Texts of settings to values. An error says what is expected; the caller adds name and value.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::RangeInclusive;
 
 use domain::model::Subnet;
@@ -155,7 +155,18 @@ pub fn host_port(value: &str) -> Result<String, String> {
     Ok(value.to_owned())
 }
 
-/// Several of these, separated by commas.
+/// A `host:port` of the HTTP port that clients can connect to.
+pub(super) fn client_address(value: &str) -> Parsed<String> {
+    let is_any = value
+        .parse()
+        .is_ok_and(|address: SocketAddr| address.ip().is_unspecified());
+    let address = host_port(value).ok().filter(|_| !is_any);
+    address.ok_or_else(|| {
+        "the host:port at which clients reach this node (such as 10.0.0.1:8848) is expected".to_owned()
+    })
+}
+
+/// Several of `host:port`, separated by commas.
 pub(super) fn addresses(value: &str) -> Parsed<Vec<String>> {
     value.split(',').map(|one| host_port(one.trim())).collect()
 }
