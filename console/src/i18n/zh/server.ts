@@ -22,6 +22,7 @@ export const server: Record<string, string> = {
   'there is no limit {}': '限流规则 {1} 不存在',
   'this address has more connections than limit {} allows: close some': '此地址的连接数超过了限流规则 {1} 的上限：请关闭一些连接',
   'this client exceeds limit {}: nothing was done, try again later': '此客户端超出了限流规则 {1}：未执行任何操作，请稍后重试',
+  '{} must be a whole number from 0 to {}': '{1} 必须是 0 到 {2} 之间的整数',
   'this client sends more than this node can take: nothing was done, try again later': '此客户端的请求超出了节点的处理能力：未执行任何操作，请稍后重试',
   'too many searches, exports and downloads at a time: try again later': '同时进行的搜索、导出和下载过多：请稍后重试',
   'others must approve this change first: propose it in the console, or add --propose to the command; --emergency needs the role ROLE_EMERGENCY': '此变更须先经他人审批：请在控制台提交审批',
