@@ -125,13 +125,8 @@ function DialogContent({ className, children }: { className: string; children: R
 /** What the work of a form gives back when the dialog is to stay open. */
 export const STAY = 'stay';
 
-/** Whether somebody has filled in a part of a form. */
-const isFilled = (form: HTMLFormElement): boolean =>
-  [...form.elements].some(one => {
-    if (one instanceof HTMLTextAreaElement) return one.value !== one.defaultValue;
-    if (!(one instanceof HTMLInputElement)) return false;
-    return one.type === 'file' ? (one.files?.length ?? 0) > 0 : !/checkbox|radio/.test(one.type) && one.value !== one.defaultValue;
-  });
+/** Whether an input event comes from a field that takes more than a click to fill again. */
+export const isTyping = ({ target }: FormEvent): boolean => target instanceof HTMLElement && !target.matches('select, [type=checkbox], [type=radio]');
 
 /**
  * A form in a dialog: it closes when its work is done, and says why when it is not. Escape, or a click beside it, does
@@ -143,6 +138,7 @@ export function FormDialog({
   danger,
   wide,
   isDone,
+  isEdited,
   onClose,
   onDo,
   children,
@@ -152,12 +148,14 @@ export function FormDialog({
   danger?: boolean;
   wide?: boolean;
   isDone?: boolean;
+  /** Whether there are changes beside those in fields, as in an editor. */
+  isEdited?: () => boolean;
   onClose: () => void;
   onDo: (form: FormData) => Promise<unknown>;
   children: ReactNode;
 }) {
   const { t } = useTranslation();
-  const form = useRef<HTMLFormElement>(null);
+  const hasTyped = useRef(false);
   const [state, setState] = useState<{ busy: boolean; error: string; leaves: boolean }>({ busy: false, error: '', leaves: false });
   const submit = (event: FormEvent<HTMLFormElement>): void => {
     event.preventDefault();
@@ -172,12 +170,12 @@ export function FormDialog({
     }, failed);
   };
   const leave = (): void => {
-    if (!isDone && form.current && isFilled(form.current)) setState({ ...state, leaves: true });
+    if (!isDone && (hasTyped.current || isEdited?.())) setState({ ...state, leaves: true });
     else onClose();
   };
   return (
     <Dialog title={title} open onClose={leave} wide={wide}>
-      <form className="stack" onSubmit={submit} ref={form}>
+      <form className="stack" onSubmit={submit} onInput={event => void (hasTyped.current ||= isTyping(event))}>
         {children}
         {state.error && (
           <p className="bad lines" role="alert" ref={intoSight}>

@@ -13,7 +13,7 @@ import { configPath } from '../lib/paths';
 import { type ConfigRights, variantFor } from '../lib/published';
 import { type Change, type Released, type Route, asVariant, inParts, isConflict, needsApproval, releasedIn, sendChanges, stepOf } from '../lib/release';
 import { useRefresh, useRights } from '../session';
-import { Dialog, Field } from './parts';
+import { Dialog, Field, isTyping } from './parts';
 import { lookAhead } from './release/allowed';
 import { Preview, mistakesOf } from './release/preview';
 import { TimeField, type When, atMsOf, isSet } from './release/time';
@@ -136,7 +136,7 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
     <Dialog title={title} open wide onClose={() => (isTouched ? setLeaves(true) : onClose())}>
       <form
         className="stack"
-        onInput={event => event.target instanceof HTMLElement && !event.target.matches('select, [type=checkbox], [type=radio]') && setIsTouched(true)}
+        onInput={event => isTyping(event) && setIsTouched(true)}
         onSubmit={event => {
           event.preventDefault();
           event.stopPropagation();

@@ -117,6 +117,9 @@ test('an approver decides on the revision that was shown, although the author re
   // An own revision is shown without a question.
   await page.getByRole('button', { name: 'Edit…' }).click();
   await typeAtEnd(page, name.dataId, '2');
+  // A click beside the dialog does not lose the text.
+  await page.mouse.click(5, 5);
+  await page.getByRole('button', { name: 'Keep editing' }).click();
   await page.getByRole('button', { name: 'Continue' }).click();
   await confirm(page, 'Propose');
   await page.locator('.cm-merge-b').getByText('db: elsewhere2').waitFor();

@@ -1,7 +1,7 @@
 // A login that ends while somebody works.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PASSWORD, isAccessible, login, openPage, setUp, shoot, until, visit } from './server.mjs';
+import { PASSWORD, confirm, isAccessible, login, openPage, setUp, shoot, until, visit } from './server.mjs';
 
 const at = setUp();
 
@@ -82,4 +82,11 @@ test('a dialog keeps what was typed', async () => {
   await dialog.getByRole('button', { name: 'Discard', exact: true }).click();
   await dialog.waitFor({ state: 'detached' });
   await until('the focus is back at the button', () => page.getByRole('button', { name: 'New namespace' }).evaluate(one => one === document.activeElement));
+
+  // React keeps the default value of a controlled field, as those of a rule are, equal to what is typed.
+  await page.getByRole('button', { name: /^Approvals in public/ }).click();
+  await dialog.getByRole('button', { name: 'Add a rule' }).click();
+  await dialog.getByRole('textbox', { name: 'Group' }).last().fill('pay');
+  await page.keyboard.press('Escape');
+  await confirm(page, 'Discard');
 });

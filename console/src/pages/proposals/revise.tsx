@@ -26,6 +26,7 @@ export function Revise({ proposal, texts, onRevised, onClose }: { proposal: Prop
   const isOutdated = texts.some(one => one.isOutdated);
   const title = isOutdated || !isOpen ? t('Propose again') : t('Edit the proposal');
   const [drafts, setDrafts] = useState(() => texts.map(one => renewed(one, { mine: t('proposed'), theirs: t('published') })));
+  const [first] = useState(drafts);
   const [edition, setEdition] = useState(0);
   /** What was typed and not read yet. */
   const [reads] = useState(() => new Map<number, Read>());
@@ -61,6 +62,7 @@ export function Revise({ proposal, texts, onRevised, onClose }: { proposal: Prop
       wide
       title={title}
       action={t('Continue')}
+      isEdited={() => now().some((text, at) => text !== first[at])}
       onClose={onClose}
       onDo={async () => {
         const next = now();
