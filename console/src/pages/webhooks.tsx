@@ -117,7 +117,8 @@ export function Webhooks() {
           <p className="second">{t('{{host}} is told of no more changes.', { host: removed.host })}</p>
         </FormDialog>
       )}
-      <Dialog title={t('Copy the secret now')} open={secret !== ''} onClose={() => setSecret('')}>
+      {/* Only its button closes it: a stray click would lose the secret. */}
+      <Dialog title={t('Copy the secret now')} open={secret !== ''} onClose={() => {}}>
         <p className="second">{t('The receiver checks signatures with it. It will not be shown again.')}</p>
         <code style={{ overflowWrap: 'anywhere', userSelect: 'all' }}>{secret}</code>
         <div className="row end">

@@ -127,6 +127,8 @@ test('a token is made, works, and is ended', async () => {
   await dialog.getByRole('button', { name: 'Create token' }).click();
   const token = await page.getByRole('dialog', { name: 'Copy the token now' }).locator('code').innerText();
   await shoot(page, 'token');
+  // A click beside the dialog does not lose the token.
+  await page.mouse.click(5, 5);
   await confirm(page, 'Done');
   const asked = async () => (await at.server.call('GET', '/v3/console/cs/config/list', { pageNo: 1, pageSize: 1, namespaceId: 'public' }, { accessToken: token })).status;
   assert.equal(await asked(), 200);

@@ -81,7 +81,8 @@ export function Tokens() {
           </Field>
         </FormDialog>
       )}
-      <Dialog title={t('Copy the token now')} open={made !== ''} onClose={() => setMade('')}>
+      {/* Only its button closes it: a stray click would lose the token. */}
+      <Dialog title={t('Copy the token now')} open={made !== ''} onClose={() => {}}>
         <p className="second">{t('It will not be shown again.')}</p>
         <code style={{ overflowWrap: 'anywhere', userSelect: 'all' }}>{made}</code>
         <div className="row end">
