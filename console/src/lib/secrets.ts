@@ -71,10 +71,15 @@ const BASE64 = /^(?:(?=.*\d)(?=.*[a-z])(?=.*[A-Z])[A-Za-z\d+/]{40,}={0,2}|(?:[A-
 /** A value whose name stands in another line. */
 const NAMELESS = /^(?:- )?["<]?(?:[\w-]*-)?value"?\s*[:=>]/;
 
+/** The head of a list of arguments, and an item that is an option. Any other item may be the value of `--token` a line above. */
+const ARGUMENTS = /\b(?:args|arguments|command)["']?\s*[:=]\s*\[?$/;
+const OPTION = /^(?:- )?["']?--?\w/;
+
 /** The line of a search hit to show. What may be a part of a password is covered, since the rest of the text is unknown. */
 export function coveredLine({ text, isCut = false, above }: Line, type?: string): string {
   if (BASE64.test(text)) return COVER;
   const outer = above ? above.split('\n').map(line => line.trim()) : [];
+  if (ARGUMENTS.test(outer.at(-1) ?? '') && !OPTION.test(text)) return COVER;
   const isNameless = NAMELESS.test(text) && !/\b(?:name|key)["']?\s*[:=]/.test(outer.at(-1) ?? '');
   if (isNameless) outer.push(text.startsWith('<') ? '<name>password</name>' : 'name: password');
   const head = outer.map((line, depth) => `${'    '.repeat(depth)}${line}\n`).join('') + '    '.repeat(outer.length);

@@ -20,6 +20,8 @@ const WORD_BEFORE = /(?<=([A-Za-z]{1,20}) )/y;
 const SEPARATOR = /(?:(?: [\w ]{1,30})?(\\*["'])\s*|[`*]{0,3}[ \t]*)(=>|:=|[:=：])[ \t]*/y;
 /** The key begins its line, also in a comment or after `export`. */
 const BEGINS_LINE = /(?<=^\uFEFF?([ \t#!;*>/-]*)(?:(?:export|set|ENV|ARG) +)?[^\s=:"'{,?&;<(]*["']?)/my;
+/** From an option such as `--token` to the next item of a list of JSON or YAML, unless that is an option too. */
+const TO_ARGUMENT = /(?:\\{0,3}["'],\s*|["']?\r?\n[ \t]*- +)(?!\s|\\{0,3}["']?-)/y;
 const IS_NAME = /(?<=\b(?:name|key)\\*["']?\s*[:=>]\s*\\*["']?)/iy;
 const IN_TAG = /(?<=<([\w:.-]+)(\s[^<>]{0,300}))/y;
 /** From a name to the key `value` of the same entry. */
@@ -95,6 +97,8 @@ export class Scan {
     if (this.entry(start, end, key)) return;
     if (this.match(IS_NAME, start)) return this.named(start, end, key);
     if (/^\[.*\]$/.test(word) && this.match(/(?<=^[ \t]*)/my, start)) return this.section(end, key);
+    const argument = word.startsWith('--') ? this.skip(TO_ARGUMENT, end) : end;
+    if (argument > end) return void this.scalar(argument, key, END.ofYaml);
     const at = this.skip(/[ \t]+/y, end);
     if (at === end) return;
     if (word.startsWith('--') && this.text[at] !== '-') return void this.scalar(at, key, END.ofWord);
