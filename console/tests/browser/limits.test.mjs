@@ -16,6 +16,7 @@ test('a limit is added beside a busy client, shows whom it concerns, and is remo
   await isAccessible(page);
   await shoot(page, 'limit');
   await confirm(page, 'Add limit');
+  await page.getByText('Limit 1 was added.').waitFor();
   await go(page, 'clients/limits');
   await page.getByRole('row', { name: /only counts.*127\.0\.0\.1.*Requests per second: 0/ }).waitFor();
   await looksRight(page, 'limits');

@@ -43,7 +43,7 @@ export const changes: Record<string, string> = {
   on: '已开启',
   'Publish it with a warning': '发布并给出警告',
   'Publish it; nothing is checked': '直接发布，不做检查',
-  'Published with a warning.': '已发布，但有警告。',
+  'Done, with a warning.': '已完成，但有警告。',
   Receiver: '接收方',
   Secret: '密钥',
   'Send again': '重新发送',

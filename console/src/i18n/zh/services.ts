@@ -22,6 +22,7 @@ export const services: Record<string, string> = {
   Limit: '限流规则',
   'Limit added': '添加限流规则',
   'Limit removed': '移除限流规则',
+  'Limit {{number}} was added.': '已添加限流规则 {{number}}。',
   'Limit…': '限流…',
   Limits: '限流',
   'New limit': '新建限流规则',

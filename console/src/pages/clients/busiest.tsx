@@ -50,7 +50,7 @@ export function Busiest() {
                   <td className="n no-phone">{number(row.requests)}</td>
                   <td className="n">{number(row.perSecond)}</td>
                   <td className="n no-phone">{number(row.costPerSecond)}</td>
-                  <td className="n">
+                  <td className="n nowrap">
                     <button type="button" className="button" onClick={() => setLimiting(row.address)}>
                       {t('Limit…')}
                     </button>

@@ -6,6 +6,7 @@ import { useRefresh } from '../../session';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
 import { Field, FormDialog, Time } from '../../ui/parts';
+import { useTell } from '../../ui/told';
 
 const LIMITS = 'v3/console/rnacos/limits';
 
@@ -56,7 +57,7 @@ export function Limits() {
                   </td>
                   <td>{allowed(limit).map(([name, figure]) => figure !== null && <div key={name}>{t('{{name}}: {{figure}}', { name, figure })}</div>)}</td>
                   <td className="no-phone second">{limit.untilMs ? <Time ms={limit.untilMs} isExact /> : '–'}</td>
-                  <td className="n">
+                  <td className="n nowrap">
                     <button type="button" className="button" onClick={() => setEnding(limit)}>
                       {t('Remove…')}
                     </button>
@@ -86,7 +87,12 @@ export function Limits() {
 export function LimitDialog({ address, onClose }: { address: string; onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
-  const add = (form: FormData) => post(LIMITS, Object.fromEntries(form) as Record<string, string>).then(refresh);
+  const tell = useTell();
+  const add = async (form: FormData): Promise<void> => {
+    const { number } = await post<{ number: number }>(LIMITS, Object.fromEntries(form) as Record<string, string>);
+    tell({ text: t('Limit {{number}} was added.', { number }) });
+    await refresh();
+  };
   return (
     <FormDialog title={t('New limit')} action={t('Add limit')} onClose={onClose} onDo={add}>
       <Field name={t('Address')} help={t('An address or a network. The figures hold for each address on each node.')}>
