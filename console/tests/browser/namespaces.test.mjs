@@ -127,6 +127,8 @@ test('the only administrator is told the way out of a rule, and takes it', async
 
   await at.server.allowEmergencies('nacos');
   await go(page, 'namespaces/id/locked');
+  // The page may have read the user's rights before the role was given.
+  await page.reload();
   await page.getByText(/Nobody can approve a proposal.*Lower the rule in an emergency/).waitFor();
   await looksGood(page, 'namespace');
   await page.getByRole('button', { name: 'Delete…' }).click();
