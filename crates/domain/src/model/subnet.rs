@@ -25,7 +25,7 @@ impl FromStr for Subnet {
         };
         let address: IpAddr = address.parse().map_err(|_cause| WrongSubnet)?;
         let longest = if address.is_ipv4() { 32 } else { 128 };
-        let bits = bits.unwrap_or(longest);
+        let bits: u8 = bits.unwrap_or(longest);
         if bits > longest {
             return Err(WrongSubnet);
         }
