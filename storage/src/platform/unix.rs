@@ -106,7 +106,28 @@ pub(crate) fn space_probe(folder: &Path) -> SpaceProbe {
             total_bytes: stat.f_blocks.saturating_mul(stat.f_frsize),
         };
         #[cfg(target_os = "linux")]
-        let volume = quotas.within(volume);
+        let volume = match lacks_inodes(&folder, &stat) {
+            true => Volume {
+                free_bytes: 0,
+                ..volume
+            },
+            false => quotas.within(volume),
+        };
         Ok(volume)
     })
+}
+
+/// A volume on which no file can be made is full, however many bytes are free. Some file systems always report that no
+/// inode is free, so that answer is tried with a file without a name.
+#[cfg(target_os = "linux")]
+fn lacks_inodes(folder: &Path, stat: &rustix::fs::StatVfs) -> bool {
+    use rustix::fs::{Mode, OFlags};
+    /// More than the files that flushes and merges make between two checks.
+    const INODES_MIN: u64 = 64;
+    let unnamed = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
+    match (stat.f_files, stat.f_favail) {
+        (0, _) => false,
+        (_, 0) => rustix::fs::open(folder, unnamed, Mode::RUSR).err() == Some(Errno::NOSPC),
+        (_, free) => free < INODES_MIN,
+    }
 }

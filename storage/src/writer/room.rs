@@ -145,8 +145,8 @@ fn log_space(folder: &Path, space: &SpaceWatch) {
             %folder,
             free_bytes,
             needed_bytes,
-            "the data volume is full: writes and deletes are refused, reads go on; remove other files from the volume, \
-             or make it larger"
+            "the data volume is full, or has no free inodes: writes and deletes are refused, reads go on; remove other \
+             files from the volume, or make it larger"
         ),
     }
 }
