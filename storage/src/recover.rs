@@ -259,7 +259,7 @@ impl fmt::Display for Recovery {
             writeln!(f, "{finding}")?;
         }
         match self.synced_before {
-            Some(index) => writeln!(f, "the log had been synced up to entry {index}")?,
+            Some(index) => writeln!(f, "the log had been synced up to entry {index}, or further")?,
             None => writeln!(
                 f,
                 "how far the log had been synced is not known: the mark was lost"
@@ -270,6 +270,13 @@ impl fmt::Display for Recovery {
             "it now ends at entry {} of term {}; the state holds entry {}",
             self.last.index, self.last.term, self.applied
         )?;
+        if self
+            .findings
+            .iter()
+            .any(|finding| matches!(finding, Finding::Suspect { .. }))
+        {
+            write!(f, "\nchanges that were acknowledged after that may be lost")?;
+        }
         if self.last.index == Index(0) {
             write!(
                 f,

@@ -7,7 +7,10 @@ use raft::{Index, Persist};
 use storage::recover::{accept_loss, inspect, is_whole, put_back};
 use storage::{Finding, Folder, OpenError, Options, Table};
 
-use crate::support::{Node, content, copy_folder, form, noise, open, options, temp_dir, wait_until};
+use crate::support::{
+    CLUSTER, INCARNATION, NODE, Node, content, copy_folder, form, members, noise, open, options, temp_dir,
+    wait_until,
+};
 
 const LONE: &[u64] = &[1];
 const THREE: &[u64] = &[1, 2, 3];
@@ -239,6 +242,28 @@ fn a_member_finds_a_flipped_bit_while_it_runs_and_keeps_its_files_when_it_repair
         (Index(ROWS + 1), Index(ROWS + 1))
     );
     assert_eq!(inspect(dir.path()).unwrap().aside.len(), 2);
+}
+
+#[test]
+fn a_log_from_before_the_node_was_made_anew_is_put_back_with_advice() {
+    let (former, dir) = (sample(LONE, false), temp_dir());
+    let mut folder = Folder::open(dir.path()).unwrap();
+    let (incarnation, mut anew) = (raft::Incarnation(INCARNATION.0 + 1), members(LONE));
+    anew.members
+        .values_mut()
+        .for_each(|member| member.incarnation = incarnation);
+    folder.begin(NODE, incarnation, Some(CLUSTER)).unwrap();
+    folder.finish(CLUSTER, Some(&anew)).unwrap();
+    drop(folder);
+    std::fs::create_dir_all(dir.path().join("aside")).unwrap();
+    for (name, aside) in [("wal", "aside/000001-wal"), ("state", "aside/000002-state")] {
+        std::fs::rename(former.path().join(name), dir.path().join(aside)).unwrap();
+    }
+    let back = put_back(dir.path(), &[]).unwrap();
+    assert!(
+        back.is_stranger && back.to_string().contains("force-single"),
+        "{back}"
+    );
 }
 
 #[test]

@@ -27,6 +27,8 @@ pub struct PutBack {
     pub recovery: Recovery,
     /// Whether a leader must see this node catch up before it counts again.
     pub is_suspect: bool,
+    /// Whether the log is from before this node was made anew, so that it has no vote in it.
+    pub is_stranger: bool,
 }
 
 /// Puts back the newest log and the newest state among these names in `aside/`, or among all of them. What is in
@@ -72,7 +74,10 @@ pub fn put_back(dir: impl AsRef<Path>, wanted: &[String]) -> Result<PutBack, Ope
     let is_lone = membership::is_lone(&memberships, mark.node_id);
     let mode = if is_lone { Mode::AcceptLoss } else { Mode::Normal };
     let opened = open::open(Folder::open(&paths.root)?, Options::default(), mode)?;
+    let (node, newest) = (opened.identity, opened.recovered.configurations.last());
+    let listed = newest.and_then(|(_, configuration)| configuration.members.get(&node.id));
     Ok(PutBack {
+        is_stranger: listed.is_some_and(|member| member.incarnation != node.incarnation),
         moves,
         recovery: report(&opened, Some(mark.synced.id.index)),
         is_suspect: opened.recovered.suspicion.is_some(),
@@ -144,7 +149,13 @@ impl fmt::Display for PutBack {
             writeln!(f, "{} was moved to {}", from.display(), to.display())?;
         }
         write!(f, "{}", self.recovery)?;
-        if self.is_suspect {
+        if self.is_stranger {
+            write!(
+                f,
+                "\nthis log is from before the node was made anew, so the node has no vote in it; run `rnacos recover \
+                 force-single` before you start it"
+            )?;
+        } else if self.is_suspect {
             write!(
                 f,
                 "\nthis node counts again when a leader has seen it catch up; if too few other members count for an \
