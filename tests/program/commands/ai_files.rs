@@ -180,6 +180,24 @@ fn the_mcp_registry_shows_a_server_json_again() {
             r#""remotes": [{"type": "http", "url": "http://a/"}]"#,
             "line 2: each of remotes",
         ),
+        (
+            r#""remotes": {"type": "sse", "url": "http://a/"}"#,
+            "line 2: remotes must be a list",
+        ),
+        (r#""remote": [], "packages": []"#, "line 2: the field remote"),
+        (
+            r#""remotes": [{"type": "sse", "url": "a.example/sse"}]"#,
+            "line 2: this is no URL",
+        ),
+        (
+            r#""remotes": [{"type": "sse", "url": "http://a:99999/"}]"#,
+            "line 2: this is no URL",
+        ),
+        (
+            r#""protocol": "mcp-sse", "remotes": [{"type": "sse", "url": "http://new/"}],
+            "remoteServerConfig": {"frontEndpointConfigList": [{"endpointData": "old:80", "path": "/"}]}"#,
+            "line 2: remotes has other addresses",
+        ),
         (reference, "g@@a b"),
     ] {
         write(
@@ -193,6 +211,26 @@ fn the_mcp_registry_shows_a_server_json_again() {
     assert_has(
         &refused(folder, &["mcp", "put", "wrong"]),
         &["servers of an MCP client"],
+    );
+    node.stop();
+}
+
+#[test]
+fn a_card_with_a_changed_url_is_not_released_with_the_old_one() {
+    let (folder, node) = started();
+    let folder = folder.path();
+    write(
+        folder,
+        "card",
+        r#"{"name": "desk", "version": "1.0.0", "url": "http://old/"}"#,
+    );
+    run(folder, &["agent", "put", "card"]);
+    let mut card: Value = serde_json::from_str(&run(folder, &["agent", "get", "desk"])).expect("JSON");
+    (card["version"], card["url"]) = (json!("1.1.0"), json!("http://new/"));
+    write(folder, "card", card.to_string());
+    assert_has(
+        &refused(folder, &["agent", "put", "card"]),
+        &["not in supportedInterfaces"],
     );
     node.stop();
 }

@@ -25,6 +25,18 @@ struct Document {
     parts: Object,
 }
 
+/// The server takes the addresses of a card from `supportedInterfaces`, so it would drop any other `url`.
+fn check_url(card: &Object) -> Result<(), Mistake> {
+    let interfaces = domain::ai::list(card, "supportedInterfaces");
+    match text(card, "url") {
+        Some(url) if !interfaces.is_empty() && interfaces.iter().all(|one| one["url"] != url) => {
+            let why = "this url is not in supportedInterfaces, which decides: change it there too, or remove that list";
+            Err(mistake(url, why))
+        }
+        _ => Ok(()),
+    }
+}
+
 impl Document {
     fn read(kind: Kind, file: &Path, namespace: &str) -> Result<Document, Failure> {
         let (json, shown) = (read_text(file)?.text, file.display());
@@ -74,6 +86,9 @@ impl Document {
                 "url",
                 "this is no card of an agent: it needs a url, or supportedInterfaces",
             ));
+        }
+        if kind == Kind::Agent {
+            check_url(&document)?;
         }
         Ok(Document {
             name: name.to_owned(),

@@ -76,7 +76,10 @@ pub(super) fn skills_in(dir: &Path) -> Result<(Vec<PathBuf>, Vec<String>), Failu
     let found = walk(dir, |path| is_skill(path) || is_foreign(path))?;
     let (skills, others): (Vec<_>, Vec<_>) = found.skipped.iter().partition(|path| is_skill(&dir.join(path)));
     if skills.is_empty() {
-        let why = format!("{}: there is no {MAIN} in it or below it", dir.display());
+        let why = format!(
+            "{}: there is no {MAIN} in it or below it; a hidden folder such as .claude must be named itself",
+            dir.display()
+        );
         return Err(Failure::NotDone(why));
     }
     let others = others.into_iter().chain(&found.files);

@@ -54,6 +54,22 @@ pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object,
     let is_of_registry = ["$schema", "remotes", "packages"]
         .iter()
         .any(|name| server.contains_key(*name));
+    if server
+        .get("remotes")
+        .is_some_and(|remotes| !remotes.is_array() && !remotes.is_null())
+    {
+        return Err(mistake(
+            "remotes",
+            "remotes must be a list: put [ and ] around it",
+        ));
+    }
+    if server.contains_key("remote") {
+        return Err(mistake(
+            "remote",
+            "the field remote would have no effect: write remotes",
+        ));
+    }
+    check_fronts(&server)?;
     if is_of_registry && text(&server, "protocol").is_none() {
         if let Some(endpoint) = add_remotes(&mut server)? {
             parts.entry(ENDPOINT).or_insert(endpoint);
@@ -155,7 +171,14 @@ fn add_remotes(server: &mut Object) -> Result<Option<Value>, Mistake> {
         };
         let url = remote["url"].as_str();
         let url = url.ok_or_else(|| mistake("remotes", "each of remotes needs a url"))?;
-        remotes.push((protocol, Remote::of(url, remote)));
+        let known = Remote::of(url, remote);
+        if known.is_none() && !url.contains('{') {
+            return Err(mistake(
+                url,
+                "this is no URL such as https://example.com:8443/mcp",
+            ));
+        }
+        remotes.push((protocol, known));
     }
     // Nacos has one protocol for all addresses of a server.
     let protocol = remotes.first().map_or("stdio", |(protocol, _)| *protocol);
@@ -173,6 +196,29 @@ fn add_remotes(server: &mut Object) -> Result<Option<Value>, Mistake> {
     Ok(Some(json!({"type": "DIRECT", "data": data})))
 }
 
+/// What `mcp get` prints has each address twice: in `remotes`, and for clients of Nacos. An edit must change both.
+fn check_fronts(server: &Object) -> Result<(), Mistake> {
+    let addresses = |server: &Object| -> Option<Vec<(String, Value)>> {
+        let fronts = server.get("remoteServerConfig")?["frontEndpointConfigList"].as_array()?;
+        let address = |front: &Value| {
+            let host_port = front["endpointData"].as_str().filter(|data| data.contains(':'))?;
+            Some((host_port.to_owned(), front["path"].clone()))
+        };
+        fronts.iter().map(address).collect()
+    };
+    let given = addresses(server).filter(|given| !given.is_empty() && text(server, "protocol").is_some());
+    let mut derived = server.clone();
+    let Some(given) = given.filter(|_| matches!(add_remotes(&mut derived), Ok(Some(_)))) else {
+        return Ok(());
+    };
+    let why = "remotes has other addresses than remoteServerConfig, which clients of Nacos get: remove the field \
+               protocol, so that remotes decides";
+    match addresses(&derived).is_some_and(|all| all.iter().any(|one| !given.contains(one))) {
+        true => Err(mistake("remotes", why)),
+        false => Ok(()),
+    }
+}
+
 /// An address of a `server.json`.
 struct Remote {
     scheme: String,
@@ -184,10 +230,14 @@ struct Remote {
 }
 
 impl Remote {
-    /// `None` for a URL with variables, which only clients of the MCP Registry can fill in.
+    /// `None` for a malformed URL, and for one with variables, which only clients of the MCP Registry can fill in.
     fn of(url: &str, remote: &Value) -> Option<Remote> {
         let uri: http::Uri = url.parse().ok().filter(|_| !url.contains('{'))?;
         let scheme = uri.scheme_str()?;
+        // A port that is out of range reads as none.
+        if uri.port().is_none() && !uri.authority()?.as_str().ends_with(uri.host()?) {
+            return None;
+        }
         Some(Remote {
             scheme: scheme.to_owned(),
             host: address::bare(uri.host()?).to_owned(),

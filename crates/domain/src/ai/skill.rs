@@ -265,7 +265,9 @@ fn version_in(fields: &front_matter::Fields, files: &Files) -> Result<Option<Ver
     let in_main = fields.get("version").or(fields.get("metadata.version"));
     let in_main = in_main.map(|field| (format!("{MAIN}, line {}", field.line), field.text.clone()));
     let beside = || {
-        let meta: Object = serde_json::from_slice(&files.get(META)?.content).ok()?;
+        let json = &files.get(META)?.content[..];
+        let meta: Object =
+            serde_json::from_slice(json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json)).ok()?;
         Some((META.to_owned(), text(&meta, "version")?.to_owned()))
     };
     let Some((place, version)) = in_main.or_else(beside) else {
