@@ -22,7 +22,7 @@ use crate::import::sources::{login, route};
 use crate::import::{configs_of, stopped, with_end_of};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure, Output};
-use client::{Client, ClientError, Transport, is_cipher};
+use client::{Client, ClientError, Streamed, Transport, is_cipher};
 use domain::kinds::{Copier, Copying, Place, StoredKind};
 use engine::settings::Settings;
 use migration::intake::Wanted;
@@ -44,15 +44,11 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
             let mut context = Context::open(&server, settings)?;
             crate::namespace::must_exist(&mut context, &namespace).await?;
             let params = [("namespaceId", namespace.as_str()), ("exportV2", "true")];
-            let mut streamed = context
+            let streamed = context
                 .client
                 .stream("/v3/admin/cs/config/export", &params)
                 .await?;
-            let mut out = File::create(&file).map_err(Failure::file(&file))?;
-            while let Some(part) = streamed.next().await? {
-                out.write_all(&part).map_err(Failure::file(&file))?;
-            }
-            out.sync_all().map_err(Failure::file(&file))?;
+            save(streamed, &file).await?;
             let mut sentence = format!("the configs of {namespace} are in {}", file.display());
             for left in not_in_zip(&mut context.client, &namespace).await? {
                 sentence.push_str(&format!("\n- {left}"));
@@ -70,6 +66,29 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
             into_running(&remote, &how, Kind::RNacos, false, settings).await
         }
     }
+}
+
+/// Writes a download. A file of this name stays as it is until the new one is complete.
+async fn save(mut streamed: Streamed, file: &Path) -> Result<(), Failure> {
+    let is_plain = file.symlink_metadata().is_ok_and(|about| about.is_file());
+    let beside = file
+        .parent()
+        .filter(|_| is_plain)
+        .map(tempfile::NamedTempFile::new_in);
+    // A pipe or a link is written as it is, and so is a file in a folder that allows no other one.
+    let beside = beside.and_then(Result::ok);
+    let path = beside.as_ref().map_or(file, |beside| beside.path());
+    let mut out = File::create(path).map_err(Failure::file(file))?;
+    while let Some(part) = streamed.next().await? {
+        out.write_all(&part).map_err(Failure::file(file))?;
+    }
+    out.sync_all().map_err(Failure::file(file))?;
+    let Some(beside) = beside else { return Ok(()) };
+    let replaced = file.metadata().and_then(|before| {
+        out.set_permissions(before.permissions())?;
+        beside.persist(file).map_err(|failed| failed.error)
+    });
+    replaced.map(drop).map_err(Failure::file(file))
 }
 
 /// What a namespace has beside its configs.

@@ -47,6 +47,10 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: Each<'_>
     for position in 0..archive.configs().len() {
         let name = |about: &About| Name::new(namespace, &about.group, &about.data_id);
         let read = archive.config(position, CONTENT_BYTES_MAX);
+        let read = read.and_then(|(about, content)| match is_utf16(&content) {
+            true => Err("the content is UTF-16: save it as UTF-8".to_owned()),
+            false => Ok((about, content)),
+        });
         if let Ok((about, _)) = &read
             && is_cipher(&about.data_id)
             && about.attributes.encrypted_data_key.is_empty()
@@ -78,8 +82,20 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: Each<'_>
         };
         each(found)?;
     }
-    let unrecognized = archive.unrecognized().to_vec();
-    unrecognized.iter().try_for_each(|name| each(no_config(name)))
+    let (unlisted, missing) = archive.unlisted_and_missing();
+    unlisted.iter().try_for_each(|name| each(no_config(name)))?;
+    let lost = |name| {
+        Left::failed(
+            format!("file {name}"),
+            "the archive lists it, but does not have it",
+        )
+    };
+    missing.iter().try_for_each(|name| each(lost(name)))
+}
+
+/// Whether a text that is valid as UTF-8 is really UTF-16 without a byte order mark. Every second byte of that is 0.
+pub fn is_utf16(text: &str) -> bool {
+    text.bytes().filter(|byte| *byte == 0).count() > text.len() / 4
 }
 
 /// The attributes that the archive has. A type that follows from the data id may be guessed.

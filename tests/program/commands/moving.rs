@@ -318,5 +318,37 @@ fn a_zip_file_goes_out_and_comes_in() {
     assert_eq!(with(&done, "created"), ["config dev/g/a.yaml", "namespace dev"]);
     let told = String::from_utf8(try_run(folder, &["import", "zip", "a.yaml"]).stderr).expect("text");
     assert!(told.contains("not a readable zip file"), "{told}");
+
+    // Whoever still reads the former export sees that a new one has not been written over it.
+    let former = fs::read(folder.join("all.zip")).expect("a file");
+    fs::hard_link(folder.join("all.zip"), folder.join("former.zip")).expect("a link");
+    run(folder, &["config", "put", "b.yaml", "a.yaml", "-g", "g"]);
+    run(folder, &["export", "zip", "all.zip"]);
+    assert_eq!(fs::read(folder.join("former.zip")).expect("a file"), former);
+    assert_ne!(fs::read(folder.join("all.zip")).expect("a file"), former);
+    node.stop();
+}
+
+#[test]
+fn an_import_fails_for_a_listed_config_that_is_missing_or_no_utf8() {
+    let (folder, node) = started();
+    let folder = folder.path();
+    let list = "metadata:\n- dataId: here\n  group: g\n- dataId: gone\n  group: g\n";
+    for (files, why) in [
+        ([(".metadata.yml", list), ("g/here", "a")], "does not have it"),
+        ([("g/here", "a"), ("g/wide", "a\0b\0")], "UTF-16"),
+    ] {
+        let mut zip = zip::ZipWriter::new(fs::File::create(folder.join("some.zip")).expect("a file"));
+        for (name, content) in files {
+            zip.start_file(name, zip::write::SimpleFileOptions::default())
+                .expect("an entry");
+            std::io::Write::write_all(&mut zip, content.as_bytes()).expect("its content");
+        }
+        zip.finish().expect("a zip file");
+        let done = try_run(folder, &["import", "zip", "some.zip"]);
+        let printed = String::from_utf8_lossy(&done.stdout);
+        assert!(done.status.code() == Some(1) && printed.contains(why), "{done:?}");
+    }
+    assert_eq!(run(folder, &["config", "get", "here", "-g", "g"]), "a");
     node.stop();
 }

@@ -31,6 +31,14 @@ pub(super) async fn push(
     if options.prune {
         may_prune_by(dir, &tree)?;
     }
+    if tree.configs.is_empty() && !tree.misplaced.is_empty() {
+        let misplaced: Vec<_> = tree.misplaced.iter().map(String::as_str).collect();
+        return Err(Failure::NotDone(format!(
+            "{} has no config at GROUP/DATA_ID, such as DEFAULT_GROUP/app.yaml:\n{}",
+            dir.display(),
+            misplaced.join("\n")
+        )));
+    }
     let (mut wanted, mut wrong) = (Vec::new(), Vec::new());
     let mut notes: Vec<_> = tree.misplaced.iter().map(|it| format!("! {it}\n")).collect();
     for ConfigFile { group, data_id, path } in tree.configs {
@@ -77,12 +85,6 @@ pub(super) async fn push(
 /// Fills a namespace of `rnacos dev`. Only warnings are printed.
 pub(crate) async fn load(mut context: Context, dir: &Path, namespace: &str) -> Result<(), Failure> {
     let tree = Tree::read(dir)?;
-    if tree.configs.is_empty() && !tree.misplaced.is_empty() {
-        return Err(Failure::NotDone(format!(
-            "{} has no config at GROUP/DATA_ID, such as DEFAULT_GROUP/app.yaml",
-            dir.display()
-        )));
-    }
     if !tree.broken_links.is_empty() {
         return Err(Failure::NotDone(tree.broken_links.join("\n")));
     }

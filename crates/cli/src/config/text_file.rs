@@ -81,7 +81,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<TextFile, String> {
         }
         (text.into_owned(), "as UTF-8, it is UTF-16")
     };
-    if text.bytes().filter(|byte| *byte == 0).count() > text.len() / 4 {
+    if migration::archive::is_utf16(&text) {
         return Err("it is UTF-16 without a byte order mark: save it as UTF-8".to_owned());
     }
     Ok(TextFile {

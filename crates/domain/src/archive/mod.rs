@@ -170,6 +170,8 @@ pub struct Archive {
     /// The configs with the places of their contents. Shared, because there may be hundreds of thousands.
     configs: Arc<[(EntryLocation, About)]>,
     unrecognized: Vec<String>,
+    /// Number of those that are entries. They come first.
+    unlisted_count: usize,
 }
 
 impl fmt::Debug for Archive {
@@ -227,6 +229,7 @@ impl Archive {
                 None => unrecognized.push(name),
             }
         }
+        let unlisted_count = unrecognized.len();
         unrecognized.extend(manifest.left());
         if configs.is_empty() {
             return Err(Unreadable::Empty { unrecognized });
@@ -235,6 +238,7 @@ impl Archive {
             source,
             configs: configs.into(),
             unrecognized,
+            unlisted_count,
         })
     }
 
@@ -246,6 +250,13 @@ impl Archive {
     /// Entries that are not configs or not in the list, and names in the list without an entry.
     pub fn unrecognized(&self) -> &[String] {
         &self.unrecognized
+    }
+
+    /// The two parts of [`Archive::unrecognized`]: the entries, and the names without an entry.
+    pub fn unlisted_and_missing(&self) -> (&[String], &[String]) {
+        self.unrecognized
+            .split_at_checked(self.unlisted_count)
+            .unwrap_or_default()
     }
 
     /// A config with its content. `position` is an index into [`Archive::configs`].
