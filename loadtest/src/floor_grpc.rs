@@ -205,7 +205,7 @@ mod tests {
             check,
             size,
         };
-        let mut line = Line::new(address);
+        let mut line = Line::new(address, Work::GrpcBeat);
         for work in [Work::GrpcBeat, Work::GrpcRead, Work::GrpcWrite, Work::GrpcBeat] {
             let outcome = line
                 .once(work, "a", b"content", expected(Check::Length, 100))

@@ -73,6 +73,12 @@ impl Manner {
         skims: false,
     };
 
+    /// The same for services.
+    pub const NAMING: Self = Self {
+        module: "naming",
+        ..Self::PLAIN
+    };
+
     /// The client of the Java SDK for services.
     pub const JAVA: Self = Self {
         version: "Nacos-Java-Client:v2.5.1",

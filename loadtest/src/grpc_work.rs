@@ -9,13 +9,14 @@ use proto::nacos::config::{
 use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 
 use crate::content::Contents;
-use crate::grpc::{CallError, Sdk, silent, understood};
+use crate::grpc::{CallError, Manner, Sdk, silent, understood};
 use crate::run::{Check, GROUP, Problem, Work, refused};
 
 /// The gRPC connection of one client. It is opened on demand.
 #[derive(Debug)]
 pub(crate) struct Line {
     address: SocketAddr,
+    manner: Manner,
     sdk: Option<Sdk>,
 }
 
@@ -30,8 +31,17 @@ pub(crate) struct Expected<'a> {
 
 impl Line {
     /// Creates a client for a gRPC address, without connecting.
-    pub(crate) fn new(address: SocketAddr) -> Self {
-        Self { address, sdk: None }
+    pub(crate) fn new(address: SocketAddr, work: Work) -> Self {
+        let manner = if work.is_naming() {
+            Manner::NAMING
+        } else {
+            Manner::PLAIN
+        };
+        Self {
+            address,
+            manner,
+            sdk: None,
+        }
     }
 
     /// Closes the connection. The next call opens a new one.
@@ -42,7 +52,7 @@ impl Line {
     /// Returns the connection, and opens one if there is none.
     pub(crate) async fn sdk(&mut self) -> Result<&mut Sdk, Problem> {
         if self.sdk.as_ref().is_none_or(|sdk| !sdk.usable()) {
-            self.sdk = Some(Sdk::open(self.address, silent()).await?);
+            self.sdk = Some(Sdk::open_as(self.manner, self.address, silent()).await?);
         }
         self.sdk
             .as_mut()

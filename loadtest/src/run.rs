@@ -268,7 +268,7 @@ impl Client {
         Self {
             number,
             connection: None,
-            line: Line::new(grpc::beside(shared.addresses[node])),
+            line: Line::new(grpc::beside(shared.addresses[node]), shared.plan.work),
             authority: shared.plan.addresses[node].clone(),
             address: shared.addresses[node],
             dice: Dice::new(shared.plan.seed ^ (number as u64) << 32),

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{GROUP, Listed, REGISTER, Registration, beat_code, list_request};
 use crate::figures::Errors;
-use crate::grpc::{Sdk, beside, silent, understood, wait_until_open};
+use crate::grpc::{Manner, Sdk, beside, silent, understood, wait_until_open};
 use crate::http::Connection;
 use crate::run::{CATCH_UP, PATIENCE, Plan, Problem, REDIAL, expect, refused};
 use crate::stored::join_all;
@@ -258,7 +258,7 @@ pub(crate) async fn prepare(plan: &Plan, addresses: &[SocketAddr]) -> anyhow::Re
         wait_until_open(addresses).await?;
         for host in 0..HOSTS {
             let address = beside(addresses[host as usize % addresses.len()]);
-            let mut sdk = timeout(PATIENCE, Sdk::open(address, silent()))
+            let mut sdk = timeout(PATIENCE, Sdk::open_as(Manner::NAMING, address, silent()))
                 .await
                 .context("no answer")??;
             for service in 0..services {
