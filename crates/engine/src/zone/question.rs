@@ -64,7 +64,11 @@ impl Question {
 /// Skips a record, and returns what it says if it is an OPT record. No answer depends on the data of any record. The
 /// library's parsers for them would allocate, and write to the log for each malformed option.
 fn read_record(decoder: &mut BinDecoder<'_>) -> Option<Option<Edns>> {
-    let name = Name::read(decoder).ok()?;
+    // Nearly all records of questions are OPT records, whose name is one byte. The library would make a large value of it.
+    let is_root = match decoder.peek().map(|length| length.unverified()) {
+        Some(0) => decoder.pop().is_ok(),
+        _ => Name::read(decoder).ok()?.is_root(),
+    };
     let mut number = || decoder.read_u16().ok().map(|number| number.unverified());
     let (kind, class, ttl_high, ttl_low, data_bytes) =
         (number()?, number()?, number()?, number()?, number()?);
@@ -73,7 +77,7 @@ fn read_record(decoder: &mut BinDecoder<'_>) -> Option<Option<Edns>> {
         return Some(None);
     }
     let [_code, version] = ttl_high.to_be_bytes();
-    name.is_root().then_some(Some(Edns {
+    is_root.then_some(Some(Edns {
         bytes_max: class,
         version,
         flags: ttl_low & DNSSEC_OK,
