@@ -309,6 +309,16 @@ pub(crate) fn grammar() -> clap::Command {
     })
 }
 
+/// The same without the settings that a command hides. With all of them, a script for completion has several megabytes.
+pub(crate) fn shown_grammar() -> clap::Command {
+    let server = Arguments::command().args(SETTINGS.iter().map(|setting| flag(setting).global(false)));
+    server.mut_subcommands(|command| {
+        let relevant = relevant_settings(command.get_name());
+        let shown = SETTINGS.iter().filter(|setting| relevant.contains(&setting.name));
+        command.args(shown.map(flag))
+    })
+}
+
 fn flag(setting: &Setting) -> Arg {
     Arg::new(setting.name)
         .long(setting.flag)

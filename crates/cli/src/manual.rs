@@ -1,12 +1,12 @@
 //! `rnacos completions` and `rnacos man`: texts made from the grammar of the command line.
 
-use crate::arguments::grammar;
+use crate::arguments::{grammar, shown_grammar};
 use crate::{CommandResult, Failure, Output};
 
 /// The completion script for a shell.
 pub(crate) fn completions(shell: clap_complete::Shell) -> Output {
     let mut text = Vec::new();
-    clap_complete::generate(shell, &mut grammar(), "rnacos", &mut text);
+    clap_complete::generate(shell, &mut shown_grammar(), "rnacos", &mut text);
     Output::text(text)
 }
 

@@ -107,6 +107,13 @@ fn run(request: &LocalCommand, made: Option<String>, folder: &Path) -> CommandRe
 pub(crate) fn ticket(folder: &Path) -> Option<String> {
     match ask(&LocalCommand::Ticket, folder) {
         Ok(Some(LocalAnswer::Done(lines))) => lines.into_iter().next(),
+        // Without a folder, this is probably not the machine of the node.
+        Err(why) if folder.is_dir() => {
+            engine::terminal::complain(format!(
+                "rnacos: no login through {why}; give --user and --password, or --token"
+            ));
+            None
+        }
         _ => None,
     }
 }

@@ -43,6 +43,13 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
             let params = [("number", &*number), ("skip", &skip)];
             let path = format!("{PATH}/resume");
             context.client.own(Method::POST, &path, &params).await?;
+            let all = context.client.own(Method::GET, PATH, &[]).await?;
+            let mut all = all.as_array().into_iter().flatten();
+            if all.any(|hook| hook["number"].to_string() == number && hook["isOn"] == false) {
+                return Err(Failure::NotDone(format!(
+                    "webhook {number} is off: `rnacos webhook set {number} --on true` switches it on"
+                )));
+            }
             Ok(Output::done(
                 context.json,
                 format!("webhook {number} gets messages again"),

@@ -33,7 +33,14 @@ pub(in crate::http) fn refused(
             .path_and_query()
             .map_or(path, |target| target.as_str());
         let mut limited = switches.limited_url_map.iter();
-        if let Some((_, status)) = limited.find(|(beginning, _)| target.starts_with(beginning.as_str())) {
+        // Routes also answer without the prefix.
+        let is_meant = |beginning: &str| {
+            let bare = beginning
+                .strip_prefix("/nacos")
+                .filter(|bare| bare.starts_with('/'));
+            target.starts_with(beginning) || bare.is_some_and(|bare| target.starts_with(bare))
+        };
+        if let Some((_, status)) = limited.find(|(beginning, _)| is_meant(beginning)) {
             let status = StatusCode::from_u16(*status).unwrap_or(StatusCode::SERVICE_UNAVAILABLE);
             return Some((status, String::new()));
         }

@@ -72,12 +72,13 @@ pub(super) struct Sender {
 impl Sender {
     pub(super) fn new(hook: &Hook, egress: &Egress) -> Sender {
         let uri: Uri = hook.url.parse().unwrap_or_default();
-        let target = uri.path_and_query().map_or("/", |target| target.as_str());
+        // Unlike `path_and_query`, `path` is never empty.
+        let query = uri.query().map(|query| format!("?{query}"));
         Sender {
             form: hook.form,
             language: hook.language,
             secret: hook.secret.clone(),
-            target: target.to_owned(),
+            target: format!("{}{}", uri.path(), query.unwrap_or_default()),
             id: hook.id.clone(),
             round: rand::random(),
             client: client(&hook.url, egress).map_err(|error| without_path(&error)),
