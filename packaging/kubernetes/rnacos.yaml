@@ -1,6 +1,6 @@
 # A cluster of three nodes. docs/install.md, "Without Helm", tells how to use this file.
 # It is made from the chart in packaging/helm: REWRITE=1 cargo test --workspace --test project chart
-# Checksum of the chart and of the text below: 30e03ad4
+# Checksum of the chart and of the text below: 585be222
 ---
 # Source: rnacos/templates/disruption-budget.yaml
 # When machines are drained, one node stops at a time.
@@ -129,7 +129,7 @@ spec:
               sleep: { seconds: 5 }
           resources:
             limits:
-              memory: 2Gi
+              memory: 3Gi
             requests:
               cpu: 500m
               memory: 256Mi

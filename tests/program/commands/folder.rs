@@ -58,7 +58,8 @@ fn a_folder_of_another_shape_deletes_nothing() {
         }
         assert_eq!(run(folder, &["config", "get", "app.yaml", "-n", shape]), "a: 1\n");
         let (told, code) = told(folder, &["config", "push", shape, "-n", shape, "--yes"]);
-        assert_eq!(code, Some(0), "{told}");
+        let has_only_misplaced = matches!(shape, "flat" | "deep");
+        assert_eq!(code, Some(has_only_misplaced.into()), "{told}");
         assert!(shape == "empty" || told.contains(named), "{shape}: {told}");
     }
     node.stop();
