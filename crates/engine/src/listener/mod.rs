@@ -8,6 +8,7 @@
 //! | connections | as [`crate::capacity`] allows, or fewer if the limit of open files is low ([`crate::open_files`]) | closed at once, except for the reserve |
 //! | for addresses with few connections | a further tenth ([`crate::addresses`]) | as above |
 //! | reserve for peers | 64 further connections | closed after 5 s unless a peer has authenticated; clients are refused |
+//! | wait for a handshake, in a storm | 5 s | closed |
 //! | preface of HTTP/2 | 5 s | closed |
 //! | first request | 30 s | closed |
 //! | registration after the first request | 60 s, checked repeatedly | closed, unless a request is being handled |
@@ -25,6 +26,7 @@
 //!
 //! The first byte tells whether a connection uses TLS. Without a certificate, TLS connections are closed.
 
+mod arrivals;
 mod connection_task;
 mod line;
 mod own_waker;
@@ -35,6 +37,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -45,6 +48,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
+use self::arrivals::Arrivals;
 use self::connection_task::{ConnectionTask, Http};
 pub use self::line::{Line, WireKind};
 use self::line::{Order, Wire};
@@ -333,6 +337,15 @@ pub struct Server {
     failures: Failures<()>,
 }
 
+/// A connection within the limit, before its handshake.
+struct Arrival {
+    id: u64,
+    remote: SocketAddr,
+    local: SocketAddr,
+    bytes: WireKind,
+    slot: Slot,
+}
+
 /// Permission for one connection.
 struct Slot {
     _permit: OwnedSemaphorePermit,
@@ -372,33 +385,56 @@ impl Server {
         }
     }
 
+    /// Lets a storm of new connections in at the speed of the node. Accepting is cheap, so the backlog of the system is kept
+    /// empty. Handshakes are not: after a few, all tasks that are ready run first.
     async fn accept(self: Arc<Server>, tcp: TcpListener) {
-        let stop = self.network.begun();
-        tokio::pin!(stop);
-        let mut pace = AcceptPace::default();
-        loop {
-            pace.next().await;
-            let accepted = tokio::select! {
-                accepted = tcp.accept() => accepted,
-                () = &mut stop => return,
-            };
-            match accepted {
-                Ok((stream, remote)) => self.admit(stream, remote),
-                Err(error) if is_of_one_connection(&error) => {}
-                Err(error) => {
+        let accepting = async {
+            let mut arrivals = Arrivals::new();
+            loop {
+                let accepted = self.take_backlog(&tcp, &mut arrivals).await;
+                while let Some(Arrival { remote, .. }) = arrivals.overdue(clock::now()) {
+                    self.metrics.turned_away.fetch_add(1, Ordering::Relaxed);
+                    self.complain(remote, "was refused", &"too many clients connect at once");
+                }
+                let served = std::iter::from_fn(|| arrivals.next()).take(ACCEPTS_PER_TURN);
+                served.for_each(|arrival| self.begin(arrival));
+                if let Err(error) = accepted {
                     // Most likely the limit of open files is reached, and other connections must be closed first.
                     self.metrics.accept_errors.fetch_add(1, Ordering::Relaxed);
                     if let Some(silent) = self.failures.note((), clock::now()) {
                         let why = process::not_accepted(&error);
                         warn!(silent, "connections to the gRPC port cannot be accepted: {why}");
                     }
-                    tokio::select! {
-                        () = sleep(Duration::from_millis(100)) => {}
-                        () = &mut stop => return,
+                    sleep(Duration::from_millis(100)).await;
+                }
+                tokio::task::yield_now().await;
+            }
+        };
+        tokio::select! {
+            () = accepting => {}
+            () = self.network.begun() => {}
+        }
+    }
+
+    /// Accepts what is in the backlog, as far as the budget of this task goes. Waits only while there is nothing else to do.
+    async fn take_backlog(&self, tcp: &TcpListener, arrivals: &mut Arrivals<Arrival>) -> io::Result<()> {
+        std::future::poll_fn(|context| {
+            loop {
+                match tcp.poll_accept(context) {
+                    Poll::Ready(Ok((stream, remote))) => {
+                        let local = stream.local_addr().unwrap_or(self.local);
+                        if let Some(arrival) = self.admit(remote, local, WireKind::Clear(stream)) {
+                            arrivals.push(arrival, clock::now());
+                        }
                     }
+                    Poll::Ready(Err(error)) if is_of_one_connection(&error) => {}
+                    Poll::Ready(Err(error)) => return Poll::Ready(Err(error)),
+                    Poll::Pending if arrivals.is_empty() => return Poll::Pending,
+                    Poll::Pending => return Poll::Ready(Ok(())),
                 }
             }
-        }
+        })
+        .await
     }
 
     /// Passes the stop signals on to all connections, so that they need not wait for them individually.
@@ -424,17 +460,37 @@ impl Server {
         self.lines.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn admit(self: &Arc<Server>, stream: TcpStream, remote: SocketAddr) {
-        let local = stream.local_addr().unwrap_or(self.local);
-        self.attend(remote, local, WireKind::Clear(stream));
-    }
-
     /// Serves a connection in a task of its own, if the limit allows it.
     pub fn attend(self: &Arc<Server>, remote: SocketAddr, local: SocketAddr, bytes: WireKind) {
+        if let Some(arrival) = self.admit(remote, local, bytes) {
+            self.begin(arrival);
+        }
+    }
+
+    /// Closes a connection unless the limit allows it.
+    fn admit(&self, remote: SocketAddr, local: SocketAddr, bytes: WireKind) -> Option<Arrival> {
         let id = self.metrics.accepted.fetch_add(1, Ordering::Relaxed);
         let Some(slot) = self.slot(remote.ip()) else {
-            return self.turn_away(remote);
+            self.turn_away(remote);
+            return None;
         };
+        Some(Arrival {
+            id,
+            remote,
+            local,
+            bytes,
+            slot,
+        })
+    }
+
+    fn begin(self: &Arc<Server>, arrival: Arrival) {
+        let Arrival {
+            id,
+            remote,
+            local,
+            bytes,
+            slot,
+        } = arrival;
         let line = Arc::new(Line::new(id, remote, local));
         let open = Open::new(self.clone(), line.clone());
         let server = self.clone();
@@ -556,7 +612,7 @@ impl Server {
     }
 }
 
-/// Lets a storm of new connections in at the speed of the node.
+/// Lets a storm of new HTTP connections in at the speed of the node.
 ///
 /// After a few accepts, all tasks that are ready run first. Otherwise thousands of TLS handshakes would stand in the queues of
 /// the workers, before the requests of connected clients and the heartbeats of the cluster. Connections that are not accepted
@@ -669,7 +725,7 @@ const STOPPING: GrpcStatus = GrpcStatus {
 };
 /// Number of connections that may wait for their accept. The system lowers it to its own maximum (`net.core.somaxconn`).
 const BACKLOG: u16 = u16::MAX;
-/// Number of connections that are accepted before other tasks run.
+/// Number of connections that begin before other tasks run.
 const ACCEPTS_PER_TURN: usize = 8;
 const FRAME_BYTES: u32 = 64 << 10;
 const STREAM_WINDOW_BYTES: u32 = 256 << 10;

@@ -1,0 +1,65 @@
+//! Connections that are accepted, and wait for their handshake.
+//!
+//! The newest is served first. An SDK gives up after 3 s and connects again. If a storm were served in the order of its
+//! arrival, the queue would grow to just that time, and every handshake would be made for a client that is about to leave.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// Time after which a waiting connection is closed.
+const WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// The waiting connections. Each has taken its place within the limit of connections, which so bounds their number.
+#[derive(Debug)]
+pub(super) struct Arrivals<T>(VecDeque<(Instant, T)>);
+
+impl<T> Arrivals<T> {
+    pub(super) fn new() -> Arrivals<T> {
+        Arrivals(VecDeque::new())
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(super) fn push(&mut self, connection: T, now: Instant) {
+        self.0.push_back((now, connection));
+    }
+
+    /// Takes the connection that is served next.
+    pub(super) fn next(&mut self) -> Option<T> {
+        self.0.pop_back().map(|(_, connection)| connection)
+    }
+
+    /// Takes a connection that has waited too long.
+    pub(super) fn overdue(&mut self, now: Instant) -> Option<T> {
+        let overdue = self.0.pop_front_if(|(since, _)| now >= *since + WAIT_MAX);
+        overdue.map(|(_, connection)| connection)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Twice as many clients arrive as the node can serve, for a minute.
+    #[test]
+    fn in_a_storm_only_fresh_connections_are_served_and_the_others_leave() {
+        let (mut arrivals, start) = (Arrivals::new(), crate::clock::now());
+        let mut closed = 0;
+        for turn in 0..600 {
+            let now = start + Duration::from_millis(100) * turn;
+            arrivals.push(now, now);
+            arrivals.push(now, now);
+            while let Some(since) = arrivals.overdue(now) {
+                assert_eq!(now - since, WAIT_MAX);
+                closed += 1;
+            }
+            assert_eq!(arrivals.next(), Some(now));
+        }
+        let left = std::iter::from_fn(|| arrivals.next()).count();
+        assert_eq!((closed, left), (550, 50));
+    }
+}
