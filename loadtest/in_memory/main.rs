@@ -59,6 +59,7 @@ async fn measure(count: u32) -> anyhow::Result<()> {
         ("RNACOS_HTTP_CONSOLE_PORT", "0"),
     ])?;
     let server = Server::start(settings).await?;
+    server.prepared().await?;
     let (local, running) = (server.grpc_address(), Shutdown::new());
     let limits = Limits {
         connections_max: count as usize,
