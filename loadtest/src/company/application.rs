@@ -241,6 +241,7 @@ async fn start(company: &Arc<Company>, number: usize, node: usize) -> anyhow::Re
         .collect();
     for service in services {
         let request = SubscribeServiceRequest {
+            namespace: crate::naming::NAMESPACE.into(),
             service_name: company.service_name(service).into(),
             group_name: GROUP.into(),
             subscribe: true,

@@ -76,6 +76,7 @@ fn change_in(push: &Payload) -> Option<u32> {
 /// Subscribes to a service over a connection.
 pub async fn subscribe(sdk: &mut Sdk, service: &str) -> anyhow::Result<()> {
     let request = SubscribeServiceRequest {
+        namespace: super::NAMESPACE.into(),
         service_name: service.into(),
         group_name: GROUP.into(),
         subscribe: true,

@@ -24,6 +24,8 @@ pub const INSTANCE: &str = "/nacos/v1/ns/instance";
 
 /// Group of all services in load tests, which distinguishes them from real ones.
 pub const GROUP: &str = "loadtest";
+/// Their namespace. Over gRPC, Java Nacos takes a blank one for another than that of HTTP.
+pub const NAMESPACE: &str = "public";
 
 /// Port of every instance.
 pub const PORT: u16 = 8000;
@@ -163,6 +165,7 @@ impl Registration<'_> {
     #[must_use]
     pub fn message<'m>(&'m self, kind: &'static str, metadata: &[(&'m str, &'m str)]) -> InstanceRequest<'m> {
         InstanceRequest {
+            namespace: NAMESPACE.into(),
             service_name: self.service.into(),
             group_name: GROUP.into(),
             kind: kind.into(),

@@ -161,6 +161,7 @@ impl Part {
         let service = roll % self.services;
         let name = self.layout.service(service);
         let request = ServiceQueryRequest {
+            namespace: super::NAMESPACE.into(),
             service_name: name.as_str().into(),
             group_name: GROUP.into(),
             ..Default::default()
