@@ -6,6 +6,7 @@ use http::Request;
 use raft::{Boot, Incarnation, NodeId};
 use storage::ClusterId;
 use tokio::io::AsyncReadExt;
+use tokio::net::TcpStream;
 use tokio::sync::Notify;
 
 use super::*;
