@@ -269,7 +269,7 @@ groups:
           severity: warning
         annotations:
           summary: "too many connections"
-          description: "add nodes, or raise the limit that the log names"
+          description: "add nodes, or raise the limit that the log names; nothing if it says that too many connect at once"
           runbook: docs/operations.md#alarms
       - alert: RnacosClientBusy
         expr: "rnacos_busiest_client_requests_per_second > 500"
