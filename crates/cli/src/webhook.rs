@@ -39,13 +39,12 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
         WebhookCommand::Resume { number, skip, server } => {
             let mut context = open(server)?;
             context.confirm_write(&format!("send to webhook {number} again"))?;
-            let (number, skip) = (number.to_string(), skip.to_string());
-            let params = [("number", &*number), ("skip", &skip)];
+            let params = [("number", &*number.to_string()), ("skip", &skip.to_string())];
             let path = format!("{PATH}/resume");
             context.client.own(Method::POST, &path, &params).await?;
             let all = context.client.own(Method::GET, PATH, &[]).await?;
             let mut all = all.as_array().into_iter().flatten();
-            if all.any(|hook| hook["number"].to_string() == number && hook["isOn"] == false) {
+            if all.any(|hook| hook["number"] == *number && hook["isOn"] == false) {
                 return Err(Failure::NotDone(format!(
                     "webhook {number} is off: `rnacos webhook set {number} --on true` switches it on"
                 )));
