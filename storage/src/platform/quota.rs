@@ -17,7 +17,8 @@ const BLOCK_BYTES: u64 = 1_024;
 
 /// The quotas of this process on a volume.
 pub(crate) struct Quotas {
-    /// Block device of the volume. `None` for file systems without one, which have no such quotas.
+    /// Block device of the volume. `None` for file systems without one, which have no such quotas, and where it is
+    /// hidden.
     device: Option<PathBuf>,
 }
 
@@ -67,7 +68,9 @@ fn device(folder: &Path) -> io::Result<PathBuf> {
     let about = fs::read_to_string(about)?;
     let name = about.lines().find_map(|line| line.strip_prefix("DEVNAME="));
     let name = name.ok_or(io::ErrorKind::NotFound)?;
-    Ok(Path::new("/dev").join(name))
+    let device = Path::new("/dev").join(name);
+    // The unit for systemd hides devices. It also forbids the call for quotas, and that of version 0.3 kills who makes it.
+    fs::metadata(&device).map(|_| device)
 }
 
 #[cfg(test)]
