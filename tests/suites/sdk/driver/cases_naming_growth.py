@@ -80,6 +80,14 @@ class Endpoint(http.server.ThreadingHTTPServer):
         self.last_list = ""
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
+    def wait_until_served(self, within: float) -> None:
+        """A new cluster answers 503 for a moment. The Go SDK would not ask again soon."""
+        deadline = time.monotonic() + within
+        while self.cluster.nodes[-1].request("GET", "/serverlist")[0] != 200:
+            if time.monotonic() > deadline:
+                raise Broken("the cluster serves no list of servers")
+            time.sleep(0.1)
+
     def wait_until_fetched(self, node: Node, within: float) -> None:
         deadline = time.monotonic() + within
         while node.address not in self.last_list.split():
@@ -126,6 +134,7 @@ def endpoint(run: Run) -> None:
     try:
         shop, own = service(run), instance(1)
         address = f"127.0.0.1:{balancer.server_port}"
+        balancer.wait_until_served(20 * run.patience)
         client = Registry(run, "application", run.another("application"), [], "", endpoint=address)
         client.returned(lambda: client.register(shop, own))
         watch = client.subscribe(shop)
