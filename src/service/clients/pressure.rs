@@ -2,6 +2,9 @@
 //!
 //! A timer that fires late shows that tasks wait for a worker. It is also late if other programs take the processors, and
 //! slowing clients down does not help then. So it only counts while the workers are busy.
+//!
+//! The timer waits only behind the 256 tasks in the queue of one worker. Further tasks wait in a queue of the whole runtime, for
+//! any time, so the length of that queue counts too.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -22,6 +25,8 @@ const CALM_EVERY: Duration = Duration::from_millis(100);
 const PRESSED_EVERY: Duration = Duration::from_millis(50);
 /// A timer that is later than this shows strain.
 const LATE_FROM: Duration = Duration::from_millis(20);
+/// So do this many tasks for each worker in the common queue. They are about as much work.
+const QUEUED_FROM: usize = 512;
 /// Part of their time for which workers must be busy for that, and below which they are idle.
 const BUSY_FROM: f64 = 0.5;
 const IDLE_BELOW: f64 = 0.25;
@@ -40,7 +45,7 @@ impl Clients {
             busy = 0.6 * busy + 0.4 * part.min(2.0);
             (measured, worked) = (now, worked_now);
             self.admission.tick(match now.saturating_duration_since(due) {
-                late if late > LATE_FROM && busy >= BUSY_FROM => Strain::Over,
+                late if (late > LATE_FROM || is_queue_long()) && busy >= BUSY_FROM => Strain::Over,
                 _ if self.is_nearly_full() => Strain::Over,
                 _ if busy < IDLE_BELOW => Strain::Idle,
                 _ => Strain::Busy,
@@ -54,6 +59,11 @@ impl Clients {
         self.metrics.grpc.in_flight.load(Relaxed) >= REQUESTS_MAX / 4 * 3
             || self.log.consensus().is_nearly_full()
     }
+}
+
+fn is_queue_long() -> bool {
+    let runtime = Handle::current().metrics();
+    runtime.global_queue_depth() >= QUEUED_FROM * runtime.num_workers()
 }
 
 /// Mean time for which the workers have been busy since their start.
