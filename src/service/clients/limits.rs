@@ -70,7 +70,7 @@ impl Limits {
         Err(documents::contended())
     }
 
-    /// What an operator should know about a limit that would delay nobody.
+    /// A warning if the user of a limit does not exist or is an administrator.
     pub fn warning(&self, limit: &Limit) -> Option<&'static str> {
         limit.warning(&self.state.access())
     }

@@ -25,7 +25,7 @@ const CALM_EVERY: Duration = Duration::from_millis(100);
 const PRESSED_EVERY: Duration = Duration::from_millis(50);
 /// A timer that is later than this shows strain.
 const LATE_FROM: Duration = Duration::from_millis(20);
-/// So do this many tasks for each worker in the common queue. They are about as much work.
+/// This many tasks for each worker in the queue of the runtime also show strain.
 const QUEUED_FROM: usize = 512;
 /// Part of their time for which workers must be busy for that, and below which they are idle.
 const BUSY_FROM: f64 = 0.5;

@@ -69,7 +69,7 @@ fn device(folder: &Path) -> io::Result<PathBuf> {
     let name = about.lines().find_map(|line| line.strip_prefix("DEVNAME="));
     let name = name.ok_or(io::ErrorKind::NotFound)?;
     let device = Path::new("/dev").join(name);
-    // The unit for systemd hides devices. It also forbids the call for quotas, and that of version 0.3 kills who makes it.
+    // The systemd unit hides devices and forbids `quotactl`. Under the unit of version 0.3, that call kills the process.
     fs::metadata(&device).map(|_| device)
 }
 

@@ -319,7 +319,7 @@ fn a_zip_file_goes_out_and_comes_in() {
     let told = String::from_utf8(try_run(folder, &["import", "zip", "a.yaml"]).stderr).expect("text");
     assert!(told.contains("not a readable zip file"), "{told}");
 
-    // Whoever still reads the former export sees that a new one has not been written over it.
+    // A second export must replace the file, not write into it. So a hard link keeps the bytes of the first.
     let former = fs::read(folder.join("all.zip")).expect("a file");
     fs::hard_link(folder.join("all.zip"), folder.join("former.zip")).expect("a link");
     run(folder, &["config", "put", "b.yaml", "a.yaml", "-g", "g"]);

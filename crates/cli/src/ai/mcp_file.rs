@@ -196,7 +196,8 @@ fn add_remotes(server: &mut Object) -> Result<Option<Value>, Mistake> {
     Ok(Some(json!({"type": "DIRECT", "data": data})))
 }
 
-/// What `mcp get` prints has each address twice: in `remotes`, and for clients of Nacos. An edit must change both.
+/// Refuses a server whose `remotes` name an address that its `remoteServerConfig` lacks. The output of `mcp get` has both
+/// fields, and clients of Nacos read only the second.
 fn check_fronts(server: &Object) -> Result<(), Mistake> {
     let addresses = |server: &Object| -> Option<Vec<(String, Value)>> {
         let fronts = server.get("remoteServerConfig")?["frontEndpointConfigList"].as_array()?;

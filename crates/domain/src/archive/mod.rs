@@ -170,7 +170,7 @@ pub struct Archive {
     /// The configs with the places of their contents. Shared, because there may be hundreds of thousands.
     configs: Arc<[(EntryLocation, About)]>,
     unrecognized: Vec<String>,
-    /// Number of those that are entries. They come first.
+    /// Number of files in the archive among `unrecognized`. The names of missing files follow them.
     unlisted_count: usize,
 }
 

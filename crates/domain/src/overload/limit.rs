@@ -54,7 +54,7 @@ impl Limit {
         Ok(())
     }
 
-    /// Why it delays nobody at the moment, if that is because of its user.
+    /// A warning if the user of this limit does not exist or is an administrator. The limit then has no effect.
     pub fn warning(&self, directory: &Directory) -> Option<&'static str> {
         let user = self.user.as_str();
         let is_token = directory.token(user).or(directory.token_named(user)).is_some();
@@ -68,7 +68,7 @@ impl Limit {
         is_exempt.then_some("the limit has no effect: administrators obey no limit")
     }
 
-    /// Whether it is meant for the user, or the API token, that appears under this name.
+    /// Whether this limit applies to the user or API token with this name.
     pub(super) fn holds_for(&self, user: &str) -> bool {
         self.user.is_empty() || self.user == user || self.user == token_name_of(user)
     }
