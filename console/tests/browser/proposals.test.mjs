@@ -65,8 +65,10 @@ test('where a rule asks for it, a colleague approves a change before it is publi
   await isAccessible(page);
   await shoot(page, 'approval');
   await page.getByRole('button', { name: 'Approve' }).click();
+  await page.getByRole('dialog').getByText('guarded.yaml public, ').waitFor();
   await confirm(page, 'Approve');
   await page.getByRole('button', { name: 'Publish…' }).click();
+  await page.getByRole('dialog').getByText('guarded.yaml public, ').waitFor();
   await confirm(page, 'Publish');
   await until('it is published', async () => (await at.server.read('guarded.yaml')) === 'size: 10');
   assert.deepEqual([...wrong, ...mei.wrong], []);

@@ -32,7 +32,14 @@ export function entryOf({ namespaceId, groupName, dataId, resourceRevision, subj
   return kind && subject ? { kind, namespaceId, name: subject } : null;
 }
 
-export function Title({ name }: { name: Proposed }) {
+export const Title = ({ name }: { name: Proposed }) => (
+  <h2>
+    <Named name={name} isLink />
+  </h2>
+);
+
+/** What a change concerns, and in which namespace. */
+export function Named({ name, isLink = false }: { name: Proposed; isLink?: boolean }) {
   const { t } = useTranslation();
   const entry = entryOf(name);
   const parts: Partial<Record<string, string>> = {
@@ -44,13 +51,14 @@ export function Title({ name }: { name: Proposed }) {
     'mcp-resources': t('resources'),
   };
   const facts = entry ? [aiKindName(t, entry.kind), parts[name.groupName]] : [name.groupName, name.grayName && t('variant {{name}}', { name: name.grayName })];
+  const called = revealed(entry?.name ?? name.dataId);
   return (
-    <h2>
-      <Link className="in-text" to={entry ? aiPath(entry.kind, entry.namespaceId, entry.name) : configPath(name)}>{revealed(entry?.name ?? name.dataId)}</Link>{' '}
+    <>
+      {isLink ? <Link className="in-text" to={entry ? aiPath(entry.kind, entry.namespaceId, entry.name) : configPath(name)}>{called}</Link> : <strong>{called}</strong>}{' '}
       <span className="second">
         <NamespaceName id={name.namespaceId} />{punct(', ')}{revealed(facts.filter(Boolean).join(punct(', ')))}
       </span>
-    </h2>
+    </>
   );
 }
 

@@ -9,7 +9,9 @@ import { partsOf } from '../../lib/moments';
 import { PROPOSALS, type Proposal, canApprove, isHurried, lastWords } from '../../lib/proposals';
 import { useRefresh, useSession } from '../../session';
 import { Field, FormDialog, Time } from '../../ui/parts';
+import { NamespaceName } from '../../ui/namespace';
 import { TimeField, atMsOf } from '../../ui/release/time';
+import { Named } from './change';
 
 const ACTIONS = ['approve', 'publish', 'schedule', 'reject', 'withdraw'] as const;
 
@@ -104,6 +106,7 @@ function Ask({ proposal, seen, isMistaken, onReadAgain, action, title, onClose }
   const time = schedule && ahead(schedule.atMs, i18n.language);
   return (
     <FormDialog title={title} action={publishes ? t('Approve and publish') : title} danger={action === 'reject' || (isMistaken && action !== 'withdraw')} onClose={onClose} onDo={decide}>
+      {(action === 'publish' || action === 'approve') && <Concerned proposal={proposal} />}
       {isMistaken && action !== 'reject' && action !== 'withdraw' && (
         <p className="bad">
           {t('A text has a syntax error.')} {t('Applications may fail to read it.')}
@@ -137,6 +140,29 @@ function Ask({ proposal, seen, isMistaken, onReadAgain, action, title, onClose }
         </>
       )}
     </FormDialog>
+  );
+}
+
+/** The dialog covers the page that names them. */
+function Concerned({ proposal: { configs, rules } }: { proposal: Proposal }) {
+  const { t } = useTranslation();
+  return (
+    <ul className="proposal-concerned">
+      {rules ? (
+        <li>
+          <strong>{t('Rules for approvals')}</strong>{' '}
+          <span className="second">
+            <NamespaceName id={rules.namespaceId} />
+          </span>
+        </li>
+      ) : (
+        configs.map((one, at) => (
+          <li key={at}>
+            <Named name={one} />
+          </li>
+        ))
+      )}
+    </ul>
   );
 }
 
