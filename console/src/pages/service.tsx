@@ -241,6 +241,7 @@ function EditInstance({ service, instance, now, onClose }: { service: ServiceNam
         <input name="weight" type="number" min={0} max={10000} step="any" defaultValue={instance.weight} required />
       </Field>
       <MetadataField metadata={instance.metadata} />
+      <p className="help">{t('What the instance has registered itself can be changed, but not removed: a deleted line comes back with the registered value.')}</p>
     </FormDialog>
   );
 }

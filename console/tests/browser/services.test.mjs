@@ -59,10 +59,22 @@ test('instances get weights and metadata, and are taken out one by one or togeth
   const row = ip => page.getByRole('row').filter({ hasText: ip });
   await row('10.1.0.1').getByRole('button', { name: 'Edit…' }).click();
   await dialog.getByLabel('Weight').fill('2.5');
+  for (const [typed, line] of [['zone=b\nversion 2', 2], ['=2', 1]]) {
+    await dialog.getByLabel('Metadata').fill(typed);
+    await dialog.getByRole('button', { name: 'Save' }).click();
+    await dialog.getByText(`Line ${line} of the metadata is not name=value.`).waitFor();
+  }
   await dialog.getByLabel('Metadata').fill('zone=b\nversion=2');
   await confirm(page, 'Save');
   const first = (await instances('pay'))['10.1.0.1'];
   assert.deepEqual([first.weight, first.metadata, first.enabled], [2.5, { zone: 'b', version: '2' }, true]);
+
+  await row('10.1.0.1').getByText('version=2').waitFor();
+  await row('10.1.0.1').getByRole('button', { name: 'Edit…' }).click();
+  await dialog.getByText('a deleted line comes back with the registered value').waitFor();
+  await dialog.getByLabel('Metadata').fill('');
+  await confirm(page, 'Save');
+  assert.deepEqual((await instances('pay'))['10.1.0.1'].metadata, { zone: 'a' });
 
   const out = async () => Object.values(await instances('pay')).filter(one => !one.enabled).map(one => one.ip).sort();
   await row('10.1.0.1').getByRole('button', { name: 'Take out…' }).click();

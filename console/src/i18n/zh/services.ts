@@ -86,6 +86,8 @@ export const services: Record<string, string> = {
   'None that this node knows of': '此节点未发现',
   'Nothing is registered at {{address}}': '{{address}} 上没有注册任何实例',
   'Of all processes at this address.': '包含该地址上的所有进程。',
+  'Line {{number}} of the metadata is not name=value. Nothing was saved.': '元数据第 {{number}} 行不是 name=value 格式，未保存任何内容。',
+  'What the instance has registered itself can be changed, but not removed: a deleted line comes back with the registered value.': '实例自己注册的元数据可以修改，但不能删除：删掉的行会恢复为注册时的值。',
   'One name=value per line.': '每行一个 name=value。',
   'Only a service without instances can be deleted.': '只有没有实例的服务可以删除。',
   'Only with instances': '仅显示有实例的',

@@ -1,4 +1,5 @@
 import { useQuery } from '@tanstack/react-query';
+import i18next from 'i18next';
 import { type FormEvent, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
@@ -31,10 +32,12 @@ const lines = (metadata: Record<string, string>): string =>
     .map(([name, value]) => `${name}=${value}`)
     .join('\n');
 
+const LINE_END = /\r\n?|\n/;
+
 const fromLines = (text: string): Record<string, string> =>
   Object.fromEntries(
     text
-      .split(/\r\n?|\n/)
+      .split(LINE_END)
       .filter(line => line.trim() !== '')
       .map(line => {
         const at = line.indexOf('=');
@@ -46,8 +49,13 @@ const fromLines = (text: string): Record<string, string> =>
  * What `MetadataField` makes of the newest metadata. Lines cannot hold every name and value, so what was typed is
  * compared with what the same lines would have given untouched.
  */
-export const metadataOf = (form: FormData, shown: Record<string, string>, now: Record<string, string>): Record<string, string> =>
-  together.metadata(fromLines(lines(shown)), fromLines(form.get('metadata') as string), now);
+export function metadataOf(form: FormData, shown: Record<string, string>, now: Record<string, string>): Record<string, string> {
+  const typed = form.get('metadata') as string;
+  const untouched = lines(shown).split(LINE_END);
+  const wrong = typed.split(LINE_END).findIndex(line => line.trim() !== '' && line.trim().indexOf('=') < 1 && !untouched.includes(line));
+  if (wrong >= 0) throw new Error(i18next.t('Line {{number}} of the metadata is not name=value. Nothing was saved.', { number: wrong + 1 }));
+  return together.metadata(fromLines(lines(shown)), fromLines(typed), now);
+}
 
 export function MetadataField({ metadata }: { metadata: Record<string, string> }) {
   const { t } = useTranslation();
