@@ -2,6 +2,7 @@
 
 import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
+import { useSession } from '../session';
 import { Head, Tabs } from '../ui/parts';
 import { Effective } from './access/effective';
 import { Refused } from './access/refused';
@@ -12,6 +13,7 @@ import { Users } from './access/users';
 export function AccessPage() {
   const { t } = useTranslation();
   const { tab = '' } = useParams();
+  const { isAdministrator } = useSession();
   if (tab === 'effective' || tab === 'refused') {
     return (
       <>
@@ -28,9 +30,11 @@ export function AccessPage() {
   return (
     <>
       <Head title={t('Access')}>
-        <Link className="button" to="/access/refused">
-          {t('Logins of applications')}
-        </Link>
+        {isAdministrator && (
+          <Link className="button" to="/access/refused">
+            {t('Logins of applications')}
+          </Link>
+        )}
       </Head>
       <Tabs label={t('Access')} tabs={tabs} />
       {tab === 'roles' ? <Roles /> : tab === 'tokens' ? <Tokens /> : <Users />}

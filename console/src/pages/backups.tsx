@@ -5,6 +5,7 @@ import { download, get } from '../api';
 import { inOwnWords } from '../i18n/server';
 import { bytes } from '../lib/format';
 import { punct } from '../lib/punctuation';
+import { useSession } from '../session';
 import { useAttempt } from '../ui/attempt';
 import { Loaded } from '../ui/loaded';
 import { Head, Time } from '../ui/parts';
@@ -22,6 +23,7 @@ export function Backups() {
   const [secrets, setSecrets] = useState(true);
   const [busy, setBusy] = useState(false);
   const attempt = useAttempt();
+  const { isAdministrator } = useSession();
   const save = (): void => {
     setBusy(true);
     void attempt(() => download('v3/console/rnacos/backup', { users, secrets }).finally(() => setBusy(false)));
@@ -30,9 +32,11 @@ export function Backups() {
   return (
     <>
       <Head title={t('Backups')} about={t('All data of the cluster in one file.')}>
-        <button type="button" className="button main" disabled={busy} onClick={save}>
-          {busy ? t('Creating the backup…') : t('Download a backup')}
-        </button>
+        {isAdministrator && (
+          <button type="button" className="button main" disabled={busy} onClick={save}>
+            {busy ? t('Creating the backup…') : t('Download a backup')}
+          </button>
+        )}
       </Head>
       <div className="pad stack" style={{ maxWidth: 640 }}>
         <label className="pick">

@@ -40,9 +40,11 @@ export function Webhooks() {
   return (
     <>
       <Head title={t('Webhooks')} about={t('Tell a chat or another system about changes. Contents are never sent.')}>
-        <button type="button" className="button main" onClick={() => setEdited('new')}>
-          {t('New webhook')}
-        </button>
+        {query.data && (
+          <button type="button" className="button main" onClick={() => setEdited('new')}>
+            {t('New webhook')}
+          </button>
+        )}
       </Head>
       <Loaded query={query} empty={found => found.length === 0 && <Empty title={t('No webhooks yet')} />}>
         {found => (

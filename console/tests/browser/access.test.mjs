@@ -53,6 +53,12 @@ test('rights are given, looked at, and obeyed', async () => {
   await go(ann.page, 'cluster');
   await ann.page.getByText('You cannot view this').first().waitFor();
   await shoot(ann.page, 'refused');
+  for (const path of ['access', 'clients/limits', 'access/roles', 'webhooks', 'access/tokens', 'backups']) {
+    await go(ann.page, path);
+    await ann.page.reload();
+    await ann.page.getByText('You cannot view this').waitFor();
+    assert.deepEqual(await ann.page.locator('main .button').allInnerTexts(), ['Try now'], path);
+  }
 
   // What was given is taken away again.
   await go(page, 'access/roles');

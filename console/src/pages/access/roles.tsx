@@ -73,12 +73,16 @@ export function Roles() {
         <div className="search">
           <SearchField name="role" label={t('Role')} />
         </div>
-        <button type="button" className="button" onClick={() => setAsked({ what: 'add' })}>
-          {t('Add a permission')}
-        </button>
-        <button type="button" className="button main" onClick={() => setAsked({ what: 'assign' })}>
-          {t('Assign a role')}
-        </button>
+        {query.data && (
+          <button type="button" className="button" onClick={() => setAsked({ what: 'add' })}>
+            {t('Add a permission')}
+          </button>
+        )}
+        {query.data && (
+          <button type="button" className="button main" onClick={() => setAsked({ what: 'assign' })}>
+            {t('Assign a role')}
+          </button>
+        )}
       </div>
       <Loaded query={query} empty={found => found.roles.length === 0 && <Empty title={t('No role matches')} />}>
         {({ roles, isWhole }) => (

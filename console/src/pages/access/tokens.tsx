@@ -29,9 +29,11 @@ export function Tokens() {
     <>
       <div className="bar row between">
         <p className="second">{t('For Prometheus, CI jobs and scripts, which cannot log in every few hours.')}</p>
-        <button type="button" className="button main" onClick={() => setAdding(true)}>
-          {t('New token')}
-        </button>
+        {query.data && (
+          <button type="button" className="button main" onClick={() => setAdding(true)}>
+            {t('New token')}
+          </button>
+        )}
       </div>
       <Loaded query={query} empty={found => found.length === 0 && <Empty title={t('No tokens yet')} />}>
         {found => (

@@ -38,9 +38,11 @@ export function Users() {
         <div className="search">
           <SearchField name="username" label={t('Name')} />
         </div>
-        <button type="button" className="button main" onClick={() => setAsked({ what: 'add', user: '' })}>
-          {t('New user')}
-        </button>
+        {query.data && (
+          <button type="button" className="button main" onClick={() => setAsked({ what: 'add', user: '' })}>
+            {t('New user')}
+          </button>
+        )}
       </div>
       <Loaded query={query} empty={found => found.totalCount === 0 && <Empty title={t('No user matches')} />}>
         {found => (

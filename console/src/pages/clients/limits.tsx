@@ -37,9 +37,11 @@ export function Limits() {
     <>
       <div className="bar row between">
         <p className="second">{t('Requests beyond a limit wait for up to two seconds, and are then refused.')}</p>
-        <button type="button" className="button main" onClick={() => setAdding(true)}>
-          {t('New limit')}
-        </button>
+        {query.data && (
+          <button type="button" className="button main" onClick={() => setAdding(true)}>
+            {t('New limit')}
+          </button>
+        )}
       </div>
       <Loaded query={query} empty={found => found.length === 0 && <Empty title={t('No limits')} />}>
         {found => (
