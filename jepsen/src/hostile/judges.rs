@@ -39,6 +39,17 @@ pub(super) struct Seen {
     pub(super) reads: Durations,
     pub(super) writes: Durations,
     pub(super) errors: Vec<String>,
+    /// For each publish, when it began after the first, and how long it took.
+    course: Vec<(Duration, Duration)>,
+}
+
+impl Seen {
+    /// The first publishes that took longer than this, with the time at which each began.
+    pub(super) fn slower_than(&self, most: Duration) -> String {
+        let slow = self.course.iter().filter(|(_, took)| *took > most).take(12);
+        let slow = slow.map(|(at, took)| format!("{} ms at {at:.1?}", took.as_millis()));
+        slow.collect::<Vec<_>>().join(", ")
+    }
 }
 
 impl Judge {
@@ -129,13 +140,14 @@ impl Judge {
 
     /// Publishes and reads configs with the client `judge`, for as long as `goes_on` says.
     pub(super) async fn work(&mut self, mut goes_on: impl FnMut(u64) -> bool) -> Seen {
-        let mut seen = Seen::default();
+        let (mut seen, first) = (Seen::default(), Instant::now());
         for round in (0..).take_while(|round| goes_on(*round)) {
             let (key, content) = (format!("{}-{}", self.name, round % CONFIGS), round.to_string());
             let begun = Instant::now();
             let publish = json!({"op": "publish", "dataId": key, "group": GROUP, "content": content});
             let wrote = self.call("judge", publish).await;
             seen.writes.add(begun.elapsed());
+            seen.course.push((begun - first, begun.elapsed()));
             let begun = Instant::now();
             let read = self
                 .call("judge", json!({"op": "get", "dataId": key, "group": GROUP}))

@@ -277,7 +277,9 @@ impl<'a> Scene<'a> {
             crowd::trusting(self.certificate.der().clone())?,
             self.cluster.pids(),
         );
-        let (before, begun, mut returning) = (procfs::usage(&pids)?, Instant::now(), JoinSet::new());
+        let own = [std::process::id()];
+        let (before, own_before) = (procfs::usage(&pids)?, procfs::usage(&own)?);
+        let (begun, mut returning) = (Instant::now(), JoinSet::new());
         for (number, http) in (0..self.plan.clients).zip(self.cluster.addresses().into_iter().cycle()) {
             returning.spawn(crowd::listener(number, http, tls.clone(), Arc::clone(&token)));
         }
@@ -300,6 +302,9 @@ impl<'a> Scene<'a> {
             "time",
             format!("{took:.1?}; the CPU of the nodes needs {needed:.1?}"),
         );
+        let generated = procfs::usage(&own)?.since(own_before).cpu;
+        self.report
+            .figure("CPU of the clients", format!("{generated:.1?}"));
         self.require(returning.is_empty(), || "clients were not served".to_owned());
         self.require(took <= needed.mul_f64(1.5), || {
             "the storm took more than 1.5 times the time that its CPU needs".to_owned()
@@ -368,6 +373,10 @@ impl<'a> Scene<'a> {
             self.require(!is_flood || p99 <= self.plan.p99_max, || {
                 format!("{name}: p99 of {} ms for {kind}", p99.as_millis())
             });
+        }
+        let slow = loaded.slower_than(self.plan.p99_max);
+        if is_flood && !slow.is_empty() {
+            self.report.figure(&format!("{name}, slow writes"), slow);
         }
         if let Some(first) = loaded.errors.first() {
             self.report.violate(format!(

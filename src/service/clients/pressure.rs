@@ -23,13 +23,12 @@ pub const REQUESTS_MAX: u64 = 32_768;
 /// Intervals of the measurements without pressure, and with it.
 const CALM_EVERY: Duration = Duration::from_millis(100);
 const PRESSED_EVERY: Duration = Duration::from_millis(50);
-/// A timer that is later than this shows strain.
-const LATE_FROM: Duration = Duration::from_millis(20);
-/// This many tasks for each worker in the queue of the runtime also show strain.
-const QUEUED_FROM: usize = 512;
-/// Part of their time for which workers must be busy for that, and below which they are idle.
+/// Work waits long if the timer is this late, or if the queue of the runtime has so many tasks for each worker.
+const OVER_FROM: (Duration, usize) = (Duration::from_millis(20), 512);
+/// The same for work that begins to wait. A publish waits for a worker four times, so little is much.
+const TIGHT_FROM: (Duration, usize) = (Duration::from_millis(8), 32);
+/// Part of their time for which workers must be busy for both. Below it, they are idle.
 const BUSY_FROM: f64 = 0.5;
-const IDLE_BELOW: f64 = 0.25;
 
 impl Clients {
     /// Measures this node, and follows the stored limits. Ends with its task.
@@ -44,11 +43,13 @@ impl Clients {
             let part = worked_now.saturating_sub(worked).div_duration_f64(now - measured);
             busy = 0.6 * busy + 0.4 * part.min(2.0);
             (measured, worked) = (now, worked_now);
-            self.admission.tick(match now.saturating_duration_since(due) {
-                late if (late > LATE_FROM || is_queue_long()) && busy >= BUSY_FROM => Strain::Over,
-                _ if self.is_nearly_full() => Strain::Over,
-                _ if busy < IDLE_BELOW => Strain::Idle,
-                _ => Strain::Busy,
+            let (late, queued) = (now.saturating_duration_since(due), queued_for_a_worker());
+            let waits = |from: (Duration, usize)| (late > from.0 || queued >= from.1) && busy >= BUSY_FROM;
+            self.admission.tick(match () {
+                () if waits(OVER_FROM) || self.is_nearly_full() => Strain::Over,
+                () if waits(TIGHT_FROM) => Strain::Tight,
+                () if busy < BUSY_FROM => Strain::Idle,
+                () => Strain::Busy,
             });
             self.limits.enforce();
         }
@@ -61,9 +62,9 @@ impl Clients {
     }
 }
 
-fn is_queue_long() -> bool {
+fn queued_for_a_worker() -> usize {
     let runtime = Handle::current().metrics();
-    runtime.global_queue_depth() >= QUEUED_FROM * runtime.num_workers()
+    runtime.global_queue_depth() / runtime.num_workers()
 }
 
 /// Mean time for which the workers have been busy since their start.

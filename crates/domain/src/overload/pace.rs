@@ -10,6 +10,10 @@ pub(super) struct Pace {
 }
 
 impl Pace {
+    pub(super) fn paid_until(paid: Duration) -> Pace {
+        Pace { paid }
+    }
+
     /// Time for which a request must wait at `rate` a second, if the requests of `burst` may pass at once.
     pub(super) fn wait(self, now: Duration, cost: u32, rate: f64, burst: Duration) -> Duration {
         self.paid_with(now, cost, rate).saturating_sub(now + burst)

@@ -1,8 +1,11 @@
 //! Fair shares of a node that is under pressure.
 //!
-//! All clients have the same highest rate, the *share*. It begins just below the rate of the busiest client, falls while
-//! the node is overstrained, and rises otherwise. So the busiest clients get what the others leave, and the node stays
-//! busy. The pressure ends when the node keeps up although nobody is delayed.
+//! All clients have the same highest rate, the *share*. It lies below the rate of the busiest client while work waits for
+//! the node, and rises otherwise. So the busiest clients get what the others leave. The pressure ends when the node keeps up
+//! although nobody is delayed.
+//!
+//! A new share shows its effect late, because the waiting requests have their times already. So it is tied to the rate that
+//! the busiest client really has. A share that only rose and fell by factors would swing far beyond what the node can do.
 //!
 //! A slow machine looks like an overstrained one. So the share never falls below the mean of all clients, below twice the
 //! rate of the quietest one, or below [`SHARE_MIN`]. A lone client and equal ones are therefore never delayed.
@@ -30,11 +33,13 @@ const FORGOTTEN_BELOW: f64 = 0.005;
 /// How a node has coped since the last measurement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strain {
-    /// It has much time to spare.
+    /// It has half of its time to spare.
     Idle,
     /// It keeps up.
     Busy,
-    /// Work waits for it, or a bound that is common to all clients is nearly reached.
+    /// Work begins to wait for it. That causes no pressure, but lowers a share that exists.
+    Tight,
+    /// Work waits long for it, or a bound that is common to all clients is nearly reached.
     Over,
 }
 
@@ -85,7 +90,14 @@ impl Shares {
             return;
         }
         self.seconds += passed.as_secs_f64();
-        self.share = self.next_share(strain);
+        let share = self.next_share(strain);
+        if let (None, Some(share)) = (self.share, share) {
+            // Whoever has caused the pressure has had his burst.
+            let busy = self.accounts.values_mut();
+            busy.filter(|account| account.used > share * self.seconds)
+                .for_each(|account| account.pace = Pace::paid_until(now + BURST));
+        }
+        self.share = share;
         if strain == Strain::Over {
             self.pressed = Some(now);
         }
@@ -102,9 +114,10 @@ impl Shares {
         let lowest = mean.max(2.0 * quietest).max(SHARE_MIN);
         let share = match (strain, self.share) {
             (Strain::Over, None) if busiest <= lowest => return None,
-            (Strain::Over, share) => share.map_or(busiest, |share| share.min(busiest)) * 0.8,
-            (Strain::Busy, share) => share? * 1.02,
-            (Strain::Idle, share) => share? * 1.2,
+            (Strain::Over, share) => (share.unwrap_or(busiest) * 0.93).min(busiest * 0.6),
+            (Strain::Tight, share) => share?.min(busiest * 0.85),
+            (Strain::Busy, share) => (busiest * 1.1).clamp(share?, share? * 1.01),
+            (Strain::Idle, share) => (busiest * 1.5).clamp(share?, share? * 1.2),
         };
         Some(share.max(lowest))
     }

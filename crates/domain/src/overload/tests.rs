@@ -100,12 +100,50 @@ fn a_flood_is_slowed_down_and_nobody_else() {
     assert!((700..4_000).contains(&started), "{started}");
 }
 
+/// A node with one queue does 15,000 steps a second. A flood keeps 2,000 requests open. Each takes one step, and half a step
+/// more if it was delayed.
+#[test]
+fn beside_a_flood_the_queue_is_soon_short_and_stays_so() {
+    const STEP: Duration = Duration::from_micros(66);
+    let mut gate = Gate::default();
+    let mut ready: BinaryHeap<_> = (0..2_000).map(|_| Reverse((ms(0), false))).collect();
+    let (mut now, mut due, mut worked, mut served) = (ms(0), TICK, ms(0), 0);
+    while let Some(Reverse((since, has_waited))) = ready.pop().filter(|_| now < ms(30_000)) {
+        now = now.max(since);
+        let queued = now - since;
+        if now >= due {
+            assert!(now < ms(700) || queued < ms(12), "{queued:?} at {now:?}");
+            let strain = match queued.as_millis() {
+                20.. => Strain::Over,
+                5.. => Strain::Tight,
+                _ if worked < TICK / 2 => Strain::Idle,
+                _ => Strain::Busy,
+            };
+            gate.tick(now, strain);
+            assert_eq!(gate.decide(&read(2), now), Verdict::Go);
+            (due, worked) = (now + TICK, ms(0));
+        }
+        let takes = if has_waited { STEP / 2 } else { STEP };
+        (now, worked) = (now + takes, worked + takes);
+        let verdict = (!has_waited).then(|| gate.decide(&read(1), now));
+        ready.push(Reverse(match verdict {
+            Some(Verdict::Wait(wait, _)) => (now + wait, true),
+            _ => {
+                served += 1;
+                (now, false)
+            }
+        }));
+    }
+    assert!(served > 30 * 7_500, "the node was not kept busy: {served}");
+}
+
 /// Requests that wait are no load, so they cannot keep the pressure up.
 #[test]
 fn pressure_ends_when_the_node_keeps_up_although_the_flood_goes_on() {
     let mut gate = Gate::default();
     run(&mut gate, 0, 4, &[4_000, 20], |_| Strain::Over);
-    run(&mut gate, 4, 15, &[4_000, 20], |_| Strain::Busy);
+    let strain = |rate| if rate < 2_500 { Strain::Idle } else { Strain::Busy };
+    run(&mut gate, 4, 25, &[4_000, 20], strain);
     assert!(!gate.is_needed());
     assert_eq!(gate.shares.clients(), 0);
 }
