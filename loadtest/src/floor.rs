@@ -63,7 +63,14 @@ pub(crate) struct Floor {
 /// Serves on 127.0.0.1 until the process ends.
 ///
 /// If `sync` is false, there is no fdatasync. This shows the lower bound for servers without durable writes.
-pub async fn serve(port: u16, directory: &Path, content_bytes: usize, sync: bool) -> anyhow::Result<()> {
+/// With `pushes`, it keeps the instances of gRPC clients, and pushes their lists.
+pub async fn serve(
+    port: u16,
+    directory: &Path,
+    content_bytes: usize,
+    sync: bool,
+    pushes: bool,
+) -> anyhow::Result<()> {
     std::fs::create_dir_all(directory)?;
     let path = directory.join("floor.log");
     let file = OpenOptions::new()
@@ -84,7 +91,7 @@ pub async fn serve(port: u16, directory: &Path, content_bytes: usize, sync: bool
         syncs,
     });
 
-    let answers = Arc::new(Answers::new(Arc::clone(&floor), content_bytes));
+    let answers = Arc::new(Answers::new(Arc::clone(&floor), content_bytes, pushes));
     let grpc = TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port + GRPC_OFFSET))).await?;
     tokio::spawn(floor_grpc::serve(grpc, answers));
     let listener = TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port))).await?;

@@ -1,10 +1,10 @@
 //! The gRPC part of the minimal server: h2 without a framework, a decoded envelope and prepared answers.
 //!
 //! Like [`floor`](crate::floor) it must stay as it is. It answers server checks, health checks, queries and publishes
-//! of configs, and registrations and queries of services. It accepts the registration of connections, and sends no
-//! pushes.
+//! of configs, and registrations and queries of services. It accepts the registration of connections. Pushes are the
+//! job of `floor_push`.
 
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 
 use bytes::Bytes;
 use h2::server::SendResponse;
@@ -12,10 +12,12 @@ use h2::{Reason, RecvStream};
 use http::{HeaderMap, HeaderValue, Request, Response};
 use proto::grpc::FrameDecoder;
 use proto::nacos::config::{
-    ConfigPublishRequest, ConfigPublishResponse, ConfigQueryRequest, ConfigQueryResponse,
+    ConfigBatchListenRequest, ConfigPublishRequest, ConfigPublishResponse, ConfigQueryRequest,
+    ConfigQueryResponse,
 };
 use proto::nacos::naming::{
     Instance, InstanceRequest, InstanceResponse, QueryServiceResponse, ServiceInfo, ServiceQueryRequest,
+    SubscribeServiceRequest,
 };
 use proto::nacos::remote::{
     ErrorResponse, HealthCheckRequest, HealthCheckResponse, ServerCheckRequest, ServerCheckResponse,
@@ -24,11 +26,14 @@ use proto::nacos::{self, Message as _, Payload, Response as _};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::floor::{Floor, INSTANCES};
+use crate::floor_push::{self, Outlet, Services};
 use crate::naming::{GROUP, PORT, REGISTER, ip};
 
 /// The answers, encoded in advance.
 pub(crate) struct Answers {
     floor: Arc<Floor>,
+    /// `None` if nothing is pushed.
+    services: Option<Services>,
     check: Bytes,
     health: Bytes,
     query: Bytes,
@@ -41,7 +46,7 @@ pub(crate) struct Answers {
 
 impl Answers {
     /// Prepares the answers. Each config has a content of `content_bytes` bytes.
-    pub(crate) fn new(floor: Arc<Floor>, content_bytes: usize) -> Self {
+    pub(crate) fn new(floor: Arc<Floor>, content_bytes: usize, pushes: bool) -> Self {
         let check = ServerCheckResponse {
             connection_id: "1_127.0.0.1_1".into(),
             ..ServerCheckResponse::ok()
@@ -63,6 +68,7 @@ impl Answers {
         };
         Self {
             floor,
+            services: pushes.then(Services::default),
             registered: nacos::frame(&registered),
             hosts: nacos::frame(&hosts),
             check: nacos::frame(&check),
@@ -110,10 +116,11 @@ async fn connection(stream: TcpStream, answers: Arc<Answers>) -> Result<(), h2::
         .initial_connection_window_size(1 << 20)
         .handshake::<_, Bytes>(stream)
         .await?;
+    let outlet = Arc::<Outlet>::default();
     while let Some(accepted) = connection.accept().await {
         let (request, respond) = accepted?;
-        let answers = Arc::clone(&answers);
-        tokio::spawn(async move { drop(call(request, respond, &answers).await) });
+        let (answers, outlet) = (Arc::clone(&answers), Arc::clone(&outlet));
+        tokio::spawn(async move { drop(call(request, respond, &answers, &outlet).await) });
     }
     Ok(())
 }
@@ -122,6 +129,7 @@ async fn call(
     request: Request<RecvStream>,
     mut respond: SendResponse<Bytes>,
     answers: &Answers,
+    outlet: &Arc<Outlet>,
 ) -> Result<(), h2::Error> {
     let is_unary = request.uri().path() == "/Request/request";
     let mut head = Response::new(());
@@ -129,10 +137,10 @@ async fn call(
         .insert("content-type", HeaderValue::from_static("application/grpc"));
     let mut body = request.into_body();
     let mut decoder = FrameDecoder::default();
-    let mut out = None;
+    let stream = || outlet.lock().unwrap_or_else(PoisonError::into_inner);
     if !is_unary {
-        // The stream stays open without any messages until the client ends it.
-        out = Some(respond.send_response(head.clone(), false)?);
+        // The stream stays open until the client ends it.
+        *stream() = Some(respond.send_response(head.clone(), false)?);
     }
     let mut answer = None;
     while let Some(chunk) = body.data().await {
@@ -141,10 +149,11 @@ async fn call(
         decoder.push(chunk);
         while let Ok(Some(frame)) = decoder.next_frame() {
             if is_unary {
-                answer = Some(answer_to(frame.message, answers).await);
+                answer = Some(answer_to(frame.message, answers, outlet).await);
             }
         }
     }
+    let out = if is_unary { None } else { stream().take() };
     let mut out = match out {
         Some(out) => out,
         None => respond.send_response(head, false)?,
@@ -160,10 +169,21 @@ async fn call(
     out.send_trailers(trailers)
 }
 
-async fn answer_to(message: Bytes, answers: &Answers) -> Bytes {
+async fn answer_to(message: Bytes, answers: &Answers, outlet: &Arc<Outlet>) -> Bytes {
     let Ok(payload) = Payload::decode(message) else {
         return answers.unknown.clone();
     };
+    if let Some(services) = &answers.services {
+        let answer = match payload.type_name() {
+            InstanceRequest::TYPE => services.register(&payload).map(|()| answers.registered.clone()),
+            SubscribeServiceRequest::TYPE => services.subscribe(&payload, outlet),
+            ConfigBatchListenRequest::TYPE => Some(floor_push::listened()),
+            _ => None,
+        };
+        if let Some(answer) = answer {
+            return answer;
+        }
+    }
     let answer = match payload.type_name() {
         HealthCheckRequest::TYPE => &answers.health,
         ConfigQueryRequest::TYPE => &answers.query,
@@ -195,7 +215,7 @@ mod tests {
     async fn every_kind_of_work_is_answered_and_a_wrong_content_is_seen() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
         let address = listener.local_addr().expect("bound");
-        let answers = Arc::new(Answers::new(Arc::new(Floor::for_test()), 100));
+        let answers = Arc::new(Answers::new(Arc::new(Floor::for_test()), 100, false));
         tokio::spawn(serve(listener, answers));
         let contents = Contents::new(1, 100);
         let expected = |check, size| Expected {

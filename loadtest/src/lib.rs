@@ -38,6 +38,7 @@ pub mod figures;
 pub mod fleet;
 pub mod floor;
 mod floor_grpc;
+mod floor_push;
 pub mod follow;
 pub mod footprint;
 pub mod growth;

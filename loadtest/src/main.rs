@@ -265,6 +265,9 @@ struct FloorArguments {
     /// Leave out the fdatasync.
     #[arg(long)]
     no_sync: bool,
+    /// Keep the instances that are registered over gRPC, and push their lists.
+    #[arg(long)]
+    pushes: bool,
 }
 
 #[derive(Debug, Args)]
@@ -317,7 +320,9 @@ fn main() -> anyhow::Result<()> {
             Command::Cluster(cluster) => Box::pin(cluster_cli::run(cluster)).await,
             Command::Dns(dns) => Box::pin(dns_cli::run(dns)).await,
             Command::Echo(echo) => loadtest::dns::echo(echo.port).await,
-            Command::Floor(floor) => floor::serve(floor.port, &floor.dir, floor.size, !floor.no_sync).await,
+            Command::Floor(floor) => {
+                floor::serve(floor.port, &floor.dir, floor.size, !floor.no_sync, floor.pushes).await
+            }
             Command::Compare(compare) => Box::pin(side_by_side(compare)).await,
         }
     })

@@ -1,0 +1,127 @@
+//! The part of the minimal server that keeps services and pushes their lists, as a lower bound for `loadtest company`.
+//!
+//! A list is encoded once for each change, and every subscriber gets the same bytes. Acknowledgements are read and dropped.
+//! Nothing is repeated, merged or removed.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use bytes::Bytes;
+use h2::SendStream;
+use proto::nacos::config::ConfigChangeBatchListenResponse;
+use proto::nacos::naming::{
+    Instance, InstanceRequest, NotifySubscriberRequest, ServiceInfo, SubscribeServiceRequest,
+    SubscribeServiceResponse,
+};
+use proto::nacos::{self, Payload, Response as _};
+
+use crate::naming::GROUP;
+
+/// The stream on which a client gets pushes, once it has opened it.
+pub(crate) type Outlet = Mutex<Option<SendStream<Bytes>>>;
+
+/// All services, by their names.
+#[derive(Default)]
+pub(crate) struct Services(Mutex<HashMap<String, Service>>);
+
+#[derive(Default)]
+struct Service {
+    /// The last registration of each address.
+    registrations: BTreeMap<String, Payload>,
+    changes: i64,
+    /// The answer to a subscription.
+    answer: Bytes,
+    subscribers: Vec<Arc<Outlet>>,
+}
+
+impl Services {
+    /// Stores an instance, and pushes its service. `None` if the request cannot be read.
+    pub(crate) fn register(&self, payload: &Payload) -> Option<()> {
+        let request: InstanceRequest<'_> = payload.read().ok()?;
+        let mut services = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let service = services.entry(request.service_name.to_string()).or_default();
+        let address = request.instance.ip.to_string();
+        service.registrations.insert(address, payload.clone());
+        let push = service.encode(&request.service_name);
+        for subscriber in &service.subscribers {
+            let mut stream = subscriber.lock().unwrap_or_else(PoisonError::into_inner);
+            stream.take_if(|stream| stream.send_data(push.clone(), false).is_err());
+        }
+        Some(())
+    }
+
+    /// Adds a subscriber, and returns its answer. `None` if the request cannot be read.
+    pub(crate) fn subscribe(&self, payload: &Payload, outlet: &Arc<Outlet>) -> Option<Bytes> {
+        let request: SubscribeServiceRequest<'_> = payload.read().ok()?;
+        let mut services = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let service = services.entry(request.service_name.to_string()).or_default();
+        if service.answer.is_empty() {
+            service.encode(&request.service_name);
+        }
+        service.subscribers.push(Arc::clone(outlet));
+        Some(service.answer.clone())
+    }
+}
+
+/// The answer to a client that listens to configs.
+pub(crate) fn listened() -> Bytes {
+    nacos::frame(&ConfigChangeBatchListenResponse::ok())
+}
+
+impl Service {
+    /// Renews the answer to subscriptions, and returns the push.
+    fn encode(&mut self, name: &str) -> Bytes {
+        self.changes += 1;
+        let requests = self.registrations.values().map(Payload::read);
+        let hosts = requests
+            .flatten()
+            .map(|InstanceRequest { instance, .. }| Instance {
+                instance_id: format!("{}#{}#DEFAULT#{GROUP}@@{name}", instance.ip, instance.port).into(),
+                service_name: format!("{GROUP}@@{name}").into(),
+                ..instance
+            });
+        let service_info = ServiceInfo {
+            name: name.into(),
+            group_name: GROUP.into(),
+            hosts: hosts.collect(),
+            last_ref_time: self.changes,
+            ..Default::default()
+        };
+        self.answer = nacos::frame(&SubscribeServiceResponse {
+            service_info: Some(service_info.clone()),
+            ..SubscribeServiceResponse::ok()
+        });
+        nacos::frame(&NotifySubscriberRequest {
+            request_id: Some("1".into()),
+            service_info,
+            ..Default::default()
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use crate::company::{CompanyPlan, run};
+
+    #[tokio::test]
+    async fn a_small_company_gets_the_right_lists() {
+        let port = crate::ports::pairs(1).expect("a free port")[0];
+        let folder = crate::process::Scratch::new(None, "floor").expect("a folder");
+        let plan = CompanyPlan {
+            name: "floor".to_owned(),
+            addresses: vec![format!("127.0.0.1:{port}")],
+            pids: Vec::new(),
+            applications: 20,
+            phase: Duration::from_millis(100),
+            changes_per_second: 50.0,
+            after_loss: Duration::ZERO,
+        };
+        let figures = tokio::select! {
+            ended = crate::floor::serve(port, folder.path(), 16, false, true) => panic!("{ended:?}"),
+            figures = Box::pin(run(&plan, None::<fn(usize) -> anyhow::Result<()>>)) => figures.expect("runs"),
+        };
+        assert!(figures.is_well() && figures.phases[2].lists > 0, "{figures}");
+    }
+}
