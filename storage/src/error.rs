@@ -255,7 +255,8 @@ pub enum OpenError {
     /// The only voter of a cluster has lost data. No other node could restore them.
     #[error(
         "this node is the only voter and may have lost what it had acknowledged ({reason}); \
-             it does not serve in this state; run `rnacos recover inspect` to see what is missing and \
+             it does not serve in this state; if you have the newest files, put them back; otherwise run \
+             `rnacos recover inspect` to see what is missing and \
              `rnacos recover accept-loss` to go on without it, or restore a backup of {folder}"
     )]
     LoneSuspect {
@@ -263,7 +264,7 @@ pub enum OpenError {
         folder: PathBuf,
         /// What was found.
         reason: String,
-        /// The boot at which the node became suspect, which is recorded in the mark.
+        /// The boot at which the node became suspect.
         since: Boot,
     },
     /// The only voter of a cluster cannot use its log or its state. No other node could restore them.

@@ -8,7 +8,7 @@
 //!    journal again, for the same reason as in step 6;
 //! 3. open the log and the state; walk the chain from its base, and compare it with the mark;
 //! 4. replace a damaged state; finish an unfinished install; the applied point must lie on the log;
-//! 5. *mark, synced*, when 3 or 4 made the node suspect; a lone suspect stops here;
+//! 5. *mark, synced*, when 3 or 4 made the node suspect; a lone node stops instead;
 //! 6. write again, as one synced batch: the entries above the mark, term and vote. After a failed sync, the page cache
 //!    may still show data that are not on disk;
 //! 7. *mark, synced*, both slots: the new boot, term and vote, the end of the log.
@@ -153,6 +153,8 @@ impl Opening {
 
     /// Marks this node as suspect, durably, before anything else happens. If it was already suspect, the suspicion
     /// begins anew, because data that a leader has restored since the earlier loss may be lost again.
+    ///
+    /// The only voter stops without a mark. Each start finds the loss again, until the right files are back.
     fn suspect(&mut self, reason: String) -> Result<(), OpenError> {
         let since = self.boot;
         // After an old copy was used, the other members have the missing entries. This need not be true for any other
@@ -164,6 +166,7 @@ impl Opening {
             reason: reason.clone(),
         });
         self.reason.get_or_insert(reason);
+        self.refuse_lone()?;
         if self.mark_file.mark().suspicion != self.suspicion {
             let mark = Mark {
                 boot: self.boot,
@@ -172,7 +175,7 @@ impl Opening {
             };
             self.mark_file.write_both(mark)?;
         }
-        self.refuse_lone()
+        Ok(())
     }
 
     /// Refuses to start if this node is the only voter, because no other node can restore its data. Only the operator

@@ -456,6 +456,21 @@ fn a_lone_suspect_is_refused_and_accept_loss_goes_on_without_what_is_missing() {
 }
 
 #[test]
+fn a_lone_node_that_refused_an_older_log_starts_once_the_newest_is_back() {
+    let sample = sample(&[1], true);
+    let third = sample.batches[2];
+    let mut whole = Vec::new();
+    let dir = sample.damaged(|bytes| {
+        whole.clone_from(bytes);
+        bytes.truncate(third);
+    });
+    assert!(matches!(open(dir.path()), Err(OpenError::LoneSuspect { .. })));
+    write_sparse(&dir.path().join("wal").join(&sample.journal), &whole, 64 << 20);
+    let recovered = open(dir.path()).unwrap().recovered;
+    assert_eq!((recovered.suspicion, recovered.last.index), (None, Index(13)));
+}
+
+#[test]
 fn damage_of_a_lone_node_is_not_cut_before_its_operator_says_so() {
     let sample = sample(&[1], true);
     let second = sample.batches[1];

@@ -146,6 +146,16 @@ impl fmt::Display for Inspection {
         )?;
         if let Some(last) = self.journal_last {
             writeln!(f, "log: its journals hold entries up to {last}")?;
+            // After a snapshot, the journals may have only older entries.
+            if let Slots::Read { mark, .. } = &self.slots
+                && last < mark.synced.id.index
+                && mark.snapshot != mark.synced.id
+            {
+                writeln!(
+                    f,
+                    "log: SUSPECT: later entries were acknowledged, and are missing"
+                )?;
+            }
         }
         fmt_scan(f, "log", &self.log)?;
         fmt_scan(f, "state", &self.state)?;
