@@ -162,11 +162,11 @@ impl Pulled {
         let why = if !is_file_name(group) || !is_file_name(data_id) {
             "this cannot be the name of a file".to_owned()
         } else if let Some(other) = self.spellings.as_mut().and_then(|it| it.take(group, data_id)) {
-            self.is_partial = true;
             format!("it is not written, because this system does not tell its name from {other}")
         } else {
             return true;
         };
+        self.is_partial = true;
         self.report.push_str(&format!("! {group}/{data_id}: {why}\n"));
         false
     }
