@@ -16,7 +16,7 @@ use super::{Entrance, Port, connection};
 use crate::service::Services;
 use crate::service::clients::admission::Seat;
 use engine::clock;
-use engine::listener::AcceptPace;
+use engine::listener::ACCEPTS_PER_TURN;
 use engine::metrics::process;
 use engine::open_files::{OpenFile, OpenFiles, Protocol};
 use engine::shutdown::Shutdown;
@@ -53,9 +53,11 @@ pub async fn serve(
     let (mut failures, mut refusals) = (Complaints::default(), Complaints::default());
     let port = listener.port;
     let mut stop = std::pin::pin!(shutdown.begun());
-    let mut pace = AcceptPace::default();
-    loop {
-        pace.next().await;
+    for turn in (0..ACCEPTS_PER_TURN).rev().cycle() {
+        // In a storm, connections wait in the backlog of the system, which costs nothing.
+        if turn == 0 {
+            tokio::task::yield_now().await;
+        }
         let accepted = tokio::select! {
             biased;
             () = &mut stop => return,

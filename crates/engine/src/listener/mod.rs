@@ -612,24 +612,6 @@ impl Server {
     }
 }
 
-/// Lets a storm of new HTTP connections in at the speed of the node.
-///
-/// After a few accepts, all tasks that are ready run first. Otherwise thousands of TLS handshakes would stand in the queues of
-/// the workers, before the requests of connected clients and the heartbeats of the cluster. Connections that are not accepted
-/// yet wait in the backlog of the system, which costs nothing.
-#[derive(Debug, Default)]
-pub struct AcceptPace(usize);
-
-impl AcceptPace {
-    /// To be awaited before each accept. Cancel safe.
-    pub async fn next(&mut self) {
-        self.0 = (self.0 + 1) % ACCEPTS_PER_TURN;
-        if self.0 == 0 {
-            tokio::task::yield_now().await;
-        }
-    }
-}
-
 /// Gives a listening socket the longest backlog that the system allows.
 ///
 /// # Errors
@@ -725,8 +707,9 @@ const STOPPING: GrpcStatus = GrpcStatus {
 };
 /// Number of connections that may wait for their accept. The system lowers it to its own maximum (`net.core.somaxconn`).
 const BACKLOG: u16 = u16::MAX;
-/// Number of connections that begin before other tasks run.
-const ACCEPTS_PER_TURN: usize = 8;
+/// Number of connections that begin before other tasks run. Otherwise thousands of TLS handshakes would stand in the queues of
+/// the workers, before the requests of connected clients and the heartbeats of the cluster.
+pub const ACCEPTS_PER_TURN: usize = 8;
 const FRAME_BYTES: u32 = 64 << 10;
 const STREAM_WINDOW_BYTES: u32 = 256 << 10;
 const CONNECTION_WINDOW_BYTES: u32 = 1 << 20;
