@@ -27,8 +27,10 @@ const PRESSED_EVERY: Duration = Duration::from_millis(50);
 const OVER_FROM: (Duration, usize) = (Duration::from_millis(20), 512);
 /// The same for work that begins to wait. A publish waits for a worker four times, so little is much.
 const TIGHT_FROM: (Duration, usize) = (Duration::from_millis(8), 32);
-/// Part of their time for which workers must be busy for both. Below it, they are idle.
+/// Part of their time for which workers must be busy for both, and below which they are idle. A node that gets only a
+/// part of a processor is full long before its workers look busy.
 const BUSY_FROM: f64 = 0.5;
+const IDLE_BELOW: f64 = 0.2;
 
 impl Clients {
     /// Measures this node, and follows the stored limits. Ends with its task.
@@ -48,7 +50,7 @@ impl Clients {
             self.admission.tick(match () {
                 () if waits(OVER_FROM) || self.is_nearly_full() => Strain::Over,
                 () if waits(TIGHT_FROM) => Strain::Tight,
-                () if busy < BUSY_FROM => Strain::Idle,
+                () if busy < IDLE_BELOW => Strain::Idle,
                 () => Strain::Busy,
             });
             self.limits.enforce();

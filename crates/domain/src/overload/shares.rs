@@ -33,7 +33,7 @@ const FORGOTTEN_BELOW: f64 = 0.005;
 /// How a node has coped since the last measurement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strain {
-    /// It has half of its time to spare.
+    /// It has most of its time to spare.
     Idle,
     /// It keeps up.
     Busy,
@@ -114,9 +114,9 @@ impl Shares {
         let lowest = mean.max(2.0 * quietest).max(SHARE_MIN);
         let share = match (strain, self.share) {
             (Strain::Over, None) if busiest <= lowest => return None,
-            (Strain::Over, share) => (share.unwrap_or(busiest) * 0.93).min(busiest * 0.6),
-            (Strain::Tight, share) => share?.min(busiest * 0.85),
-            (Strain::Busy, share) => (busiest * 1.1).clamp(share?, share? * 1.01),
+            (Strain::Over, share) => (share.unwrap_or(busiest) * 0.93).min(busiest * 0.5),
+            (Strain::Tight, share) => share?.min(busiest * 0.7),
+            (Strain::Busy, share) => (busiest * 1.04).clamp(share?, share? * 1.01),
             (Strain::Idle, share) => (busiest * 1.5).clamp(share?, share? * 1.2),
         };
         Some(share.max(lowest))

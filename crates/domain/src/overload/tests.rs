@@ -116,7 +116,7 @@ fn beside_a_flood_the_queue_is_soon_short_and_stays_so() {
             let strain = match queued.as_millis() {
                 20.. => Strain::Over,
                 5.. => Strain::Tight,
-                _ if worked < TICK / 2 => Strain::Idle,
+                _ if worked < TICK / 5 => Strain::Idle,
                 _ => Strain::Busy,
             };
             gate.tick(now, strain);
@@ -142,7 +142,7 @@ fn beside_a_flood_the_queue_is_soon_short_and_stays_so() {
 fn pressure_ends_when_the_node_keeps_up_although_the_flood_goes_on() {
     let mut gate = Gate::default();
     run(&mut gate, 0, 4, &[4_000, 20], |_| Strain::Over);
-    let strain = |rate| if rate < 2_500 { Strain::Idle } else { Strain::Busy };
+    let strain = |rate| if rate < 3_000 { Strain::Idle } else { Strain::Busy };
     run(&mut gate, 4, 25, &[4_000, 20], strain);
     assert!(!gate.is_needed());
     assert_eq!(gate.shares.clients(), 0);
