@@ -134,7 +134,8 @@ function RoleRow({ role: { name: role, users, permissions }, onAsk }: { role: Ro
             </li>
           ))}
         />
-        {asking(t('Add a user…'), { what: 'assign', role })}
+        {/* The server gives this role to nobody, as in Nacos. */}
+        {!isAdministrators && asking(t('Add a user…'), { what: 'assign', role })}
       </td>
       <td>
         {isAdministrators && <p className="second">{t('Administrator: all permissions')}</p>}

@@ -79,7 +79,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<TextFile, String> {
         if is_broken {
             return Err("it begins as UTF-16 and does not go on so: save it as UTF-8".to_owned());
         }
-        (text.into_owned(), "as UTF-8, it is UTF-16")
+        (text.into_owned(), "as UTF-8, converted from UTF-16")
     };
     if migration::archive::is_utf16(&text) {
         return Err("it is UTF-16 without a byte order mark: save it as UTF-8".to_owned());
@@ -101,7 +101,7 @@ mod tests {
         assert_eq!(read("a: é\r\n".as_bytes()), Ok(("a: é\r\n".to_owned(), "")));
         let marked = Ok(("a: 1".to_owned(), "without its byte order mark"));
         assert_eq!(read(b"\xef\xbb\xbfa: 1"), marked);
-        let converted = Ok(("a:".to_owned(), "as UTF-8, it is UTF-16"));
+        let converted = Ok(("a:".to_owned(), "as UTF-8, converted from UTF-16"));
         assert_eq!(read(b"\xff\xfea\0:\0"), converted);
         assert_eq!(read(b"\xfe\xff\0a\0:"), converted);
         assert!(read(b"a\0:\0").unwrap_err().contains("UTF-16"));

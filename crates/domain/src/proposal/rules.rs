@@ -115,8 +115,8 @@ impl Outlook {
         let (count, needed) = (outlook.administrators.len(), strictest as usize + 1);
         if strictest > 0 && count < needed {
             let text = format!(
-                "lowering these rules takes {needed} administrators, and the cluster has {count}. Add one first, or lower \
-                 them in an emergency, with the role {EMERGENCY}"
+                "lowering these rules takes {needed} administrators, and the cluster has {count}. Further ones come from \
+                 logins of the company. Otherwise lower them in an emergency, with the role {EMERGENCY}"
             );
             outlook.warnings.push(text);
         }
