@@ -290,7 +290,7 @@ test('proposals of a prompt and of an MCP server can be read', async () => {
   const serverSpecification = JSON.stringify({ name: 'weather', protocol: 'stdio', description: 'Tells the weather', versionDetail: { version: '1.0.0' } });
   const mcp = await at.server.ask('POST', '/v3/console/ai/mcp', { namespaceId: 'public', serverSpecification, propose: true });
   const { page, wrong } = await visit(at, `proposals/${prompt.proposal}`);
-  await page.locator('.cm-merge-b').getByText('| welcome.', { exact: true }).waitFor();
+  await page.locator('.cm-merge-b').getByText('welcome.', { exact: true }).waitFor();
   assert.match(await page.getByRole('link', { name: 'greeting' }).getAttribute('href'), /ai\/prompts\/public\/greeting$/);
   assert.equal(await page.getByRole('button', { name: 'Edit…' }).count(), 0);
   await shoot(page, 'prompt-proposal');
@@ -322,8 +322,11 @@ test('a published proposal of a prompt is compared with the version before', asy
   await at.server.ask('POST', '/v3/admin/ai/prompt', { promptKey: 'farewell', version: '1.0.0', template: 'Dear guest,\ngoodbye.' });
   const { proposal } = await at.server.ask('POST', '/v3/console/ai/prompt/draft', { namespaceId: 'public', promptKey: 'farewell', template: 'Dear guest,\nsee you.', publish: true, propose: true });
   const { page, wrong } = await visit(at, `proposals/${proposal}`);
+  await page.getByLabel('Version 1.0.0').getByText('goodbye.').waitFor();
+  assert.doesNotMatch(await page.getByRole('main').innerText(), /MD5|disabled|Details/);
   await page.getByRole('button', { name: 'Publish…' }).click();
   await confirm(page, 'Publish');
+  await page.getByText('Published by').waitFor();
   await page.getByLabel('Version 1.0.0').getByText('goodbye.').waitFor();
   assert.equal(await page.getByText('is not kept').count(), 0);
   assert.deepEqual(wrong, []);

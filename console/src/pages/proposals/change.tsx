@@ -13,13 +13,15 @@ import { configPath } from '../../lib/paths';
 import { type Proposal, type Proposed, type ProposedText, isHurried } from '../../lib/proposals';
 import { nameOf, readersOf } from '../../lib/published';
 import { punct } from '../../lib/punctuation';
-import { indented, withTemplates } from '../../lib/readable';
+import { indented, latestOfBoth, withTemplates } from '../../lib/readable';
 import type { AttributeChange } from '../../lib/release';
 import '../../styles/ai.css';
 import { Loaded } from '../../ui/loaded';
 import { NamespaceName } from '../../ui/namespace';
 import { Apart, Attributes } from '../../ui/release/preview';
-import { Compared } from '../ai/differences';
+import { Compared, Differences } from '../ai/differences';
+import type { Prompt } from '../ai/kinds';
+import { type Texts, changesBetween, textsOfContent } from '../ai/texts';
 import { generalText, versionsAt } from './before';
 
 const Difference = part(() => import('../../ui/editor'), 'Difference');
@@ -90,6 +92,7 @@ export function Change({ proposal, name, text, isShown }: { proposal: Proposal; 
   const general = useQuery({ queryKey: ['config of a new variant', proposal.id, nameOf(name), endedMs], queryFn: () => generalText(nameOf(name), endedMs), enabled: isNewVariant && shows });
   const before = (isNewVariant ? general.data : undefined) ?? madeFrom(text, name, proposal);
   const readable = (one: string): string => withReturnsMarked(entry?.kind === 'prompt' ? withTemplates(one) : AI_GROUPS[name.groupName] ? indented(one) : one);
+  const latest = entry?.kind === 'prompt' && before !== undefined && content !== null ? latestOfBoth<Prompt>(before ?? '', content) : null;
   const changed = entry ? [] : attributesIn(text, name, proposal.phase === 'published' || isHurried(proposal));
   const ending = proposal.configs.filter(one => one.namespaceId === name.namespaceId && one.groupName === name.groupName && one.dataId === name.dataId).map(one => one.grayName);
   const removal = name.grayName ? t('The variant ends with this proposal.') : t('This proposal deletes it.');
@@ -124,12 +127,30 @@ export function Change({ proposal, name, text, isShown }: { proposal: Proposal; 
       {shows && before === undefined && content !== null && (
         <Afterwards entry={name.resourceRevision === undefined ? null : entry} text={readable(content)} type={type ?? 'text'} proposal={proposal} />
       )}
-      {shows && before !== undefined && !general.isLoading && (before || content) && (
+      {shows && latest && <NewVersion both={latest} />}
+      {shows && !latest && before !== undefined && !general.isLoading && (before || content) && (
         <Suspense fallback={<div className="editor" />}>
           <Difference before={readable(before ?? '')} after={readable(content ?? '')} type={type ?? 'text'} labels={[isOpen && !isOutdated && !earlier ? t('Published') : t('Made from'), t('Proposed')]} />
         </Suspense>
       )}
     </section>
+  );
+}
+
+/** A new version of a prompt, compared as its author has seen it. What else changes stands under "Details". */
+function NewVersion({ both: [before, after] }: { both: NonNullable<ReturnType<typeof latestOfBoth<Prompt>>> }) {
+  const { t } = useTranslation();
+  const textsOf = ({ prompt, rest }: typeof before): Texts => {
+    const texts = textsOfContent(t, prompt && { ...prompt, kind: 'prompt' });
+    return rest ? texts.set(t('Details'), { text: rest, type: 'text' }) : texts;
+  };
+  const label = ({ version }: typeof before): string => (version ? t('Version {{version}}', { version }) : t('No version'));
+  const changes = changesBetween(textsOf(before), textsOf(after));
+  return (
+    <>
+      {changes.length === 0 && <p className="entry-part">{label(before)} → {label(after)}</p>}
+      <Differences changes={changes} labels={[label(before), label(after)]} />
+    </>
   );
 }
 
