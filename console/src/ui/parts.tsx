@@ -218,19 +218,15 @@ export function FormDialog({
 export function useFilters(): [(name: string) => string, (changes: Record<string, string>) => void] {
   const [params, setParams] = useSearchParams();
   const set = (changes: Record<string, string>): void => {
-    setParams(
-      before => {
-        const after = new URLSearchParams(before);
-        // Another search begins at its first page.
-        for (const place of ['page', 'below', 'before']) if (!(place in changes)) after.delete(place);
-        for (const [name, value] of Object.entries(changes)) {
-          if (value) after.set(name, value);
-          else after.delete(name);
-        }
-        return after;
-      },
-      { replace: true },
-    );
+    // `params` is of the last drawing, and may lack a choice that is in the address already.
+    const after = new URLSearchParams(/\?[^#]*/.exec(window.location.hash)?.[0]);
+    // Another search begins at its first page.
+    for (const place of ['page', 'below', 'before']) if (!(place in changes)) after.delete(place);
+    for (const [name, value] of Object.entries(changes)) {
+      if (value) after.set(name, value);
+      else after.delete(name);
+    }
+    setParams(after, { replace: true });
   };
   return [name => params.get(name) ?? '', set];
 }

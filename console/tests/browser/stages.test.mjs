@@ -132,6 +132,21 @@ test('the keys that a browser has from before are offered once', async () => {
   assert.deepEqual(wrong, []);
 });
 
+test('two choices in quick succession are both kept', async () => {
+  await stages();
+  const { page, wrong } = await visit(at, 'configs/stages?stages=dev,test');
+  // In one task, so that the page is not drawn between them.
+  await page.getByLabel('Publish from').evaluate(select => {
+    select.value = 'test';
+    select.dispatchEvent(new window.Event('change', { bubbles: true }));
+    window.document.querySelector('.of-stages label:last-child input').click();
+  });
+  await page.getByLabel('Name or group').fill('a');
+  await page.waitForURL(/name=a/);
+  assert.match(page.url(), /from=test.*state=same/);
+  assert.deepEqual(wrong, []);
+});
+
 test('the address of a comparison leads here, and all its pages are published at once', async () => {
   await Promise.all([make('full', 'full'), make('empty', 'empty')]);
   for (let number = 10; number < 65; number += 1) await put('full', 'long', `long-${number}`, `limit: ${number}`);
