@@ -39,22 +39,26 @@ export function Backups() {
         )}
       </Head>
       <div className="pad stack" style={{ maxWidth: 640 }}>
-        <label className="pick">
-          <input type="checkbox" checked={users} onChange={event => setUsers(event.target.checked)} />
-          {t('Include users, permissions and the audit log')}
-        </label>
-        <label className="pick">
-          <input type="checkbox" checked={users && secrets} disabled={!users} onChange={event => setSecrets(event.target.checked)} />
-          {t('Include password hashes and the secret of login tokens. Without them, each user needs a new password after a restore.')}
-        </label>
-        <p className="second">
-          {users && secrets
-            ? t('Anyone with this file can read all configs and log in as any user. Protect it like an administrator password.')
-            : t('Anyone with this file can read all configs.')}
-        </p>
-        <p className="second">
-          {t('To restore the cluster or single configs, use this command:')} <code>rnacos restore</code>
-        </p>
+        {isAdministrator && (
+          <>
+            <label className="pick">
+              <input type="checkbox" checked={users} onChange={event => setUsers(event.target.checked)} />
+              {t('Include users, permissions and the audit log')}
+            </label>
+            <label className="pick">
+              <input type="checkbox" checked={users && secrets} disabled={!users} onChange={event => setSecrets(event.target.checked)} />
+              {t('Include password hashes and the secret of login tokens. Without them, each user needs a new password after a restore.')}
+            </label>
+            <p className="second">
+              {users && secrets
+                ? t('Anyone with this file can read all configs and log in as any user. Protect it like an administrator password.')
+                : t('Anyone with this file can read all configs.')}
+            </p>
+            <p className="second">
+              {t('To restore the cluster or single configs, use this command:')} <code>rnacos restore</code>
+            </p>
+          </>
+        )}
         <Loaded query={query}>
           {({ node, plan, last }) =>
             plan ? (

@@ -89,13 +89,17 @@ export function Cluster() {
       </Loaded>
       <Capacity members={all} />
       <Trends />
-      <div className="section">
-        <h2>{t('Add a node')}</h2>
-      </div>
-      <p className="pad second" style={{ paddingTop: 0 }}>
-        {t('Start it with an unused ID and the address of any node. It joins the cluster and copies all data.')}
-      </p>
-      {all.length > 0 && <Command text={`RNACOS_RAFT_NODE_ID=${Math.max(...all.map(one => one.id)) + 1} RNACOS_RAFT_JOIN_ADDR=${all[0]!.address} RNACOS_CLUSTER_TOKEN=… rnacos`} />}
+      {all.length > 0 && (
+        <>
+          <div className="section">
+            <h2>{t('Add a node')}</h2>
+          </div>
+          <p className="pad second" style={{ paddingTop: 0 }}>
+            {t('Start it with an unused ID and the address of any node. It joins the cluster and copies all data.')}
+          </p>
+          <Command text={`RNACOS_RAFT_NODE_ID=${Math.max(...all.map(one => one.id)) + 1} RNACOS_RAFT_JOIN_ADDR=${all[0]!.address} RNACOS_CLUSTER_TOKEN=… rnacos`} />
+        </>
+      )}
       {leader && (
         <FormDialog
           title={t('Make node {{id}} the leader?', { id: leader.id })}

@@ -52,6 +52,7 @@ test('rights are given, looked at, and obeyed', async () => {
   assert.equal(await ann.page.getByRole('button', { name: 'Publish' }).count(), 0);
   await go(ann.page, 'cluster');
   await ann.page.getByText('You cannot view this').first().waitFor();
+  assert.equal(await ann.page.getByText('Add a node').count(), 0);
   await shoot(ann.page, 'refused');
   for (const path of ['access', 'clients/limits', 'access/roles', 'webhooks', 'access/tokens', 'backups']) {
     await go(ann.page, path);
@@ -59,6 +60,7 @@ test('rights are given, looked at, and obeyed', async () => {
     await ann.page.getByText('You cannot view this').waitFor();
     assert.deepEqual(await ann.page.locator('main .button').allInnerTexts(), ['Try now'], path);
   }
+  assert.equal(await ann.page.getByRole('checkbox').count(), 0);
 
   // What was given is taken away again.
   await go(page, 'access/roles');

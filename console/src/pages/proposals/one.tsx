@@ -92,7 +92,7 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
             {proposal.isOutdated || !isOpen ? t('Propose again…') : t('Edit…')}
           </button>
         )}
-        {(proposal.isOutdated || !isOpen) && !isPublished && !canRevise && configs[0] && <Again name={configs[0]} />}
+        {(proposal.isOutdated || !isOpen) && !isPublished && !canRevise && !query.isLoading && configs[0] && <Again name={configs[0]} />}
       </Head>
       <Notes proposal={proposal} texts={texts} />
       <div className="split">
