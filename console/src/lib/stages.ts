@@ -1,6 +1,7 @@
 // Which namespaces are stages, in which order, and their configs side by side.
 
 import { type Namespace, type Page, type Params, get } from '../api';
+import type { Rights } from './rights';
 
 /** Usual names of stages, from the first one to the one of customers. */
 const ORDER = [/^(dev|develop|development|开发)/i, /^(test|testing|qa|sit|uat|测试)/i, /^(stag|pre|gray|canary|预发|灰度)/i, /^(prod|production|live|生产|线上)/i];
@@ -27,7 +28,7 @@ export interface Cell {
   content?: string | null;
 }
 
-/** A config in each of the namespaces; `null` where it is missing. */
+/** A config in each of the namespaces; `null` where it is missing, or the user may not read it. */
 export interface Row {
   groupName: string;
   dataId: string;
@@ -49,8 +50,11 @@ export const findStages = (params: Params): Promise<Found> => get('v3/console/rn
 
 export const nameOf = (row: Pick<Row, 'groupName' | 'dataId'>): string => `${row.groupName}/${row.dataId}`;
 
-/** Whether the text in one column would change the config in another. */
-export const canBring = ({ cells }: Row, from: number, to: number): boolean => !!cells[from] && cells[from].md5 !== cells[to]?.md5;
+/** Whether the text in one stage would change the config in another, where the user may read it. */
+export function canBring({ cells, groupName, dataId }: Row, stages: string[], from: string, to: string, rights: Rights): boolean {
+  const source = cells[stages.indexOf(from)];
+  return !!source && source.md5 !== cells[stages.indexOf(to)]?.md5 && rights.one('r', 'config', to, groupName, dataId);
+}
 
 const key = (cluster: string): string => `differing keys:${cluster}`;
 

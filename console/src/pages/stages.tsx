@@ -6,7 +6,7 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { ConfigName } from '../api';
 import { type Row, STAGES_MAX, canBring, findStages, guessStages, nameOf } from '../lib/stages';
-import { useNamespaces, useReadable } from '../session';
+import { useNamespaces, useReadable, useRights } from '../session';
 import { useAttempt } from '../ui/attempt';
 import { Empty, Loaded } from '../ui/loaded';
 import { NamespaceName, useNamespaceName } from '../ui/namespace';
@@ -49,6 +49,7 @@ function Compared({ stages }: { stages: string[] }) {
   const [filter, setFilters] = useFilters();
   const place = useNamespaceName();
   const attempt = useAttempt();
+  const rights = useRights();
   const state = filter('state') || 'unequal';
   const to = stages.includes(filter('to')) ? filter('to') : stages.at(-1)!;
   const from = stages.includes(filter('from')) && filter('from') !== to ? filter('from') : (stages[stages.indexOf(to) - 1] ?? stages[1]!);
@@ -74,7 +75,7 @@ function Compared({ stages }: { stages: string[] }) {
   const chooseAll = async (): Promise<void> => {
     const { totalCount, pageItems } = query.data!.configs;
     const all = totalCount > pageItems.length ? (await findStages({ ...search, pageNo: 1, pageSize: totalCount })).configs.pageItems : pageItems;
-    choose(all.filter(row => canBring(row, stages.indexOf(from), stages.indexOf(to))), true);
+    choose(all.filter(row => canBring(row, stages, from, to, rights)), true);
   };
   const [brought, setBrought] = useState<{ names: ConfigName[]; to: string } | null>(null);
   const bring = (rows: Row[], namespaceId: string, to: string): void => setBrought({ names: rows.map(({ groupName, dataId }) => ({ namespaceId, groupName, dataId })), to });

@@ -132,6 +132,19 @@ test('the keys that a browser has from before are offered once', async () => {
   assert.deepEqual(wrong, []);
 });
 
+test('a config that the user may not read is not called missing', async () => {
+  await stages();
+  for (const place of ['test', 'prod']) await put(place, 'closed', 'closed.yaml', 'a: 1');
+  await at.server.addUser('tess', 'test:*:*');
+  await at.server.ask('POST', '/v3/auth/permission', { role: 'role-tess', resource: 'prod:open:*', action: 'r' });
+  const { page, wrong } = await visit(at, 'configs/stages?stages=test,prod&name=closed', { user: 'tess' });
+  await page.getByRole('row', { name: /closed\.yaml.*no access/ }).waitFor();
+  await page.getByRole('button', { name: 'closed.yaml' }).click();
+  await page.getByLabel('Content of closed.yaml').waitFor();
+  assert.equal(await page.getByRole('table').getByRole('checkbox').count(), 0);
+  assert.deepEqual(wrong, []);
+});
+
 test('two choices in quick succession are both kept', async () => {
   await stages();
   const { page, wrong } = await visit(at, 'configs/stages?stages=dev,test');

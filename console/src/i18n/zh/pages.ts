@@ -36,6 +36,7 @@ export const pages: Record<string, string> = {
   'Lost its last instance': '失去了最后一个实例',
   'May differ': '允许不同',
   missing: '缺失',
+  'no access': '无权查看',
   Missing: '有缺失',
   'Name or group': '名称或分组',
   'Name, text, address, or “roll back …”': '名称、内容、地址，或“回滚 …”',

@@ -9,6 +9,7 @@ import { type Keys, formatOf } from '../../lib/keys';
 import { useNamespaceSettings } from '../../lib/namespaces';
 import { part } from '../../lib/part';
 import { type Row, canBring } from '../../lib/stages';
+import { useRights } from '../../session';
 import { Loaded } from '../../ui/loaded';
 import { useNamespaceName } from '../../ui/namespace';
 import { bothOf } from './bring';
@@ -32,9 +33,10 @@ interface Props {
 export function Inside({ row, stages, from, to, keys, differing, onBring }: Props) {
   const { t } = useTranslation();
   const place = useNamespaceName();
-  const isChosenWay = canBring(row, stages.indexOf(from), stages.indexOf(to));
+  const rights = useRights();
+  const isChosenWay = canBring(row, stages, from, to, rights);
   // Texts go from a stage to the next one, unless the page has another way.
-  const next = stages.slice(1).flatMap((id, at) => (canBring(row, at, at + 1) && !(stages[at] === from && id === to) ? [{ from: stages[at]!, to: id }] : []));
+  const next = stages.slice(1).flatMap((id, at) => (canBring(row, stages, stages[at]!, id, rights) && !(stages[at] === from && id === to) ? [{ from: stages[at]!, to: id }] : []));
   const ways = isChosenWay ? [{ from, to }, ...next] : next;
   const only = stages[row.cells.findIndex(Boolean)]!;
   return (

@@ -8,6 +8,7 @@ import { useNamespaceSettings } from '../../lib/namespaces';
 import { configPath } from '../../lib/paths';
 import { punct } from '../../lib/punctuation';
 import { type Row, canBring, nameOf } from '../../lib/stages';
+import { useRights } from '../../session';
 import { NamespaceName } from '../../ui/namespace';
 import { Time, useFilters } from '../../ui/parts';
 import { Inside } from './inside';
@@ -27,7 +28,8 @@ interface Props {
 export function Table(props: Props) {
   const { rows, stages, from, to, chosen, onChooseAll } = props;
   const { t } = useTranslation();
-  const bringable = rows.filter(row => canBring(row, stages.indexOf(from), stages.indexOf(to)));
+  const rights = useRights();
+  const bringable = rows.filter(row => canBring(row, stages, from, to, rights));
   return (
     <div className="scroll stage-table">
       <table className="by-stage">
@@ -65,6 +67,7 @@ function OneConfig({ row, isBringable, stages, from, to, chosen, onChoose, onBri
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();
   const settings = useNamespaceSettings();
+  const rights = useRights();
   const name = nameOf(row);
   const isShown = filter('show') === name;
   const texts = [...new Set(row.cells.flatMap(one => (one ? [one.md5] : [])))];
@@ -98,8 +101,10 @@ function OneConfig({ row, isBringable, stages, from, to, chosen, onChoose, onBri
                 <Link to={configPath({ ...row, namespaceId: stages[at]! })} className="stage" title={others > 0 ? t('{{count}} others have the same text', { count: others }) : t('No other namespace has this text')}>
                   {differs && <Letter number={texts.indexOf(cell.md5)} />} <Time ms={cell.modifiedMs} />
                 </Link>
-              ) : (
+              ) : rights.one('r', 'config', stages[at]!, row.groupName, row.dataId) ? (
                 <span className="warn">{t('missing')}</span>
+              ) : (
+                <span className="second">{t('no access')}</span>
               )}
             </td>
           );
