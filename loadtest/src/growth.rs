@@ -37,10 +37,10 @@ const PROBE: u32 = 1;
 /// Number of entries on a page.
 const PAGE: u32 = 100;
 
-/// A measurement ends when the server has used this much CPU time, ten ticks of the kernel's clock, or after this
+/// A measurement ends when the server has used this much CPU time, twenty ticks of the kernel's clock, or after this
 /// number of requests.
-const READING: Duration = Duration::from_millis(100);
-const QUESTIONS_MAX: u32 = 5_000;
+const READING: Duration = Duration::from_millis(200);
+const QUESTIONS_MAX: u32 = 10_000;
 
 /// Number of connections that ask, and of their requests between two looks at the CPU time. For a single request, waking
 /// idle cores costs up to four times as much as the answer.
@@ -50,7 +50,7 @@ const IN_SEQUENCE: u32 = 8;
 /// Number of measurements of a write, and of a read, of which the lowest counts. The reads take turns, so that a few busy
 /// seconds do not spoil all measurements of one.
 const WRITINGS: u32 = 3;
-const READINGS: u32 = 5;
+const READINGS: u32 = 3;
 
 /// Path of a config's history on every Nacos-compatible server.
 const HISTORY: &str = "/nacos/v1/cs/history";

@@ -60,7 +60,7 @@ pub(super) async fn growth(arguments: GrowthArguments) -> anyhow::Result<()> {
         let folder = Scratch::new(Some(scratch.path()), "run")?;
         let (steps, restored) = fill(&arguments, folder.path(), preload.as_deref(), &told).await?;
         failures.extend(grown(&steps).into_iter().map(|what| format!("{told}: {what}")));
-        let steps: Vec<Step> = steps.into_iter().take(1).chain([restored]).collect();
+        let steps: Vec<Step> = steps.into_iter().take(1).chain(restored).collect();
         failures.extend(
             grown(&steps)
                 .into_iter()
@@ -83,7 +83,7 @@ async fn fill(
     folder: &Path,
     preload: Option<&Path>,
     told: &str,
-) -> anyhow::Result<(Vec<Step>, Step)> {
+) -> anyhow::Result<(Vec<Step>, Vec<Step>)> {
     let binaries = [Some(&arguments.server), arguments.beside.as_ref()];
     let mut servers = Vec::new();
     for (number, binary) in binaries.into_iter().flatten().enumerate() {
@@ -114,8 +114,13 @@ async fn fill(
     let address = SocketAddr::from(([127, 0, 0, 1], port));
     let child = serving(&program, &address.to_string()).await?;
     server.move_to(format!("restored, {told}"), address, child.pid());
-    let restored = server.measure().await?;
-    report(arguments, &restored)?;
+    // As of the last steps, the median of three is judged.
+    let mut restored = Vec::new();
+    for _ in 0..3 {
+        let step = server.measure().await?;
+        report(arguments, &step)?;
+        restored.push(step);
+    }
     Ok((steps, restored))
 }
 
