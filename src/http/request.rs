@@ -92,12 +92,19 @@ impl Request {
 
     /// The value of a header, if it is text.
     pub(super) fn header(&self, name: &str) -> Option<&str> {
-        self.headers.get(name).and_then(|value| value.to_str().ok())
+        self.raw_header(name).and_then(|value| value.to_str().ok())
+    }
+
+    /// Requests have few headers, so a search costs less than parsing and hashing the name.
+    fn raw_header(&self, name: &str) -> Option<&http::HeaderValue> {
+        let mut headers = self.headers.iter();
+        let found = headers.find(|(known, _)| known.as_str().eq_ignore_ascii_case(name));
+        found.map(|(_, value)| value)
     }
 
     /// Name of the application, as sent by the client; may be empty. Unlike other headers it may be in any language.
     pub(super) fn application(&self) -> &str {
-        let name = self.headers.get("client-appname");
+        let name = self.raw_header("client-appname");
         name.and_then(|name| std::str::from_utf8(name.as_bytes()).ok())
             .unwrap_or_default()
     }
