@@ -197,7 +197,7 @@ pub const SETTINGS: &[Setting] = &[
         "http-tls-required",
         "BOOL",
         "false",
-        "Refuse HTTP requests in clear text, except those from this machine. The console is included.",
+        "Refuse HTTP requests in clear text, except those over loopback. The console is included.",
     ),
     row(
         NETWORK,
