@@ -10,7 +10,7 @@ import { useNamespaces, useReadable, useRights } from '../session';
 import { useAttempt } from '../ui/attempt';
 import { Empty, Loaded } from '../ui/loaded';
 import { NamespaceName, useNamespaceName } from '../ui/namespace';
-import { Head, Pager, SearchField, useFilters } from '../ui/parts';
+import { Head, Pager, SearchField, filterNow, useFilters } from '../ui/parts';
 import { Bring } from './stages/bring';
 import { KeysOfBrowser } from './stages/differ';
 import { Table } from './stages/table';
@@ -44,6 +44,12 @@ export function Stages() {
   );
 }
 
+function endsOf(stages: string[], filter: (name: string) => string): { from: string; to: string } {
+  const to = stages.includes(filter('to')) ? filter('to') : stages.at(-1)!;
+  const from = stages.includes(filter('from')) && filter('from') !== to ? filter('from') : (stages[stages.indexOf(to) - 1] ?? stages[1]!);
+  return { from, to };
+}
+
 function Compared({ stages }: { stages: string[] }) {
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();
@@ -51,8 +57,7 @@ function Compared({ stages }: { stages: string[] }) {
   const attempt = useAttempt();
   const rights = useRights();
   const state = filter('state') || 'unequal';
-  const to = stages.includes(filter('to')) ? filter('to') : stages.at(-1)!;
-  const from = stages.includes(filter('from')) && filter('from') !== to ? filter('from') : (stages[stages.indexOf(to) - 1] ?? stages[1]!);
+  const { from, to } = endsOf(stages, filter);
   const search = { namespaces: stages.join(','), name: filter('name'), state: state === 'all' ? '' : state, withoutAi: !filter('ai') };
   const query = useQuery({
     queryKey: ['stages', search, filter('page')],
@@ -87,10 +92,10 @@ function Compared({ stages }: { stages: string[] }) {
     { name: 'same', text: t('Same'), count: counts?.same },
   ];
   // Choosing the other end turns the way round.
-  const pick = (label: string, value: string, change: (id: string) => Record<string, string>) => (
+  const pick = (label: string, value: string, change: (id: string, now: { from: string; to: string }) => Record<string, string>) => (
     <label className="pick">
       <span className="second nowrap">{label}</span>
-      <select value={value} onChange={event => setFilters({ ...change(event.target.value), page: filter('page') })}>
+      <select value={value} onChange={event => setFilters({ ...change(event.target.value, endsOf(stages, filterNow)), page: filter('page') })}>
         {stages.map(id => (
           <option key={id} value={id}>
             {place(id)}
@@ -121,8 +126,8 @@ function Compared({ stages }: { stages: string[] }) {
         </label>
       </div>
       <div className="bar row stages">
-        {pick(t('Publish from'), from, id => ({ from: id, to: id === to ? from : to }))}
-        {pick(t('Publish to'), to, id => ({ to: id, from: id === from ? to : filter('from') }))}
+        {pick(t('Publish from'), from, (id, now) => ({ from: id, to: id === now.to ? now.from : now.to }))}
+        {pick(t('Publish to'), to, (id, now) => ({ to: id, from: id === now.from ? now.to : filterNow('from') }))}
         <span className="second no-phone">{t('Publishing copies texts of {{from}} to {{to}}. {{from}} stays as it is.', { from: place(from), to: place(to) })}</span>
       </div>
       <Loaded

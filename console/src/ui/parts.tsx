@@ -214,12 +214,16 @@ export function FormDialog({
   );
 }
 
+/** A filter as it is in the address now, which may be ahead of the last drawing. */
+export const filterNow = (name: string): string => addressNow().get(name) ?? '';
+const addressNow = (): URLSearchParams => new URLSearchParams(/\?[^#]*/.exec(window.location.hash)?.[0]);
+
 /** What is searched stands in the address, so that a page can be sent to somebody. */
 export function useFilters(): [(name: string) => string, (changes: Record<string, string>) => void] {
   const [params, setParams] = useSearchParams();
   const set = (changes: Record<string, string>): void => {
     // `params` is of the last drawing, and may lack a choice that is in the address already.
-    const after = new URLSearchParams(/\?[^#]*/.exec(window.location.hash)?.[0]);
+    const after = addressNow();
     // Another search begins at its first page.
     for (const place of ['page', 'below', 'before']) if (!(place in changes)) after.delete(place);
     for (const [name, value] of Object.entries(changes)) {

@@ -145,6 +145,22 @@ test('a config that the user may not read is not called missing', async () => {
   assert.deepEqual(wrong, []);
 });
 
+test('a target that is chosen right after the source keeps that source', async () => {
+  await stages();
+  const { page, wrong } = await visit(at, 'configs/stages?stages=public,dev,test');
+  // In one task, so that the page is not drawn between them.
+  await page.getByLabel('Publish from').evaluate(from => {
+    const [, to] = from.closest('.stages').querySelectorAll('select');
+    for (const [select, value] of [[from, 'public'], [to, 'dev']]) {
+      select.value = value;
+      select.dispatchEvent(new window.Event('change', { bubbles: true }));
+    }
+  });
+  await page.waitForURL(/to=dev/);
+  assert.match(page.url(), /from=public/);
+  assert.deepEqual(wrong, []);
+});
+
 test('two choices in quick succession are both kept', async () => {
   await stages();
   const { page, wrong } = await visit(at, 'configs/stages?stages=dev,test');
