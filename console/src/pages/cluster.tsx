@@ -179,21 +179,23 @@ function Capacity({ members }: { members: Member[] }) {
   );
 }
 
-/** How many nodes may fail before a cluster of this size stops taking writes. */
-const spare = (nodes: number): number => Math.floor((nodes - 1) / 2);
+/** How many more of these nodes may fail before they stop taking writes. Below 0, they have no majority. */
+const spare = (nodes: Member[]): number => Math.floor((nodes.length - 1) / 2) - nodes.filter(one => !one.isReachable).length;
 
 function Consequences({ removed, all }: { removed: Member; all: Member[] }) {
   const { t } = useTranslation();
   const session = useSession();
-  const [before, after] = [spare(all.length), spare(all.length - 1)];
+  const voters = all.filter(one => one.role !== 'learner');
+  const [before, after] = [spare(voters), spare(voters.filter(one => one.id !== removed.id))];
+  if (after < 0 && voters.some(one => !one.isReachable)) return <p className="bad">{t('This node cannot be removed now: too few of the others respond. First start or remove those that do not respond.')}</p>;
   return (
     <ul className="stack bullets">
       <li>{t('It stops and cannot rejoin with its data folder.')}</li>
       {removed.role === 'leader' && <li className="warn">{t('It is the leader. The other nodes elect a new one, which delays writes for a moment.')}</li>}
       {removed.id === session.node && <li className="warn">{t('This page is served by this node and will stop working. Open the console of another node.')}</li>}
       {removed.clients > 0 && <li>{t('{{count}} connected clients switch to other nodes.', { count: removed.clients })}</li>}
-      <li className={after === 0 ? 'bad' : ''}>
-        {after === 0 ? t('Afterwards, no node may fail: if one does, writes are rejected.') : t('Afterwards, {{after}} nodes may fail at the same time; now it is {{before}}.', { after, before })}
+      <li className={after <= 0 ? 'bad' : ''}>
+        {after <= 0 ? t('Afterwards, no node may fail: if one does, writes are rejected.') : t('Afterwards, {{after}} nodes may fail at the same time; now it is {{before}}.', { after, before })}
       </li>
     </ul>
   );

@@ -252,8 +252,8 @@ function FailingNodes() {
   return (
     <div className="note bad" role="alert">
       <p>
-        {silent.length > 0 && <strong>{t('These nodes are not responding: {{nodes}}.', { nodes: inList(silent.map(one => one.id)) })} </strong>}
-        {full.length > 0 && <strong>{t('The disks of these nodes are almost full: {{nodes}}.', { nodes: inList(full.map(one => one.id)) })}</strong>}
+        {silent.length > 0 && <strong>{t('Nodes {{nodes}} are not responding.', { count: silent.length, nodes: inList(silent.map(one => one.id)) })} </strong>}
+        {full.length > 0 && <strong>{t('The disks of nodes {{nodes}} are almost full.', { count: full.length, nodes: inList(full.map(one => one.id)) })}</strong>}
       </p>
       <Link className="button" to="/cluster">
         {t('Open the cluster')}

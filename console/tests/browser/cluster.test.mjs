@@ -35,11 +35,14 @@ test('another node dies: the page says so, and goes on while most nodes live', a
   const { page, wrong } = await visit(at, '');
   await page.getByRole('heading', { name: /Overview|No service has problems/ }).waitFor();
   await dead.end('SIGKILL');
-  await page.getByText('These nodes are not responding: 3.').waitFor({ timeout: 20_000 });
+  await page.getByText('Node 3 is not responding.').waitFor({ timeout: 20_000 });
   await shoot(page, 'node-dead');
   await page.getByRole('link', { name: 'Open the cluster' }).click();
   await page.getByText('2 of 3 nodes respond.').waitFor();
   await page.getByRole('row', { name: /\(gRPC\).*not responding/ }).waitFor();
+  await page.getByRole('row').filter({ hasText: at.nodes[1].address.slice(7) }).getByRole('button', { name: 'Remove…' }).click();
+  await page.getByRole('dialog').getByText('This node cannot be removed now').waitFor();
+  await page.getByRole('button', { name: 'Cancel' }).click();
 
   // The leader was killed; the two others have chosen another one, and take writes.
   await go(page, 'configs');
@@ -54,7 +57,7 @@ test('another node dies: the page says so, and goes on while most nodes live', a
   assert.equal(await at.nodes[1].read('written.txt'), 'by two of three');
 
   await go(page, 'clients');
-  await page.getByText('The clients of these nodes are missing because the nodes did not respond: 3').waitFor();
+  await page.getByText('The clients of node 3 are missing because it did not respond.').waitFor();
   await dead.start();
   await go(page, 'cluster');
   await allAnswer(page);

@@ -113,7 +113,6 @@ export const services: Record<string, string> = {
   'Take {{count}} instances out?': '摘除 {{count}} 个实例？',
   'Take {{count}} out…': '摘除 {{count}} 个…',
   'Taken out': '已摘除',
-  'The clients of these nodes are missing because the nodes did not respond: {{nodes}}': '以下节点没有响应，缺少它们的客户端：{{nodes}}',
   'The service “{{name}}” exists already.': '服务“{{name}}”已存在。',
   'These services would have no instance left:': '以下服务将没有可用实例：',
   'This client is no longer connected': '该客户端已断开连接',

@@ -17,7 +17,7 @@ export const shared: Record<string, string> = {
   'Change password': '修改密码',
   Client: '客户端',
   Clients: '客户端',
-  'Clients of these nodes are missing, since they did not answer: {{nodes}}': '以下节点没有响应，缺少它们的客户端：{{nodes}}',
+  'The clients of nodes {{nodes}} are missing because the nodes did not respond.': '节点 {{nodes}} 没有响应，因此未列出其客户端。',
   Close: '关闭',
   Cluster: '集群',
   Configs: '配置',

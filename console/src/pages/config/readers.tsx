@@ -60,7 +60,7 @@ function All({ name, published, found, atMs }: { name: ConfigName; published: Pu
       <div className="section">
         <h2>{counted}</h2>
         {apart.count > 0 && <p>{t('With the text for everyone else: {{have}}. With a variant: {{apart}}.', { have, apart: apart.count })}</p>}
-        {silent.length > 0 && <p className="warn">{t('Clients of these nodes are missing, since they did not answer: {{nodes}}', { nodes: inList(silent) })}</p>}
+        {silent.length > 0 && <p className="warn">{t('The clients of nodes {{nodes}} are missing because the nodes did not respond.', { count: silent.length, nodes: inList(silent) })}</p>}
       </div>
       <Marks found={found} label={counted} />
       {late.length > 0 && <Late name={name} published={published} late={late} count={listening - current} atMs={atMs} />}

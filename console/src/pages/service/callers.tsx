@@ -27,7 +27,7 @@ export function WhoCalls({ service, instances }: { service: ServiceName; instanc
         <>
           {found.silent.length > 0 && (
             <div className="note warn" role="status">
-              <p>{t('The clients of these nodes are missing because the nodes did not respond: {{nodes}}', { nodes: inList(found.silent) })}</p>
+              <p>{t('The clients of nodes {{nodes}} are missing because the nodes did not respond.', { count: found.silent.length, nodes: inList(found.silent) })}</p>
             </div>
           )}
           <div className="columns flow">
