@@ -54,7 +54,10 @@ impl Servers {
         let Some(file) = &self.peers else { return Ok(None) };
         let mut comparison = Comparison::load(file)?;
         comparison.keep(&self.peer)?;
-        comparison.peers.retain(|peer| peer.check == Check::Content);
+        // A floor takes part only if it is named, because most keep no instances.
+        if self.peer.is_empty() {
+            comparison.peers.retain(|peer| peer.check == Check::Content);
+        }
         Ok(Some(comparison))
     }
 
