@@ -7,7 +7,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use support::door::{Door, read_answer};
-use support::wait::within;
+use support::wait::{until, within};
 
 const CONFIGS: &str = "/nacos/v1/cs/configs";
 
@@ -446,13 +446,15 @@ async fn connections_beyond_the_bound_are_refused_politely() {
     let door = Door::open(&[("RNACOS_HTTP_CONNECTIONS_MAX", "2")]).await;
     let mut held = Vec::new();
     for _ in 0..2 {
-        let mut socket = TcpStream::connect(door.address()).await.unwrap();
-        socket
-            .write_all(b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\n\r\n")
-            .await
-            .unwrap();
-        assert_eq!(read_answer(&mut socket).await.status, 200);
-        held.push(socket);
+        // The connection that asked whether the server is ready may still count.
+        let served = until("a connection is served", async || {
+            let (mut socket, mut status) = (TcpStream::connect(door.address()).await.unwrap(), [0; 12]);
+            let request = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\n\r\n";
+            socket.write_all(request).await.ok()?;
+            socket.read_exact(&mut status).await.ok()?;
+            (&status == b"HTTP/1.1 200").then_some(socket)
+        });
+        held.push(served.await);
     }
     let mut third = TcpStream::connect(door.address()).await.unwrap();
     assert_eq!(read_answer(&mut third).await.status, 503);
