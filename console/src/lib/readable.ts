@@ -34,11 +34,11 @@ export const withTemplates = (listing: string): string =>
 interface Listed<Prompt> {
   version: string;
   prompt: Prompt;
-  /** Lines of the listing that the other one lacks, apart from those that every new version changes. */
+  /** Lines of this listing that the compared listing lacks, apart from those that every new version changes. */
   rest: string;
 }
 
-/** What a new prompt has if nobody has set anything. */
+/** The lines in the listing of a new prompt whose attributes all have their defaults. */
 const UNSET = ['description: ""', 'disabled: false', 'public: false', 'tags: []', 'labels: {}'];
 
 function readListing(listing: string) {

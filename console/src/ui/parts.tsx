@@ -214,7 +214,7 @@ export function FormDialog({
   );
 }
 
-/** A filter as it is in the address now, which may be ahead of the last drawing. */
+/** A filter as it is in the address now, which may be newer than the last render. */
 export const filterNow = (name: string): string => addressNow().get(name) ?? '';
 const addressNow = (): URLSearchParams => new URLSearchParams(/\?[^#]*/.exec(window.location.hash)?.[0]);
 
@@ -222,7 +222,7 @@ const addressNow = (): URLSearchParams => new URLSearchParams(/\?[^#]*/.exec(win
 export function useFilters(): [(name: string) => string, (changes: Record<string, string>) => void] {
   const [params, setParams] = useSearchParams();
   const set = (changes: Record<string, string>): void => {
-    // `params` is of the last drawing, and may lack a choice that is in the address already.
+    // `params` is from the last render, and may lack a choice that is in the address already.
     const after = addressNow();
     // Another search begins at its first page.
     for (const place of ['page', 'below', 'before']) if (!(place in changes)) after.delete(place);

@@ -25,10 +25,10 @@ const CALM_EVERY: Duration = Duration::from_millis(100);
 const PRESSED_EVERY: Duration = Duration::from_millis(50);
 /// Work waits long if the timer is this late, or if the queue of the runtime has so many tasks for each worker.
 const OVER_FROM: (Duration, usize) = (Duration::from_millis(20), 512);
-/// The same for work that begins to wait. A publish waits for a worker four times, so little is much.
+/// Work begins to wait from these values on. They are low, because a publish waits for a worker several times.
 const TIGHT_FROM: (Duration, usize) = (Duration::from_millis(8), 32);
-/// Part of their time for which workers must be busy for both, and below which they are idle. A node that gets only a
-/// part of a processor is full long before its workers look busy.
+/// Part of their time for which workers must be busy before waiting work counts as strain, and below which they are
+/// idle. A node that gets only a part of a processor is full long before its workers look busy.
 const BUSY_FROM: f64 = 0.5;
 const IDLE_BELOW: f64 = 0.2;
 

@@ -134,7 +134,7 @@ function RoleRow({ role: { name: role, users, permissions }, onAsk }: { role: Ro
             </li>
           ))}
         />
-        {/* The server gives this role to nobody, as in Nacos. */}
+        {/* The server refuses to assign ROLE_ADMIN, as Nacos does. */}
         {!isAdministrators && asking(t('Add a user…'), { what: 'assign', role })}
       </td>
       <td>

@@ -143,7 +143,7 @@ function Ask({ proposal, seen, isMistaken, onReadAgain, action, title, onClose }
   );
 }
 
-/** The dialog covers the page that names them. */
+/** Lists the configs or rules of a proposal, because the dialog covers the page that names them. */
 function Concerned({ proposal: { configs, rules } }: { proposal: Proposal }) {
   const { t } = useTranslation();
   return (

@@ -2,7 +2,7 @@
 //!
 //! All clients have the same highest rate, the *share*. It lies below the rate of the busiest client while work waits for
 //! the node, and rises otherwise. So the busiest clients get what the others leave. The pressure ends when the node keeps up
-//! although nobody is delayed.
+//! although no request is delayed.
 //!
 //! A new share shows its effect late, because the waiting requests have their times already. So it is tied to the rate that
 //! the busiest client really has. A share that only rose and fell by factors would swing far beyond what the node can do.
@@ -92,7 +92,7 @@ impl Shares {
         self.seconds += passed.as_secs_f64();
         let share = self.next_share(strain);
         if let (None, Some(share)) = (self.share, share) {
-            // Whoever has caused the pressure has had his burst.
+            // Clients above the first share get no burst, because their requests already fill the queues.
             let busy = self.accounts.values_mut();
             busy.filter(|account| account.used > share * self.seconds)
                 .for_each(|account| account.pace = Pace::paid_until(now + BURST));
