@@ -150,6 +150,16 @@ fn is(content_type: &[u8], wanted: &[u8]) -> bool {
     kind.is_some_and(|kind| kind.eq_ignore_ascii_case(wanted))
 }
 
+/// The path without the prefix `/nacos`.
+pub(super) fn without_context(path: &str) -> &str {
+    match path.strip_prefix("/nacos") {
+        // Entered by users in a browser.
+        Some("") => "/",
+        Some(rest) if rest.starts_with('/') => rest,
+        _ => path,
+    }
+}
+
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;

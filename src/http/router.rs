@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 
 use http::Method;
 
+use super::request::without_context;
 use super::routes::{Route, Verb};
 use super::table::{ROUTES, WHATEVER_METHOD};
 
@@ -90,16 +91,6 @@ pub(super) fn allowed(path: &str) -> String {
         .map(|route| route.verb.as_str())
         .collect::<Vec<_>>()
         .join(", ")
-}
-
-/// The path without the prefix `/nacos`.
-pub(super) fn without_context(path: &str) -> &str {
-    match path.strip_prefix("/nacos") {
-        // Entered by users in a browser.
-        Some("") => "/",
-        Some(rest) if rest.starts_with('/') => rest,
-        _ => path,
-    }
 }
 
 #[cfg(test)]

@@ -34,7 +34,7 @@ use crate::http::form::Params;
 use crate::http::guard::{self, Rights};
 use crate::http::naming::admission::refused;
 use crate::http::reply::{self, JSON, Reply, TEXT, coded};
-use crate::http::request::Request;
+use crate::http::request::{Request, without_context};
 use crate::http::router::{self, RouteMatch};
 use crate::http::routes::{Call, Needs, Route, Verb};
 use crate::service::Services;
@@ -365,12 +365,12 @@ fn other_method(route: &Route, request: &Request) -> Reply {
 
 fn nothing(request: &Request) -> Reply {
     let path = request.uri.path();
-    if router::without_context(path).starts_with("/v1/ns/") {
+    if without_context(path).starts_with("/v1/ns/") {
         let (method, path) = (request.method.as_str(), quoted(path));
         let text = format!("no such api:{}:{path}", quoted(method));
         return reply::reply(StatusCode::NOT_IMPLEMENTED, Some(TEXT), text);
     }
-    if is_of_ai(router::without_context(path)) {
+    if is_of_ai(without_context(path)) {
         return coded(
             StatusCode::NOT_IMPLEMENTED,
             501,
@@ -378,7 +378,7 @@ fn nothing(request: &Request) -> Reply {
             (),
         );
     }
-    let message = if router::without_context(path).starts_with("/v3/") {
+    let message = if without_context(path).starts_with("/v3/") {
         format!(
             "No endpoint {} {}.",
             quoted(request.method.as_str()),

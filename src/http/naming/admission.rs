@@ -3,7 +3,7 @@
 
 use http::{Method, StatusCode};
 
-use crate::http::request::Request;
+use crate::http::request::{Request, without_context};
 use crate::service::Services;
 use domain::model::ServiceKey;
 use engine::error::{Error, Result};
@@ -34,12 +34,8 @@ pub(in crate::http) fn refused(
             .map_or(path, |target| target.as_str());
         let mut limited = switches.limited_url_map.iter();
         // Routes also answer without the prefix.
-        let is_meant = |beginning: &str| {
-            let bare = beginning
-                .strip_prefix("/nacos")
-                .filter(|bare| bare.starts_with('/'));
-            target.starts_with(beginning) || bare.is_some_and(|bare| target.starts_with(bare))
-        };
+        let is_meant =
+            |beginning: &str| target.starts_with(beginning) || target.starts_with(without_context(beginning));
         if let Some((_, status)) = limited.find(|(beginning, _)| is_meant(beginning)) {
             let status = StatusCode::from_u16(*status).unwrap_or(StatusCode::SERVICE_UNAVAILABLE);
             return Some((status, String::new()));
