@@ -7,6 +7,7 @@ use support::wait::until;
 use proto::nacos::config::{ConfigBatchListenRequest, ListenContext};
 use proto::nacos::naming::{Instance, InstanceRequest, SubscribeServiceRequest};
 use serde_json::{Value, json};
+use support::accounts;
 use support::door::Door;
 
 /// Repeats a query until the new node's registry answers.
@@ -217,6 +218,51 @@ async fn a_config_can_differ_and_be_missing() {
         ];
         assert_eq!(counts, [differing, 1, 1, found], "{query}");
     }
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_config_that_may_not_be_read_is_not_missing() {
+    let door = accounts::guarded().await;
+    let admin = accounts::administrator(&door).await;
+    for (namespace, data_id) in [
+        ("public", "open"),
+        ("public", "both"),
+        ("prod", "both"),
+        ("public", "one"),
+    ] {
+        let form = format!("namespaceId={namespace}&groupName=g&dataId={data_id}&content=1");
+        let answer = accounts::post(&door, "/nacos/v3/admin/cs/config", &form, &admin).await;
+        assert_eq!(answer.status, 200, "{}", answer.body);
+    }
+    let ann = accounts::user(&door, &admin, "ann", "public:*:*", "r").await;
+    let form = "role=of-ann&resource=prod:g:config/open&action=r";
+    assert_eq!(
+        accounts::post(&door, "/nacos/v3/auth/permission", form, &admin)
+            .await
+            .status,
+        200
+    );
+
+    let stages = "/nacos/v3/console/rnacos/configs/stages?namespaces=public,prod";
+    let all = ask(&door, &format!("{stages}&accessToken={ann}")).await;
+    assert_eq!(
+        ["same", "missing", "unequal", "unknown"].map(|count| &all[count]),
+        [0, 1, 1, 2]
+    );
+    let rows = all["configs"]["pageItems"].as_array().expect("a page").iter();
+    let rows: Value = rows
+        .map(|row| json!([row["dataId"], row["state"], row["unreadable"]]))
+        .collect();
+    // The answer does not tell that `prod` has "both" and lacks "one".
+    assert_eq!(
+        rows,
+        json!([
+            ["both", "unknown", [1]],
+            ["one", "unknown", [1]],
+            ["open", "missing", []]
+        ])
+    );
     door.close().await;
 }
 

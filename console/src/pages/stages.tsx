@@ -90,6 +90,7 @@ function Compared({ stages }: { stages: string[] }) {
     { name: 'differs', text: t('Different'), count: counts?.differing },
     { name: 'missing', text: t('Missing'), count: counts?.missing },
     { name: 'same', text: t('Same'), count: counts?.same },
+    ...(counts?.unknown || state === 'unknown' ? [{ name: 'unknown', text: t('No access'), count: counts?.unknown }] : []),
   ];
   // Choosing the other end turns the way round.
   const pick = (label: string, value: string, change: (id: string, now: { from: string; to: string }) => Record<string, string>) => (
@@ -132,9 +133,9 @@ function Compared({ stages }: { stages: string[] }) {
       </div>
       <Loaded
         query={query}
-        empty={({ configs, same }) =>
+        empty={({ configs, same, unknown }) =>
           configs.totalCount === 0 &&
-          (state === 'unequal' && same > 0 ? (
+          (state === 'unequal' && same > 0 && !unknown ? (
             <Empty title={t('Nothing differs')} about={t('{{count}} configs are the same everywhere.', { count: same, defaultValue_one: '1 config is the same everywhere.' })} />
           ) : (
             <Empty title={t('No such config')} about={t('Look under another heading, or choose other namespaces.')} />

@@ -31,6 +31,9 @@ releasing('a text goes to production by its keys, and those that may differ stay
   await row.getByRole('button', { name: 'shop.yaml' }).click();
   await page.getByText('1 covered value has changed.').waitFor();
   assert.doesNotMatch(await page.content(), /of-test|of-prod/);
+  await page.getByRole('button', { name: 'Bring Test to Production…' }).click();
+  await page.getByRole('dialog').getByText('All values in Production are replaced.').getByRole('link', { name: 'Keys that may differ' }).waitFor();
+  await page.getByRole('dialog').getByRole('button', { name: 'Cancel' }).click();
   for (const key of [URL_KEY, PASSWORD_KEY]) await page.getByRole('checkbox', { name: `${key} may differ` }).check();
   await row.getByText('2 differ as expected').waitFor();
   await until('all stages have the keys', async () => (await Promise.all(['test', 'prod'].map(mayDiffer))).flat().length === 4);
@@ -42,7 +45,7 @@ releasing('a text goes to production by its keys, and those that may differ stay
   await page.getByRole('button', { name: 'Show passwords' }).first().click();
   await page.getByRole('cell', { name: 'of-prod', exact: true }).waitFor();
   await page.getByRole('button', { name: 'Bring Test to Production…' }).click();
-  await page.getByRole('dialog').getByText('These keys keep their values:').waitFor();
+  await page.getByRole('dialog').getByText('These keys may differ, and keep their values:').waitFor();
   await release(page, 'Publish to Production', { isOwn: true });
   await has('one', 'shop.yaml', PROD.replace('10', '32'));
   await releaseAtOnce(page, 'Undo', { isOwn: true });
@@ -138,6 +141,8 @@ test('a config that the user may not read is not called missing', async () => {
   await at.server.addUser('tess', 'test:*:*');
   await at.server.ask('POST', '/v3/auth/permission', { role: 'role-tess', resource: 'prod:open:*', action: 'r' });
   const { page, wrong } = await visit(at, 'configs/stages?stages=test,prod&name=closed', { user: 'tess' });
+  await page.locator('label', { hasText: 'No access 1' }).click();
+  for (const name of ['Not the same 0', 'Missing 0', 'Same 0']) await page.getByRole('radio', { name, exact: true }).waitFor({ state: 'attached' });
   await page.getByRole('row', { name: /closed\.yaml.*no access/ }).waitFor();
   await page.getByRole('button', { name: 'closed.yaml' }).click();
   await page.getByLabel('Content of closed.yaml').waitFor();

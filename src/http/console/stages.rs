@@ -22,11 +22,12 @@ pub(super) static ROWS: &[Route] = rows! {
 /// Maximum size of the texts in an answer, in bytes. Further cells have none.
 const TEXT_BYTES_MAX: usize = 4 << 20;
 
-const NAMES: [(&str, Agreement); 4] = [
+const NAMES: [(&str, Agreement); 5] = [
     ("same", Agreement::Same),
     ("differs", Agreement::Differs),
     ("missing", Agreement::Missing),
     ("unequal", Agreement::Unequal),
+    ("unknown", Agreement::Unknown),
 ];
 
 /// `withText=true` adds the texts of configs that are not the same everywhere.
@@ -73,6 +74,7 @@ fn stages(call: Call<'_>) -> Result<Answer> {
             differing: found.differing,
             missing: found.missing,
             unequal: found.unequal,
+            unknown: found.unknown,
             configs: PageJson::lazy(&found.page, |row| config(row, &room)),
         })
     })
@@ -86,6 +88,7 @@ struct StagesJson<'a, Configs> {
     differing: usize,
     missing: usize,
     unequal: usize,
+    unknown: usize,
     configs: Configs,
 }
 
@@ -94,7 +97,7 @@ fn config(row: &StagesOfConfig, room: &Cell<usize>) -> Value {
     let agreement = row.agreement();
     let state = NAMES.iter().find(|(_, one)| *one == agreement);
     let key = row.first().map(|entry| &entry.key);
-    let cells = row.0.iter().map(|entry| {
+    let cells = row.cells.iter().map(|entry| {
         entry.as_ref().map(|entry| {
             let rest = room.get().checked_sub(entry.content.len());
             let text = rest.filter(|_| agreement != Agreement::Same).map(|rest| {
@@ -116,6 +119,7 @@ fn config(row: &StagesOfConfig, room: &Cell<usize>) -> Value {
         "state": state.map(|(name, _)| name),
         "differs": row.differs(),
         "isMissing": agreement == Agreement::Missing,
+        "unreadable": row.unreadable,
         "cells": cells.collect::<Vec<_>>(),
     })
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::Configs;
 use crate::service::search::SearchText;
-use domain::access::Visible;
+use domain::access::{Resource, Visible};
 use domain::ai::owner::is_storage;
 use domain::config::{Entry, Query};
 use domain::model::{NamespaceId, Page, PageRequest};
@@ -18,38 +18,50 @@ pub const STAGES_MAX: usize = 12;
 pub enum Agreement {
     /// Every namespace has the same text.
     Same,
-    /// Every namespace has it, with different texts.
+    /// It has different texts, and no namespace is known to lack it.
     Differs,
     /// A namespace does not have it.
     Missing,
     /// One of the two before. Only for choosing configs.
     Unequal,
+    /// The client may not read it in every namespace. The others have the same text.
+    Unknown,
 }
 
-/// A config in all namespaces, in their order; `None` where it does not exist.
+/// A config in all namespaces.
 #[derive(Clone, Debug)]
-pub struct StagesOfConfig(pub Vec<Option<Arc<Entry>>>);
+pub struct StagesOfConfig {
+    /// In the order of the namespaces; `None` where it does not exist, or the client may not read it.
+    pub cells: Vec<Option<Arc<Entry>>>,
+    /// Positions of the namespaces in which the client may not read it. Whether it exists there has no effect on this.
+    pub unreadable: Vec<usize>,
+}
 
 impl StagesOfConfig {
     /// Compares the texts.
     pub fn agreement(&self) -> Agreement {
-        match (self.0.iter().any(Option::is_none), self.differs()) {
-            (true, _) => Agreement::Missing,
-            (false, true) => Agreement::Differs,
-            (false, false) => Agreement::Same,
+        let empty = self.cells.iter().filter(|cell| cell.is_none()).count();
+        if empty > self.unreadable.len() {
+            Agreement::Missing
+        } else if self.differs() {
+            Agreement::Differs
+        } else if empty > 0 {
+            Agreement::Unknown
+        } else {
+            Agreement::Same
         }
     }
 
     /// Whether the namespaces that have it have different texts.
     pub fn differs(&self) -> bool {
-        let mut texts = self.0.iter().flatten().map(|entry| entry.md5);
+        let mut texts = self.cells.iter().flatten().map(|entry| entry.md5);
         let first = texts.next();
         texts.any(|md5| Some(md5) != first)
     }
 
     /// The config in the first namespace that has it.
     pub fn first(&self) -> Option<&Arc<Entry>> {
-        self.0.iter().flatten().next()
+        self.cells.iter().flatten().next()
     }
 }
 
@@ -77,8 +89,10 @@ pub struct Stages {
     pub differing: usize,
     /// Number of configs that a namespace lacks.
     pub missing: usize,
-    /// Number of configs that are not the same everywhere.
+    /// Number of configs that differ or are missing.
     pub unequal: usize,
+    /// Number of configs that the client cannot compare.
+    pub unknown: usize,
 }
 
 impl Configs {
@@ -106,21 +120,17 @@ impl Configs {
         all.sort_unstable_by(|(stage, one), (other_stage, other)| {
             by_name(one, other).then(stage.cmp(other_stage))
         });
-        let (mut same, mut differing, mut missing, mut unequal) = (0, 0, 0, 0);
+        let (mut same, mut differing, mut missing, mut unequal, mut unknown) = (0, 0, 0, 0, 0);
         let mut shown = Vec::new();
         for places in all.chunk_by(|(_, one), (_, other)| by_name(one, other).is_eq()) {
-            let mut row = StagesOfConfig(vec![None; namespaces.len()]);
-            for (stage, entry) in places {
-                if let Some(cell) = row.0.get_mut(*stage) {
-                    *cell = Some(Arc::clone(entry));
-                }
-            }
+            let row = side_by_side(places, namespaces);
             let is = |one: Agreement| match one {
                 Agreement::Differs if wanted.is_overlapping => row.differs(),
-                Agreement::Unequal => row.agreement() != Agreement::Same,
+                Agreement::Unequal => matches!(row.agreement(), Agreement::Differs | Agreement::Missing),
                 one => row.agreement() == one,
             };
             unequal += usize::from(is(Agreement::Unequal));
+            unknown += usize::from(is(Agreement::Unknown));
             same += usize::from(is(Agreement::Same));
             differing += usize::from(is(Agreement::Differs));
             missing += usize::from(is(Agreement::Missing));
@@ -134,8 +144,28 @@ impl Configs {
             differing,
             missing,
             unequal,
+            unknown,
         }
     }
+}
+
+/// `places`: one config, with the position of each namespace in which it was found.
+fn side_by_side(places: &[(usize, Arc<Entry>)], namespaces: &[(NamespaceId, Visible)]) -> StagesOfConfig {
+    let (mut cells, mut unreadable) = (Vec::with_capacity(namespaces.len()), Vec::new());
+    for (stage, (namespace, visible)) in namespaces.iter().enumerate() {
+        let found = places.iter().find(|(place, _)| *place == stage);
+        let is_hidden = |(_, entry): &(usize, Arc<Entry>)| {
+            !visible.shows(&Resource {
+                namespace: namespace.as_str(),
+                ..Resource::config(&entry.key)
+            })
+        };
+        if found.is_none() && places.first().is_some_and(is_hidden) {
+            unreadable.push(stage);
+        }
+        cells.push(found.map(|(_, entry)| Arc::clone(entry)));
+    }
+    StagesOfConfig { cells, unreadable }
 }
 
 fn by_name(one: &Entry, other: &Entry) -> Ordering {

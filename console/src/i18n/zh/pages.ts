@@ -72,7 +72,8 @@ export const pages: Record<string, string> = {
   'The client may be down. Its last message:': '客户端可能已停止，最后一次消息：',
   'The first {{shown}} of {{all}} keys are listed.': '列出了 {{all}} 个配置项中的前 {{shown}} 个。',
   'The history has no text to go back to': '历史中没有可以回滚的内容',
-  'These keys keep their values:': '以下配置项保留原值：',
+  'These keys may differ, and keep their values:': '以下配置项允许不同，保留原值：',
+  'All values in {{to}} are replaced. Only keys that may differ, such as the address of a database, would keep theirs.': '{{to}} 中的值将全部被替换。只有允许不同的配置项（例如数据库地址）才会保留原值。',
   Traffic: '流量',
   'Try it on one client first': '先灰度一个客户端',
   'was changed just before, by {{user}}.': '在此前不久由 {{user}} 变更。',
@@ -106,4 +107,5 @@ export const pages: Record<string, string> = {
   '{{name}} in {{place}} was rolled back.': '{{place}} 的 {{name}} 已回滚。',
   '{{name}} was published to {{to}}.': '{{name}} 已发布到 {{to}}。',
   '{{shown}} of {{all}} clients were looked at.': '查看了 {{all}} 个客户端中的 {{shown}} 个。',
+  'No access': '无权查看',
 };

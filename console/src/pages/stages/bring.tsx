@@ -4,10 +4,11 @@
 import { useQuery } from '@tanstack/react-query';
 import { useId, useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
+import { Link } from 'react-router';
 import { type Config, type ConfigName, get } from '../../api';
 import { attributesOf } from '../../lib/attributes';
 import { type Brought, broughtText } from '../../lib/brought';
-import { readSettings, settingsIn } from '../../lib/namespaces';
+import { namespacePath, readSettings, settingsIn } from '../../lib/namespaces';
 import { inList, punct } from '../../lib/punctuation';
 import { type Change, changeOf, changedAttributes } from '../../lib/release';
 import { nameOf } from '../../lib/stages';
@@ -83,9 +84,18 @@ export function Bring({ names, to, onlyNew = false, onDone, onClose }: Props) {
   const title = facts.count === 1 ? t('Publish {{name}} from {{from}} to {{to}}?', facts) : t('Publish {{count}} configs from {{from}} to {{to}}?', facts);
   const stuck = plans?.filter(one => one.text === null) ?? [];
   const same = (plans?.length ?? 0) - changes.length - (isForced ? 0 : stuck.length);
+  const overwritesAll = changes.some(one => one.before && one.before.content !== one.after?.content) && plans?.every(one => one.kept.length === 0);
   const notes = plans && (
     <>
-      <Keys about={t('These keys keep their values:')} keys={plans.flatMap(one => (one.text === null ? [] : one.kept))} />
+      {overwritesAll && (
+        <p className="second">
+          {t('All values in {{to}} are replaced. Only keys that may differ, such as the address of a database, would keep theirs.', facts)}{' '}
+          <Link className="in-text" to={namespacePath(to)}>
+            {t('Keys that may differ')}
+          </Link>
+        </p>
+      )}
+      <Keys about={t('These keys may differ, and keep their values:')} keys={plans.flatMap(one => (one.text === null ? [] : one.kept))} />
       <Keys about={t('These keys may differ, but new configs get the values of {{from}}:', facts)} keys={plans.flatMap(one => one.copied)} isWarning />
       {stuck.length > 0 && (
         <>

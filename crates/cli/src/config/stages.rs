@@ -20,9 +20,18 @@ pub(super) async fn list(
         crate::namespace::must_exist(&mut context, namespace).await?;
     }
     let mut found: Vec<Value> = Vec::new();
-    // Configs that a namespace lacks, and those that differ, are two lists of the server.
-    let states: &[&str] = if all { &[""] } else { &["differs", "missing"] };
+    // The server has one list for each state.
+    let states: &[&str] = if all {
+        &[""]
+    } else {
+        &["differs", "missing", "unknown"]
+    };
+    let mut has_unknown = false;
     for state in states {
+        // Servers before 0.4 neither count nor accept this state.
+        if *state == "unknown" && !has_unknown {
+            break;
+        }
         for page in 1.. {
             let (page, size) = (page.to_string(), PAGE.to_string());
             let params = [
@@ -37,6 +46,7 @@ pub(super) async fn list(
                 .client
                 .own(Method::GET, "/v3/console/rnacos/configs/stages", &params)
                 .await?;
+            has_unknown = answer.get("unknown").and_then(Value::as_u64) > Some(0);
             let items = answer.pointer_mut("/configs/pageItems").map(Value::take);
             let Some(Value::Array(items)) = items else { break };
             let is_last = items.len() < PAGE;
@@ -51,15 +61,20 @@ pub(super) async fn list(
     Ok(Output::table(context.json, &found, head, &rows))
 }
 
-/// Namespaces with the same letter have the same text: `test=A prod=B`.
+/// Namespaces with the same letter have the same text: `test=A prod=B`. `-`: it is missing. `?`: the user may not read it.
 fn row(config: &Value, namespaces: &[String]) -> [String; 4] {
     let cells = config.get("cells").and_then(Value::as_array);
+    let unreadable = config.get("unreadable").and_then(Value::as_array);
     let mut known: Vec<&str> = Vec::new();
     let texts = cells
         .into_iter()
         .flatten()
         .zip(namespaces)
-        .map(|(cell, namespace)| {
+        .enumerate()
+        .map(|(stage, (cell, namespace))| {
+            if unreadable.is_some_and(|all| all.contains(&stage.into())) {
+                return format!("{namespace}=?");
+            }
             let Some(md5) = cell.get("md5").and_then(Value::as_str) else {
                 return format!("{namespace}=-");
             };
@@ -86,12 +101,13 @@ mod tests {
 
     #[test]
     fn the_same_letter_is_the_same_text() {
-        let namespaces = ["dev", "test", "prod", "old"].map(str::to_owned);
-        let cells = json!([{"md5": "x"}, {"md5": "y"}, {"md5": "x"}, null]);
-        let config = json!({"groupName": "g", "dataId": "d", "state": "missing", "cells": cells});
+        let namespaces = ["dev", "test", "prod", "old", "closed"].map(str::to_owned);
+        let cells = json!([{"md5": "x"}, {"md5": "y"}, {"md5": "x"}, null, null]);
+        let config =
+            json!({"groupName": "g", "dataId": "d", "state": "missing", "cells": cells, "unreadable": [4]});
         assert_eq!(
             row(&config, &namespaces),
-            ["g", "d", "missing", "dev=A test=B prod=A old=-"]
+            ["g", "d", "missing", "dev=A test=B prod=A old=- closed=?"]
         );
     }
 }
