@@ -356,6 +356,16 @@ export interface Member {
   notices: string[];
   /** How much of each limit the node uses. Empty if it does not answer, or has an older version. */
   shares: { of: string; used: number; max: number }[];
+  /** When the answering node had no connection to it, oldest first. Nodes of version 0.3 do not say it. */
+  silences?: Silence[];
+}
+
+export interface Silence {
+  fromMs: number;
+  /** `null` while it lasts. */
+  toMs: number | null;
+  /** It had begun when the answering node first looked. */
+  mayBeOlder: boolean;
 }
 
 export interface AuditRow {

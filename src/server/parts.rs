@@ -297,6 +297,8 @@ pub(super) async fn start(
     let cluster = Arc::clone(&services.cluster);
     stopping.spawn_while_running(async move { cluster.keep_trends().await });
     let cluster = Arc::clone(&services.cluster);
+    stopping.spawn_while_running(async move { cluster.note_silences().await });
+    let cluster = Arc::clone(&services.cluster);
     stopping.spawn_while_running(async move { cluster.learn_client_addresses().await });
     let (cluster, handle, reader) = (&services.cluster, from.handle, from.reader);
     stopping.spawn_while_running(free_room::run(

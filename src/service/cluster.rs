@@ -7,6 +7,7 @@ pub mod health;
 pub mod members;
 pub mod nodes;
 pub mod server_list;
+pub mod silences;
 pub mod trends;
 
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use raft::Index;
 use self::agreement::Agreement;
 use self::expiry::Notices;
 use self::server_list::ServerList;
+use self::silences::Silences;
 use self::trends::Trends;
 use super::clients::Clients;
 use super::log::ReplicatedLog;
@@ -44,6 +46,8 @@ pub struct Cluster {
     agreement: Agreement,
     /// Load of this node over time.
     pub(super) trends: Trends,
+    /// When other members were silent.
+    silences: Silences,
     /// Addresses of the members for clients.
     server_list: ServerList,
 }
@@ -62,6 +66,7 @@ impl Cluster {
             notices,
             agreement: Agreement::default(),
             trends: Trends::default(),
+            silences: Silences::default(),
             server_list,
         }
     }

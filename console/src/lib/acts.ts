@@ -285,3 +285,6 @@ export function targetOf(row: Row): Target {
   const path = proposal || pathOf(isConfig ? 'config' : 'service', namespaceId, groupName, name);
   return { name, more, namespaceId, groupName, path, ...(isConfig && !more && { config: { namespaceId, groupName, dataId: name } }) };
 }
+
+/** Whether the server has done it by itself: it publishes proposals at their time, and closes those that stay outdated. */
+export const isByServer = ({ action, user, address }: Pick<AuditRow, 'action' | 'user' | 'address'>): boolean => action.startsWith('proposal.') && !user && !address;

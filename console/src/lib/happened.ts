@@ -1,7 +1,7 @@
 // What has happened in a cluster, as far as the user may read it: changes by people, services that have lost their last
-// instance, and logins.
+// instance, nodes that were silent, and logins.
 
-import { type AuditRow, type Lost, type Params, get } from '../api';
+import { type AuditRow, type Lost, type Member, type Params, type Silence, get } from '../api';
 import { AI_KINDS } from './ai';
 import { matches } from './rights';
 
@@ -21,9 +21,10 @@ export interface Login {
 }
 
 export type Happening = { atMs: number } & (
-  | { act: AuditRow; loss?: undefined; login?: undefined }
-  | { loss: Loss; isBack: boolean; act?: undefined; login?: undefined }
-  | { login: Login; act?: undefined; loss?: undefined }
+  | { act: AuditRow; loss?: undefined; login?: undefined; member?: undefined }
+  | { loss: Loss; isBack: boolean; act?: undefined; login?: undefined; member?: undefined }
+  | { login: Login; act?: undefined; loss?: undefined; member?: undefined }
+  | { member: Member; silence: Silence; isBack: boolean; act?: undefined; loss?: undefined; login?: undefined }
 );
 
 /** What people choose from, with the server's kinds of rows that belong to it. */
@@ -58,6 +59,7 @@ export interface Wanted {
 export interface Sees {
   losses: boolean;
   logins: boolean;
+  nodes: boolean;
 }
 
 /** Where a further page begins: below a row of the audit log, and before a moment for the other events. */
@@ -100,9 +102,17 @@ async function logins({ kind, part, user, namespaceId, action, emergency }: Want
     .map(login => ({ atMs: login.atMs, login }));
 }
 
+async function silences({ kind = 'administration', part, user, namespaceId, action, emergency }: Wanted): Promise<Happening[]> {
+  if (kind !== 'administration' || user || namespaceId || action || emergency) return [];
+  const members = await get<Member[]>('v3/console/rnacos/members');
+  return members
+    .filter(member => has(part, `node ${member.id}`, member.address))
+    .flatMap(member => (member.silences ?? []).flatMap(silence => [{ atMs: silence.fromMs, member, silence, isBack: false }, ...(silence.toMs ? [{ atMs: silence.toMs, member, silence, isBack: true }] : [])]));
+}
+
 /** At most `size` changes, and the other events of the time that they span. */
 export async function happened(wanted: Wanted, sees: Sees, size: number, from?: Older): Promise<Happened> {
-  const [{ items, next }, ...others] = await Promise.all([changes(wanted, size, from?.below), sees.losses ? losses(wanted) : [], sees.logins ? logins(wanted) : []]);
+  const [{ items, next }, ...others] = await Promise.all([changes(wanted, size, from?.below), sees.losses ? losses(wanted) : [], sees.logins ? logins(wanted) : [], sees.nodes ? silences(wanted) : []]);
   const hasMore = items.length >= size && next !== null;
   const fromMs = hasMore ? items.at(-1)!.atMs : (wanted.fromMs ?? 0);
   const toMs = Math.min(wanted.toMs ?? Infinity, from?.beforeMs ?? Infinity);

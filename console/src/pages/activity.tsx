@@ -19,7 +19,7 @@ const SIZE = 100;
 export function Activity() {
   const { t } = useTranslation();
   const { isAdministrator } = useSession();
-  const sees = { losses: useRights().any('r', 'naming'), logins: isAdministrator };
+  const sees = { losses: useRights().any('r', 'naming'), logins: isAdministrator, nodes: isAdministrator };
   const attempt = useAttempt();
   const [params] = useSearchParams();
   const [filter, setFilters] = useFilters();

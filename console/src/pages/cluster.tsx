@@ -3,7 +3,7 @@ import { Suspense, useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type Member, get, post, remove } from '../api';
 import { inOwnWords } from '../i18n/server';
-import { bytes, short } from '../lib/format';
+import { bytes, moment, short } from '../lib/format';
 import { part } from '../lib/part';
 import { useRefresh, useSession } from '../session';
 import { Columns } from '../ui/columns';
@@ -61,6 +61,7 @@ export function Cluster() {
                     </th>
                     <td className={one.isReachable ? 'second' : 'bad'}>
                       {one.isReachable ? (roles[one.role] ?? one.role) : t('not responding')}
+                      {!one.isReachable && <Since member={one} />}
                       {space[one.space] && <span className="warn"> {space[one.space]}</span>}
                     </td>
                     <td className="n no-phone">{one.isReachable ? short(last - one.applied) : '–'}</td>
@@ -129,6 +130,14 @@ export function Cluster() {
       )}
     </>
   );
+}
+
+function Since({ member }: { member: Member }) {
+  const { t, i18n } = useTranslation();
+  const silence = member.silences?.find(one => one.toMs === null);
+  if (!silence) return null;
+  const time = moment(silence.fromMs, i18n.language);
+  return <span className="under">{silence.mayBeOlder ? t('no connection since {{time}} or earlier', { time }) : t('no connection since {{time}}', { time })}</span>;
 }
 
 /** From this part of a limit on, the nodes warn. */

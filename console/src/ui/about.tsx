@@ -4,7 +4,7 @@ import { Fragment, type ReactNode } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { AuditRow } from '../api';
-import { type Target, notesOf, targetOf } from '../lib/acts';
+import { type Target, isByServer, notesOf, targetOf } from '../lib/acts';
 import { moment } from '../lib/format';
 import { punct } from '../lib/punctuation';
 import { NamespaceName } from './namespace';
@@ -16,11 +16,18 @@ export const WhenCell = ({ ms }: { ms: number }) => (
   </td>
 );
 
+/** Who has made a change. Empty for a client without a login. */
+export function useWho(row: AuditRow): string {
+  const { t } = useTranslation();
+  if (!isByServer(row)) return row.user;
+  return row.action === 'proposal.publish' ? t('The server, at the given time') : t('The server');
+}
+
 /** Phones have no room for it, and name the user below the target. */
-export const WhoCell = ({ row }: { row: Pick<AuditRow, 'user' | 'address'> }) => (
+export const WhoCell = ({ who, address }: { who: string; address: string }) => (
   <td className="no-phone second">
-    {row.user || '–'}
-    <span className="under mono">{row.address}</span>
+    {who || '–'}
+    <span className="under mono">{address}</span>
   </td>
 );
 

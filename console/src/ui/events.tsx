@@ -4,14 +4,15 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type AuditRow, type ConfigName, type HistoryRow, type Page, get } from '../api';
+import { type AuditRow, type ConfigName, type HistoryRow, type Member, type Page, type Silence, get } from '../api';
 import { actOf, targetOf } from '../lib/acts';
 import type { Happening, Login, Loss } from '../lib/happened';
 import { configPath, servicePath } from '../lib/paths';
 import { punct } from '../lib/punctuation';
 import { reasonInWords } from '../lib/reasons';
 import { PAGE_SIZE } from '../lib/versions';
-import { EmergencyMark, Listed, TargetName, WhenCell, WhoCell, useAbout } from './about';
+import { useSession } from '../session';
+import { EmergencyMark, Listed, TargetName, WhenCell, WhoCell, useAbout, useWho } from './about';
 import { TakeBack } from './back';
 import { ChangeDialog, useCanTakeBack } from './change';
 import { Columns } from './columns';
@@ -34,7 +35,7 @@ function newestOf(all: Happening[]): Set<number> {
   return new Set(seen.values());
 }
 
-/** `withEffect`: a column says whom an event has reached, which costs requests. Lost services and logins need it. */
+/** `withEffect`: a column says whom an event has reached, which costs requests. Events other than changes need it. */
 export function Events({ all, caption, withEffect = false }: { all: Happening[]; caption: string; withEffect?: boolean }) {
   const { t } = useTranslation();
   const [asked, setAsked] = useState<Asked>(null);
@@ -51,6 +52,8 @@ export function Events({ all, caption, withEffect = false }: { all: Happening[];
               <Act key={one.act.number} row={one.act} withEffect={withEffect} isNewest={newest.has(one.act.number)} onAsk={what => setAsked({ what, row: one.act })} />
             ) : one.login ? (
               <OfLogin key={JSON.stringify(one.login)} login={one.login} />
+            ) : one.member ? (
+              <OfNode key={`${one.atMs} ${one.member.id}`} {...one} />
             ) : (
               <OfLoss key={`${one.atMs} ${servicePath(one.loss.namespaceId, one.loss.groupName, one.loss.name)} ${String(one.isBack)}`} loss={one.loss} isBack={one.isBack} atMs={one.atMs} />
             ),
@@ -66,6 +69,7 @@ export function Events({ all, caption, withEffect = false }: { all: Happening[];
 function Act({ row, withEffect, isNewest, onAsk }: { row: AuditRow; withEffect: boolean; isNewest: boolean; onAsk: (what: 'difference' | 'back') => void }) {
   const { t } = useTranslation();
   const { target, about } = useAbout(row);
+  const who = useWho(row);
   const canTakeBack = useCanTakeBack(target.config);
   return (
     <tr>
@@ -76,10 +80,10 @@ function Act({ row, withEffect, isNewest, onAsk }: { row: AuditRow; withEffect: 
         <span className="under" title={row.action}>
           <Listed parts={[t(actOf(row)), ...about]} />
         </span>
-        <span className="under only-phone">{row.user || row.address}</span>
+        <span className="under only-phone">{who || row.address}</span>
         {row.reason && <span className="under">{reasonInWords(row.reason)}</span>}
       </th>
-      <WhoCell row={row} />
+      <WhoCell who={who} address={row.address} />
       {withEffect && <td className="no-phone second nowrap">{isNewest && target.config && <Reached name={target.config} atMs={row.atMs} />}</td>}
       <td className="n nowrap">
         {target.config && (
@@ -135,7 +139,27 @@ function OfLogin({ login }: { login: Login }) {
         <span className={login.event === 'loggedIn' ? 'under' : 'under warn'}>{t('{{error}}, {{count}} times', { error: events[login.event], count: login.count })}</span>
         <span className="under mono only-phone">{login.address}</span>
       </th>
-      <WhoCell row={login} />
+      <WhoCell who={login.user} address={login.address} />
+      <td className="no-phone" />
+      <td />
+    </tr>
+  );
+}
+
+function OfNode({ member, silence, isBack, atMs }: { member: Member; silence: Silence; isBack: boolean; atMs: number }) {
+  const { t } = useTranslation();
+  const { node } = useSession();
+  const lost = silence.mayBeOlder ? t('Not responding to node {{node}}, perhaps since earlier', { node }) : t('Stopped responding to node {{node}}', { node });
+  return (
+    <tr>
+      <WhenCell ms={atMs} />
+      <th scope="row">
+        <Link to="/cluster">{t('Node {{id}}', { id: member.id })}</Link>
+        <span className={isBack ? 'under' : 'under bad'}>
+          <Listed parts={[isBack ? t('Responds again') : lost, member.address]} />
+        </span>
+      </th>
+      <td className="no-phone second">–</td>
       <td className="no-phone" />
       <td />
     </tr>

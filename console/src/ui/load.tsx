@@ -23,7 +23,7 @@ const CHANGES_MAX = 500;
 /** What `Load` shows of a range; nothing is asked without one. Only administrators get the load of the nodes. */
 export function useLoad(range: Range | undefined, about: Wanted) {
   const { isAdministrator } = useSession();
-  const sees = { losses: useRights().any('r', 'naming'), logins: false };
+  const sees = { losses: useRights().any('r', 'naming'), logins: false, nodes: false };
   return useQuery({
     queryKey: ['load', range, about],
     enabled: range !== undefined,
@@ -55,7 +55,7 @@ export function Load({ span, nodes, happened, to }: { span: Span; nodes: OfNode[
       const { name, isText } = targetOf(one.act);
       return `${t(actOf(one.act))}${punct(', ')}${isText ? t(name) : name}`;
     }
-    if (one.login) return one.login.user;
+    if (!one.loss) return '';
     return one.isBack ? t('{{name}} has an instance again', { name: one.loss.name }) : t('{{name}} has lost its last instance', { name: one.loss.name });
   };
   const markOf = (pin: Pin<Happening>): Mark => {

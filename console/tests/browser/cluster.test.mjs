@@ -39,7 +39,7 @@ test('another node dies: the page says so, and goes on while most nodes live', a
   await shoot(page, 'node-dead');
   await page.getByRole('link', { name: 'Open the cluster' }).click();
   await page.getByText('2 of 3 nodes respond.').waitFor();
-  await page.getByRole('row', { name: /\(gRPC\).*not responding/ }).waitFor();
+  await page.getByRole('row', { name: /\(gRPC\).*not responding.*no connection since/ }).waitFor();
   await page.getByRole('row').filter({ hasText: at.nodes[1].address.slice(7) }).getByRole('button', { name: 'Remove…' }).click();
   await page.getByRole('dialog').getByText('This node cannot be removed now').waitFor();
   await page.getByRole('button', { name: 'Cancel' }).click();
@@ -58,9 +58,15 @@ test('another node dies: the page says so, and goes on while most nodes live', a
 
   await go(page, 'clients');
   await page.getByText('The clients of node 3 are missing because it did not respond.').waitFor();
+  await go(page, 'activity');
+  await page.getByRole('row', { name: /Node 3.*Stopped responding to node 1/ }).waitFor();
+  await until('the silence is long enough to be kept', async () => Date.now() - (await members())[2].silences.at(-1).fromMs > 5_000);
   await dead.start();
   await go(page, 'cluster');
   await allAnswer(page);
+  await until('the silence has ended', async () => (await members())[2].silences.at(-1).toMs);
+  await go(page, 'activity?kind=administration');
+  await page.getByRole('row', { name: /Node 3.*Responds again/ }).waitFor();
   await until('node 3 has what was written without it', async () => (await dead.read('written.txt')) === 'by two of three');
   assert.deepEqual(wrong, []);
 });

@@ -8,6 +8,7 @@ use raft::{Change, Member, NodeId, RoleKind, Space};
 use serde::{Deserialize, Serialize};
 
 use super::Cluster;
+use super::silences::Silence;
 use crate::service::questions::{Question, call_member};
 use engine::capacity::{Share, lost_node_notice};
 use engine::clock;
@@ -65,6 +66,8 @@ pub struct MemberState {
     pub folder: Option<FolderState>,
     /// How much of each limit it uses. Versions before 0.4 do not report it.
     pub shares: Vec<Share>,
+    /// When the node that asks had no connection to it, oldest first. That node fills this in.
+    pub silences: Vec<Silence>,
 }
 
 /// The role that a member reports.
@@ -124,6 +127,7 @@ impl Cluster {
                 is_reachable: state.is_some(),
                 id: member.id.0,
                 address: member.address,
+                silences: self.silences.of(member.id.0),
                 ..state.unwrap_or_default()
             });
         }
@@ -170,6 +174,7 @@ impl Cluster {
             notices: self.notices.all().iter().map(|notice| notice.of(id.0)).collect(),
             folder: Some(self.folder_here()),
             shares: self.notices.gauges.shares(),
+            silences: Vec::new(),
         }
     }
 

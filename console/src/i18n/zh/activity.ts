@@ -50,4 +50,10 @@ export const activity: Record<string, string> = {
   'Version of an MCP server deleted': '删除 MCP 服务的版本',
   'Webhook added': '添加 Webhook',
   '{{count}} exceptions': '{{count}} 条例外',
+  'Node {{id}}': '节点 {{id}}',
+  'Responds again': '已恢复响应',
+  'Stopped responding to node {{node}}': '不再响应节点 {{node}}',
+  'Not responding to node {{node}}, perhaps since earlier': '未响应节点 {{node}}，可能更早就已开始',
+  'The server': '服务端',
+  'The server, at the given time': '服务端（定时发布）',
 };

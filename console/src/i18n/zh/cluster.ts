@@ -153,4 +153,6 @@ export const cluster: Record<string, string> = {
   'What concerns the whole cluster, such as nodes and users, is still sent.': '节点、用户等集群级别的事件仍会发送。',
   'What it is told of': '通知哪些事件',
   '{{count}} alarms': '{{count}} 条告警',
+  'no connection since {{time}}': '自 {{time}} 起失联',
+  'no connection since {{time}} or earlier': '自 {{time}} 或更早起失联',
 };

@@ -1,0 +1,118 @@
+//! When this node had no connection to another member. Each node keeps its own view, in memory: a node that is cut off
+//! finds all others silent, and one that has restarted knows nothing of the time before.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::Cluster;
+use engine::clock;
+
+/// Interval of the checks.
+const CHECK_EVERY: Duration = Duration::from_secs(2);
+/// A silence that ends sooner is forgotten, ms. Nodes that start or join need a moment to connect.
+const KEPT_FROM_MS: i64 = 5_000;
+/// Maximum number of silences of one member. The oldest are forgotten.
+const KEPT_MAX: usize = 20;
+
+/// A time without a connection to a member.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Silence {
+    /// When it was noticed, ms since 1970.
+    pub from_ms: i64,
+    /// When it ended, ms since 1970; `None` while it lasts.
+    pub to_ms: Option<i64>,
+    /// True if the member was silent at the first check already, so that it may have been for longer.
+    pub may_be_older: bool,
+}
+
+/// The silences of the present members by their ids, oldest first. A member has an entry from its first check on.
+#[derive(Debug, Default)]
+pub(super) struct Silences(Mutex<BTreeMap<u64, Vec<Silence>>>);
+
+impl Silences {
+    pub(super) fn of(&self, member: u64) -> Vec<Silence> {
+        self.all().get(&member).cloned().unwrap_or_default()
+    }
+
+    fn note(&self, members: &BTreeSet<u64>, connected: &BTreeSet<u64>, now_ms: i64) {
+        let mut all = self.all();
+        all.retain(|id, _| members.contains(id));
+        for id in members {
+            let may_be_older = !all.contains_key(id);
+            let kept = all.entry(*id).or_default();
+            let lasting = kept.pop_if(|last| last.to_ms.is_none());
+            kept.extend(if connected.contains(id) {
+                let to_ms = Some(now_ms);
+                let long = lasting.filter(|silence| now_ms - silence.from_ms >= KEPT_FROM_MS);
+                long.map(|silence| Silence { to_ms, ..silence })
+            } else {
+                lasting.or(Some(Silence {
+                    from_ms: now_ms,
+                    to_ms: None,
+                    may_be_older,
+                }))
+            });
+            if kept.len() > KEPT_MAX {
+                kept.remove(0);
+            }
+        }
+    }
+
+    fn all(&self) -> MutexGuard<'_, BTreeMap<u64, Vec<Silence>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Cluster {
+    /// Checks regularly which members are silent; never returns.
+    ///
+    /// # Cancel safety
+    /// Nothing is lost if the future is dropped.
+    pub async fn note_silences(&self) {
+        loop {
+            tokio::time::sleep(CHECK_EVERY).await;
+            let status = self.log.consensus().status();
+            let members = status.raft.configuration.members.keys().map(|id| id.0).collect();
+            self.silences
+                .note(&members, &self.others.connected(), clock::wall_ms());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_silence_has_a_beginning_and_an_end_unless_it_is_short() {
+        let (silences, members) = (Silences::default(), BTreeSet::from([2, 3]));
+        let check = |now_ms, connected: &[u64]| {
+            silences.note(&members, &connected.iter().copied().collect(), now_ms);
+        };
+        let of = |id| {
+            let all = silences.of(id).into_iter();
+            Vec::from_iter(all.map(|one| (one.from_ms, one.to_ms, one.may_be_older)))
+        };
+        check(0, &[2]);
+        check(2_000, &[]);
+        check(4_000, &[]);
+        assert_eq!(
+            (of(2), of(3)),
+            (vec![(2_000, None, false)], vec![(0, None, true)])
+        );
+        check(6_000, &[2, 3]);
+        assert_eq!((of(2), of(3)), (vec![], vec![(0, Some(6_000), true)]));
+
+        for minute in 1..=30 {
+            check(minute * 60_000, &[2]);
+            check(minute * 60_000 + KEPT_FROM_MS, &[2, 3]);
+        }
+        assert_eq!((of(3).len(), of(3)[0].0), (KEPT_MAX, 11 * 60_000));
+        silences.note(&BTreeSet::from([2]), &BTreeSet::from([2]), 3_600_000);
+        assert_eq!(of(3), [], "it was removed");
+    }
+}
