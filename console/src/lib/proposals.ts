@@ -77,6 +77,28 @@ export interface ProposedText {
   syntaxError?: string;
   /** The change of the same config at an earlier time, which this one goes on from. */
   earlier?: { id: number; content: string | null };
+  /** Of a prompt or a skill: what `content` and `live` list, as data. */
+  resource?: Resource;
+  liveResource?: Resource;
+}
+
+/** A prompt or a skill before or after a proposed change. */
+export interface Resource {
+  description: string;
+  isDisabled: boolean;
+  isPublic: boolean;
+  owner: string;
+  tags: string[];
+  /** Versions by label, with `latest`. */
+  labels: Record<string, string>;
+  versions: { version: string; state: 'draft' | 'online' | 'offline'; md5: string }[];
+  /** Of the latest version, and of a few that the change concerns. */
+  contents: {
+    version: string;
+    prompt?: { template: string; variables: { name: string; defaultValue: string | null; description: string | null }[] };
+    /** A file has no `text` if it is not text, or too large. */
+    files?: { path: string; bytes: number; md5: string; isExecutable: boolean; text: string | null }[];
+  }[];
 }
 
 /** The comment with which the console closes a proposal whose texts it has published in an emergency. */

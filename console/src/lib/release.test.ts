@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import type { Config, Variant } from '../api';
 import { ahead, sentence } from './format';
 import { type Reader, spreadOf, variantFor } from './published';
-import { indented, latestOfBoth, withTemplates } from './readable';
+import { indented } from './readable';
 import { partsOfReason } from './reasons';
 import { asVariant, changeOf, changedAttributes, inParts, inverse, stepOf } from './release';
 
@@ -68,20 +68,4 @@ test('a time ahead has its day, its zone and its distance', () => {
 test('stored forms get lines, and lose nothing', () => {
   expect(indented('{"a":[9223372036854775807,{}],"b":"x,{\\"y"}')).toBe('{\n  "a": [\n    9223372036854775807,\n    {}\n  ],\n  "b": "x,{\\"y"\n}');
   expect(indented('{ no JSON')).toBe('{ no JSON');
-  expect(withTemplates('content of version 1:\n{"template":"a\\nb","variables":[]}\n')).toBe('content of version 1:\n| a\n| b\n{\n  "variables": []\n}\n');
-});
-
-test('a new version of a prompt hides nothing else that changes', () => {
-  const listing = (labels: string, lines: string, template: string): string =>
-    `disabled: false\nlabels: {${labels}}\nversion 1: online, MD5 a\n${lines}\ncontent of version 0:\n${JSON.stringify({ template })}\n`;
-  const before = listing('"latest": "1", "stable": "1"', '', 'a');
-  const added = 'version 2: online, MD5 b\n';
-  expect(latestOfBoth(before, listing('"latest": "2", "stable": "1"', added, 'b'))).toEqual([
-    { version: '1', prompt: { template: 'a' }, rest: '' },
-    { version: '2', prompt: { template: 'b' }, rest: '' },
-  ]);
-  const more = listing('"latest": "2", "stable": "2"', added, 'b').replace('false', 'true');
-  expect(latestOfBoth(before, more)?.map(one => one.rest)).toEqual(['disabled: false\nlabels: {"stable": "1"}', 'disabled: true\nlabels: {"stable": "2"}']);
-  expect(latestOfBoth(before, listing('"latest": "1"', '', 'a'))).toBeNull();
-  expect(latestOfBoth(before, `${more}\ncontent of version 3:\n{}\n`)).toBeNull();
 });

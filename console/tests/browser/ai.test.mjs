@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { crc32, deflateRawSync } from 'node:zlib';
-import { UNDER_RULE, fits, go, isAccessible, release, releaseAtOnce, releasing, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
+import { PASSWORD, UNDER_RULE, fits, go, isAccessible, release, releaseAtOnce, releasing, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
 
 const at = setUp();
 
@@ -293,7 +293,7 @@ releasing('a skill shows its scripts, and an upload shows which files change bef
   await button(page, 'Cancel').click();
   await button(page, 'Upload a new version…').click();
   await choose(zipOf({ 'x/SKILL.md': main('tidy-up', `Sort files by type. ${MARKUP}`), 'x/scripts/tidy.sh': 'ls -a\n', 'x/logo.png': Buffer.from([255, 0, 1]) }));
-  await dialog.getByText('This file is not text.').waitFor();
+  await dialog.getByText('This file is not text,').waitFor();
   assert.deepEqual(await dialog.locator('.entry-differences summary').allInnerTexts(), ['logo.png added', 'scripts/tidy.sh changed']);
   await shoot(page, 'ai-upload');
   await release(page, 'Publish 1.0.1');
@@ -351,6 +351,23 @@ test('the draft of an MCP server is published, labelled, and taken offline at a 
   await go(page, 'ai/mcp/public/maps');
   await page.getByText('Waits for its time').waitFor();
   assert.equal((await at.server.ask('GET', '/v3/client/ai/mcp', { mcpName: 'maps' })).version, '1.0.0');
+  assert.deepEqual(wrong, []);
+});
+
+test('a proposal of a skill shows the files that change', async () => {
+  const { accessToken } = JSON.parse((await at.server.call('POST', '/nacos/v1/auth/login', { username: 'nacos', password: PASSWORD })).text);
+  const upload = async (text, more) => {
+    const body = new globalThis.FormData();
+    body.set('file', new globalThis.Blob([zipOf({ 'SKILL.md': '---\nname: sweep\ndescription: Sweeps\n---\nSweep.', 'scripts/sweep.sh': text }).buffer]), 'sweep.zip');
+    const query = new URLSearchParams({ namespaceId: 'public', publish: true, ...more });
+    return (await (await fetch(`${at.server.address}/v3/console/ai/skills/upload?${query}`, { method: 'POST', headers: { accessToken }, body })).json()).data;
+  };
+  await upload('ls\n');
+  const { page, wrong } = await visit(at, `proposals/${(await upload('ls -a\n', { propose: true })).proposal}`);
+  await page.locator('.cm-merge-b').getByText('ls -a').waitFor();
+  assert.deepEqual(await page.locator('.entry-differences summary').allInnerTexts(), ['scripts/sweep.sh changed']);
+  assert.doesNotMatch(await page.getByRole('main').innerText(), /MD5|disabled/);
+  await shoot(page, 'skill-proposal');
   assert.deepEqual(wrong, []);
 });
 

@@ -332,6 +332,25 @@ test('a published proposal of a prompt is compared with the version before', asy
   assert.deepEqual(wrong, []);
 });
 
+test('a label that moves is shown with its difference, and the server is named when it publishes at the given time', async () => {
+  const name = { namespaceId: 'public', promptKey: 'farewell' };
+  await at.server.ask('PUT', '/v3/console/ai/prompt/labels', { ...name, labels: '{"stable":"1.0.0"}' });
+  const move = more => at.server.ask('PUT', '/v3/console/ai/prompt/labels', { ...name, labels: '{"stable":"1.0.1"}', ...more });
+  const { page, wrong } = await visit(at, `proposals/${(await move({ propose: true })).proposal}`);
+  await page.getByLabel('Version 1.0.0').getByText('goodbye.').waitFor();
+  assert.match(await page.locator('.changed-attributes').innerText(), /^Label “stable”\s+1\.0\.0 → 1\.0\.1$/);
+  await shoot(page, 'label-proposal');
+  const { proposal } = await move({ atMs: Date.now() + 2_000 });
+  await until('it is published', async () => (await at.server.ask('GET', '/v3/console/rnacos/proposals', { id: proposal }))[0].phase === 'published');
+  await go(page, `proposals/${proposal}`);
+  await page.getByText('Label “stable”').waitFor();
+  await page.getByText('Published by').waitFor();
+  assert.doesNotMatch(await page.getByRole('main').innerText(), /MD5|disabled/);
+  await go(page, 'activity?kind=proposals');
+  await page.getByRole('row', { name: /farewell.*Proposal published.*The server, at the given time/ }).waitFor();
+  assert.deepEqual(wrong, []);
+});
+
 test('a proposal that lowers a rule has the emergency, and says when the rules are as proposed', async () => {
   const namespaceId = 'lowered';
   await at.server.ask('POST', '/v3/console/core/namespace', { customNamespaceId: namespaceId, namespaceName: namespaceId });

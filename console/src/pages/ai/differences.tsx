@@ -53,7 +53,7 @@ function One({ change: { name, before, after }, labels, isFirst }: { change: Cha
       <summary>
         <strong>{revealed(name)}</strong> <span className="tag">{!before ? t('added') : !after ? t('removed') : t('changed')}</span>
       </summary>
-      {!isText && <p className="entry-part second">{t('This file is not text. Its size: {{before}} → {{after}}', { before: sizeOf(before), after: sizeOf(after) })}</p>}
+      {!isText && <p className="entry-part second">{t('This file is not text, or too large to show. Its size: {{before}} → {{after}}', { before: sizeOf(before), after: sizeOf(after) })}</p>}
       {isText && isOpen && (
         <Suspense fallback={null}>
           <Difference before={withReturnsMarked(before?.text ?? '')} after={withReturnsMarked(after?.text ?? '')} type={(after ?? before)!.type} labels={labels} />

@@ -3,7 +3,7 @@
 import type { TFunction } from 'i18next';
 import { pretty, rowOf, without } from './json';
 import type { Content, Variable } from './kinds';
-import { type Files, MAIN } from './zip';
+import { MAIN } from './zip';
 
 export interface Text {
   /** `null`: a file that is not text. */
@@ -12,7 +12,8 @@ export interface Text {
   type: string;
   /** Of a file. */
   bytes?: number;
-  crc?: number;
+  /** A checksum, of the same kind in both versions. */
+  crc?: number | string;
 }
 
 export type Texts = Map<string, Text>;
@@ -34,7 +35,7 @@ export const typeOfFile = (path: string): string => TYPES.get(path.slice(path.la
 /** Nacos and rnacos 0.3 write the version into `SKILL.md`, which would make it differ each time. */
 const withoutVersion = (main: string): string => main.replace(FRONT_MATTER, block => block.replace(/^version:[^\n]*\n/gm, ''));
 
-const ofFiles = (files: Files): Texts =>
+export const ofFiles = (files: Iterable<[string, Omit<Text, 'type'>]>): Texts =>
   new Map([...files].map(([path, file]) => [path, { ...file, text: path === MAIN && file.text ? withoutVersion(file.text) : file.text, type: typeOfFile(path) }]));
 
 /** Fields of an MCP server that tell of its other versions and of its instances, or that have a text of their own. */

@@ -2,7 +2,7 @@
 
 import { type Config, type ConfigName, type HistoryRow, type Page, get } from '../../api';
 import type { AiName } from '../../lib/ai';
-import type { Proposal } from '../../lib/proposals';
+import type { Proposal, Resource } from '../../lib/proposals';
 import { entryOf } from '../ai/kinds';
 import { compare } from '../ai/numbers';
 
@@ -25,14 +25,14 @@ const EARLIER_MS = 1_000;
 
 /**
  * The version of a prompt or skill that a proposal has published, and the online one before it (empty: none) in the
- * `listing` of that proposal. `null`: it has added no version, or one of the two is deleted.
+ * `resource` of that proposal. `null`: it has added no version, or one of the two is deleted.
  */
-export async function versionsAt(name: AiName, listing: string, { openedMs, endedMs }: Proposal): Promise<{ before: string; after: string } | null> {
+export async function versionsAt(name: AiName, resource: Resource, { openedMs, endedMs }: Proposal): Promise<{ before: string; after: string } | null> {
   const stored = (await entryOf(name))?.versions ?? [];
   // Any other version of that time would have made the proposal outdated.
   const after = stored.find(one => one.atMs >= openedMs - EARLIER_MS && one.atMs <= endedMs)?.version;
   if (!after) return null;
-  const online = [...listing.split('\n\n')[0]!.matchAll(/^version (\S+): online,/gm)].map(found => found[1]!);
+  const online = resource.versions.filter(one => one.state === 'online').map(one => one.version);
   const before = online.filter(one => compare(one, after) < 0).sort(compare).at(-1) ?? '';
   return before === '' || stored.some(one => one.version === before) ? { before, after } : null;
 }

@@ -13,16 +13,13 @@ import { configPath } from '../../lib/paths';
 import { type Proposal, type Proposed, type ProposedText, isHurried } from '../../lib/proposals';
 import { nameOf, readersOf } from '../../lib/published';
 import { punct } from '../../lib/punctuation';
-import { indented, latestOfBoth, withTemplates } from '../../lib/readable';
+import { indented } from '../../lib/readable';
 import type { AttributeChange } from '../../lib/release';
 import '../../styles/ai.css';
-import { Loaded } from '../../ui/loaded';
 import { NamespaceName } from '../../ui/namespace';
 import { Apart, Attributes } from '../../ui/release/preview';
-import { Compared, Differences } from '../ai/differences';
-import type { Prompt } from '../ai/kinds';
-import { type Texts, changesBetween, textsOfContent } from '../ai/texts';
-import { generalText, versionsAt } from './before';
+import { generalText } from './before';
+import { ResourceChange } from './resource';
 
 const Difference = part(() => import('../../ui/editor'), 'Difference');
 const Editor = part(() => import('../../ui/editor'), 'Editor');
@@ -75,7 +72,6 @@ function attributesIn({ type, attributes, changedAttributes }: ProposedText, { g
 
 /** The text that a change was made from; `undefined`: it is not known any more. What others have published since is no part of the change. */
 function madeFrom({ live, liveMd5, base, earlier, isOutdated }: ProposedText, name: Proposed, { phase }: Proposal): string | null | undefined {
-  if (name.resourceRevision !== undefined) return phase === 'published' ? undefined : live;
   if (phase === 'open') return isOutdated ? (base ?? live) : earlier ? earlier.content : live;
   return name.oldMd5 === '' ? null : liveMd5 === name.oldMd5 ? live : (base ?? undefined);
 }
@@ -91,8 +87,8 @@ export function Change({ proposal, name, text, isShown }: { proposal: Proposal; 
   const endedMs = isOpen ? undefined : proposal.endedMs;
   const general = useQuery({ queryKey: ['config of a new variant', proposal.id, nameOf(name), endedMs], queryFn: () => generalText(nameOf(name), endedMs), enabled: isNewVariant && shows });
   const before = (isNewVariant ? general.data : undefined) ?? madeFrom(text, name, proposal);
-  const readable = (one: string): string => withReturnsMarked(entry?.kind === 'prompt' ? withTemplates(one) : AI_GROUPS[name.groupName] ? indented(one) : one);
-  const latest = entry?.kind === 'prompt' && before !== undefined && content !== null ? latestOfBoth<Prompt>(before ?? '', content) : null;
+  const readable = (one: string): string => withReturnsMarked(AI_GROUPS[name.groupName] ? indented(one) : one);
+  const resource = name.resourceRevision === undefined ? null : entry;
   const changed = entry ? [] : attributesIn(text, name, proposal.phase === 'published' || isHurried(proposal));
   const ending = proposal.configs.filter(one => one.namespaceId === name.namespaceId && one.groupName === name.groupName && one.dataId === name.dataId).map(one => one.grayName);
   const removal = name.grayName ? t('The variant ends with this proposal.') : t('This proposal deletes it.');
@@ -124,53 +120,19 @@ export function Change({ proposal, name, text, isShown }: { proposal: Proposal; 
           </p>
         )}
       </div>
-      {shows && before === undefined && content !== null && (
-        <Afterwards entry={name.resourceRevision === undefined ? null : entry} text={readable(content)} type={type ?? 'text'} proposal={proposal} />
+      {shows && resource && <ResourceChange entry={resource} proposal={proposal} text={text} />}
+      {shows && !resource && before === undefined && content !== null && (
+        <Suspense fallback={<div className="editor" />}>
+          <p className="pad second">{t('This is the whole proposed text. The one from before is not kept.')}</p>
+          <Editor text={readable(content)} type={type ?? 'text'} label={t('Proposed')} />
+        </Suspense>
       )}
-      {shows && latest && <NewVersion both={latest} />}
-      {shows && !latest && before !== undefined && !general.isLoading && (before || content) && (
+      {shows && !resource && before !== undefined && !general.isLoading && (before || content) && (
         <Suspense fallback={<div className="editor" />}>
           <Difference before={readable(before ?? '')} after={readable(content ?? '')} type={type ?? 'text'} labels={[isOpen && !isOutdated && !earlier ? t('Published') : t('Made from'), t('Proposed')]} />
         </Suspense>
       )}
     </section>
-  );
-}
-
-/** A new version of a prompt, compared as its author has seen it. What else changes stands under "Details". */
-function NewVersion({ both: [before, after] }: { both: NonNullable<ReturnType<typeof latestOfBoth<Prompt>>> }) {
-  const { t } = useTranslation();
-  const textsOf = ({ prompt, rest }: typeof before): Texts => {
-    const texts = textsOfContent(t, prompt && { ...prompt, kind: 'prompt' });
-    return rest ? texts.set(t('Details'), { text: rest, type: 'text' }) : texts;
-  };
-  const label = ({ version }: typeof before): string => (version ? t('Version {{version}}', { version }) : t('No version'));
-  const changes = changesBetween(textsOf(before), textsOf(after));
-  return (
-    <>
-      {changes.length === 0 && <p className="entry-part">{label(before)} → {label(after)}</p>}
-      <Differences changes={changes} labels={[label(before), label(after)]} />
-    </>
-  );
-}
-
-/** A change without the text from before. A new version of a prompt or skill is compared with the one before it. */
-function Afterwards({ entry, text, type, proposal }: { entry: AiName | null; text: string; type: string; proposal: Proposal }) {
-  const { t } = useTranslation();
-  const query = useQuery({ queryKey: ['versions of a proposal', entry, proposal.id], queryFn: () => entry && versionsAt(entry, text, proposal) });
-  return (
-    <Loaded query={query}>
-      {versions =>
-        entry && versions ? (
-          <Compared name={entry} {...versions} />
-        ) : (
-          <Suspense fallback={<div className="editor" />}>
-            <p className="pad second">{t('This is the whole proposed text. The one from before is not kept.')}</p>
-            <Editor text={text} type={type} label={t('Proposed')} />
-          </Suspense>
-        )
-      }
-    </Loaded>
   );
 }
 

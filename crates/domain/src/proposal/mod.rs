@@ -10,6 +10,7 @@ mod approval;
 mod attributes;
 mod ledger;
 mod proposed;
+pub mod resource;
 pub mod review;
 mod rules;
 

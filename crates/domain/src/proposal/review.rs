@@ -1,21 +1,12 @@
 //! What is shown of a proposal to those who decide on it.
 
-use std::fmt::Write as _;
-
 use serde::Serialize;
 
 use super::attributes::{self, AttributeChange, ProposedAttributes};
+use super::resource::ShownResource;
 use super::{Live, Proposal, Proposed};
-use crate::ai::resource::{Kind, Resource, Stored};
-use crate::ai::skill;
 use crate::config::Publish;
-use crate::model::Md5;
 use crate::syntax::{self, Format};
-
-/// Maximum number of versions of a prompt or a skill whose contents are shown.
-const VERSIONS_SHOWN_MAX: usize = 4;
-/// Maximum size of the files that are shown of one version of a skill, in bytes. Others are shown by their MD5.
-const FILES_SHOWN_BYTES_MAX: usize = 1 << 20;
 
 /// A proposal as it is shown.
 #[derive(Clone, Debug, Serialize)]
@@ -92,6 +83,12 @@ pub struct ProposedText {
     /// The change that is published at an earlier time, and that this one goes on from.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub earlier: Option<Earlier>,
+    /// For a prompt or a skill: what `content` lists, as data.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resource: Option<ShownResource>,
+    /// The same for `live`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub live_resource: Option<ShownResource>,
 }
 
 /// The change of the same config at an earlier time.
@@ -132,89 +129,4 @@ impl ProposedText {
 /// A content as a text.
 pub fn lossy_text(content: &[u8]) -> String {
     String::from_utf8_lossy(content).into_owned()
-}
-
-/// A prompt or a skill as a text, to be compared with that of `other`. It has the contents of the latest version, and of those
-/// that differ from `other` or have other labels.
-///
-/// # Errors
-/// That of `content`, which reads a version.
-pub fn resource_text<E>(
-    kind: Kind,
-    resource: &Resource,
-    other: Option<&Resource>,
-    content: impl Fn(&str) -> Result<Option<bytes::Bytes>, E>,
-) -> Result<String, E> {
-    // Without `..`, so that a new field cannot be forgotten.
-    let Resource {
-        revision: _,
-        description,
-        is_disabled,
-        is_public,
-        owner,
-        tags,
-        labels: _,
-        versions,
-    } = resource;
-    let labels = resource.labels_with_latest();
-    let mut listing = format!(
-        "description: {description:?}\ndisabled: {is_disabled}\npublic: {is_public}\nowner: {owner:?}\ntags: {tags:?}\n\
-         labels: {labels:?}\n"
-    );
-    for one in versions {
-        let _infallible = writeln!(
-            listing,
-            "version {}: {}, MD5 {}",
-            one.version,
-            one.state.as_str(),
-            one.md5
-        );
-    }
-    let other_labels = other.map(Resource::labels_with_latest).unwrap_or_default();
-    let differs = |one: &&Stored| {
-        let mut own = labels.iter().filter(|(_, version)| **version == one.version);
-        own.any(|(label, version)| other_labels.get(label) != Some(version))
-            || other.and_then(|other| other.version(&one.version)) != Some(*one)
-    };
-    let latest = resource.latest();
-    let others = versions
-        .iter()
-        .rev()
-        .filter(differs)
-        .filter(|one| Some(*one) != latest);
-    for one in latest.into_iter().chain(others).take(VERSIONS_SHOWN_MAX) {
-        let content = content(&one.version)?.unwrap_or_default();
-        let shown = match kind {
-            Kind::Prompt => lossy_text(&content),
-            Kind::Skill => files_text(&content),
-        };
-        let _infallible = writeln!(listing, "\ncontent of version {}:\n{shown}", one.version);
-    }
-    Ok(listing)
-}
-
-fn files_text(packed: &[u8]) -> String {
-    let files = match skill::unpack(packed) {
-        Ok(files) => files,
-        Err(error) => return error.to_string(),
-    };
-    let mut text = String::new();
-    for (path, file) in &files {
-        let (bytes, mode) = (
-            &file.content,
-            if file.is_executable { ", executable" } else { "" },
-        );
-        let _infallible = writeln!(
-            text,
-            "file {path:?}: {} bytes, MD5 {}{mode}",
-            bytes.len(),
-            Md5::of(bytes)
-        );
-        if let Ok(content) = std::str::from_utf8(bytes)
-            && text.len() + content.len() <= FILES_SHOWN_BYTES_MAX
-        {
-            let _infallible = writeln!(text, "{content}");
-        }
-    }
-    text
 }

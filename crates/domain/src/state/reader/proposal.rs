@@ -11,7 +11,8 @@ use crate::ai::resource::{Key, Resource};
 use crate::config::Publish;
 use crate::config::batch::{Step, StepChange, Stored};
 use crate::model::{Md5, NamespaceId};
-use crate::proposal::review::{Earlier, ProposedText, ShownProposal, Warning, lossy_text, resource_text};
+use crate::proposal::resource::ShownResource;
+use crate::proposal::review::{Earlier, ProposedText, ShownProposal, Warning, lossy_text};
 use crate::proposal::{
     Actor, Approvals, Edit, KEPT_MS, Ledger, Live, People, Phase, Proposal, Proposed, Rules,
 };
@@ -227,13 +228,17 @@ impl Reader {
             None => stored(version),
         };
         let (before, after) = (live.as_ref(), put.resource.as_ref());
+        let shown = after
+            .map(|after| ShownResource::of(kind, after, before, proposed))
+            .transpose()?;
+        let live_resource = before
+            .map(|before| ShownResource::of(kind, before, after, stored))
+            .transpose()?;
         Ok(Some(ProposedText {
-            content: after
-                .map(|after| resource_text(kind, after, before, proposed))
-                .transpose()?,
-            live: before
-                .map(|before| resource_text(kind, before, after, stored))
-                .transpose()?,
+            content: shown.as_ref().map(ToString::to_string),
+            live: live_resource.as_ref().map(ToString::to_string),
+            resource: shown,
+            live_resource,
             is_outdated: before.map_or(0, |before| before.revision) != put.expected,
             ..ProposedText::default()
         }))

@@ -1,0 +1,208 @@
+//! A prompt or a skill as it is shown in a proposal: as data for the console, and as a listing for the command line.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use bytes::Bytes;
+use serde::Serialize;
+
+use crate::ai::prompt::Prompt;
+use crate::ai::resource::{Kind, Resource, State, Stored};
+use crate::ai::skill;
+use crate::model::Md5;
+
+/// Maximum number of versions whose contents are shown.
+const VERSIONS_SHOWN_MAX: usize = 4;
+/// Maximum size of the files that are shown of one version of a skill, in bytes. Others are shown by their MD5.
+const FILES_SHOWN_BYTES_MAX: usize = 1 << 20;
+
+/// A prompt or a skill before or after a proposed change. The fields are those of [`Resource`].
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ShownResource {
+    description: Box<str>,
+    is_disabled: bool,
+    is_public: bool,
+    owner: Box<str>,
+    tags: Vec<Box<str>>,
+    /// With `latest`.
+    labels: BTreeMap<String, String>,
+    versions: Vec<ShownVersion>,
+    /// Of the latest version, and then of those that the change concerns, newest first.
+    contents: Vec<ShownContent>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+struct ShownVersion {
+    version: Box<str>,
+    state: State,
+    md5: String,
+}
+
+#[derive(Clone, Debug, Serialize)]
+struct ShownContent {
+    version: Box<str>,
+    #[serde(flatten)]
+    content: Content,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "lowercase")]
+enum Content {
+    Prompt(Prompt),
+    Files(Vec<ShownFile>),
+    /// Why it cannot be read.
+    Error(String),
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ShownFile {
+    path: String,
+    bytes: usize,
+    md5: String,
+    is_executable: bool,
+    /// `None`: it is not text, or there is no room for it.
+    text: Option<String>,
+}
+
+impl ShownResource {
+    /// A resource that is compared with `other`. It has the contents of the latest version, and of those that differ from
+    /// `other` or have other labels.
+    ///
+    /// # Errors
+    /// That of `content`, which reads a version.
+    pub fn of<E>(
+        kind: Kind,
+        resource: &Resource,
+        other: Option<&Resource>,
+        content: impl Fn(&str) -> Result<Option<Bytes>, E>,
+    ) -> Result<ShownResource, E> {
+        // Without `..`, so that a new field cannot be forgotten.
+        let Resource {
+            revision: _,
+            description,
+            is_disabled,
+            is_public,
+            owner,
+            tags,
+            labels: _,
+            versions,
+        } = resource;
+        let labels = resource.labels_with_latest();
+        let other_labels = other.map(Resource::labels_with_latest).unwrap_or_default();
+        let differs = |one: &&Stored| {
+            let mut own = labels.iter().filter(|(_, version)| **version == one.version);
+            own.any(|(label, version)| other_labels.get(label) != Some(version))
+                || other.and_then(|other| other.version(&one.version)) != Some(*one)
+        };
+        let latest = resource.latest();
+        let others = versions
+            .iter()
+            .rev()
+            .filter(differs)
+            .filter(|one| Some(*one) != latest);
+        let mut contents = Vec::new();
+        for one in latest.into_iter().chain(others).take(VERSIONS_SHOWN_MAX) {
+            contents.push(ShownContent {
+                version: one.version.clone(),
+                content: Content::read(kind, &content(&one.version)?.unwrap_or_default()),
+            });
+        }
+        let versions = versions.iter().map(|one| ShownVersion {
+            version: one.version.clone(),
+            state: one.state,
+            md5: one.md5.to_string(),
+        });
+        let labels = labels
+            .iter()
+            .map(|(label, version)| (label.to_string(), version.to_string()));
+        Ok(ShownResource {
+            description: description.clone(),
+            is_disabled: *is_disabled,
+            is_public: *is_public,
+            owner: owner.clone(),
+            tags: tags.clone(),
+            labels: labels.collect(),
+            versions: versions.collect(),
+            contents,
+        })
+    }
+}
+
+impl Content {
+    fn read(kind: Kind, stored: &[u8]) -> Content {
+        let read = match kind {
+            Kind::Prompt => Prompt::read(stored)
+                .map(Content::Prompt)
+                .map_err(|error| error.to_string()),
+            Kind::Skill => files_in(stored).map(Content::Files),
+        };
+        read.unwrap_or_else(Content::Error)
+    }
+}
+
+fn files_in(packed: &[u8]) -> Result<Vec<ShownFile>, String> {
+    let files = skill::unpack(packed).map_err(|error| error.to_string())?;
+    let mut room = FILES_SHOWN_BYTES_MAX;
+    let shown = files.iter().map(|(path, file)| {
+        let text = std::str::from_utf8(&file.content)
+            .ok()
+            .filter(|text| text.len() <= room);
+        room -= text.map_or(0, str::len);
+        ShownFile {
+            path: path.to_string(),
+            bytes: file.content.len(),
+            md5: Md5::of(&file.content).to_string(),
+            is_executable: file.is_executable,
+            text: text.map(str::to_owned),
+        }
+    });
+    Ok(shown.collect())
+}
+
+/// The listing. Two of them can be compared line by line.
+impl fmt::Display for ShownResource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let ShownResource {
+            description,
+            is_disabled,
+            is_public,
+            owner,
+            tags,
+            labels,
+            versions,
+            contents,
+        } = self;
+        writeln!(
+            f,
+            "description: {description:?}\ndisabled: {is_disabled}\npublic: {is_public}"
+        )?;
+        writeln!(f, "owner: {owner:?}\ntags: {tags:?}\nlabels: {labels:?}")?;
+        for ShownVersion { version, state, md5 } in versions {
+            writeln!(f, "version {version}: {}, MD5 {md5}", state.as_str())?;
+        }
+        for ShownContent { version, content } in contents {
+            writeln!(f, "\ncontent of version {version}:\n{content}")?;
+        }
+        Ok(())
+    }
+}
+
+impl fmt::Display for Content {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Content::Prompt(prompt) => f.write_str(&serde_json::to_string(prompt).map_err(|_| fmt::Error)?),
+            Content::Error(error) => f.write_str(error),
+            Content::Files(files) => files.iter().try_for_each(|file| {
+                let mode = if file.is_executable { ", executable" } else { "" };
+                writeln!(
+                    f,
+                    "file {:?}: {} bytes, MD5 {}{mode}",
+                    file.path, file.bytes, file.md5
+                )?;
+                file.text.iter().try_for_each(|text| writeln!(f, "{text}"))
+            }),
+        }
+    }
+}
