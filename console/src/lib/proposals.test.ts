@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { type Proposal, type ProposedText, waitingFor, waitsFor } from './proposals';
+import { type Proposal, type ProposedText, successorOf, waitingFor, waitsFor } from './proposals';
 import { stepOf } from './release';
 import { changesOf, renewed } from './renewed';
 
@@ -42,4 +42,14 @@ test('an outdated text is made anew with what others have published', () => {
   expect(changesOf([config], [text], ['a\nB\nc\nd\n']).map(stepOf)).toEqual([{ ...name, type: 'text', content: 'a\r\nB\r\nc\r\nd\r\n', desc: 'x' }]);
   expect(changesOf([config], [{ ...text, content: null }], ['']).map(stepOf)).toEqual([name]);
   expect(changesOf([config], [{ ...text, content: null, live: null }], [''])).toEqual([]);
+});
+
+test('a rejected proposal is followed by the next one for its configs', () => {
+  const config = (dataId: string, newMd5 = 'a') => ({ namespaceId: 'prod', groupName: 'g', dataId, grayName: '', oldMd5: '', newMd5 });
+  const rejected = proposal({ phase: 'rejected', endedBy: 'bob', endedMs: 10, reason: 'pool', configs: [config('one'), config('two')] });
+  const later = (changes: Partial<Proposal>): Proposal => proposal({ id: 9, openedMs: 20, configs: [config('one', 'b')], ...changes });
+  const follows = (changes: Partial<Proposal>): boolean => successorOf(rejected, [later(changes), rejected]) !== undefined;
+  expect([{}, { author: 'cy', reason: 'pool' }, { author: 'cy', configs: [config('one')] }].map(follows)).toEqual([true, true, true]);
+  expect([{ author: 'cy' }, { openedMs: 5 }, { phase: 'withdrawn' as const }, { configs: [config('three')] }, { configs: [] }].filter(follows)).toEqual([]);
+  expect(waitingFor([later({}), rejected], 'ann', [], 30)).toEqual([]);
 });

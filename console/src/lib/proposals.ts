@@ -124,12 +124,28 @@ export function waitsFor(one: Proposal, user: string | null): boolean {
   return one.isApproved ? one.canPublish && one.schedule === null : canApprove(one, user);
 }
 
+const targetOf = ({ namespaceId, groupName, dataId, grayName }: Proposed): string => JSON.stringify([namespaceId, groupName, dataId, grayName]);
+
+/**
+ * The proposal that has taken the place of one that cannot be published any more. The server keeps no link between them.
+ * So it is the next one for the same configs, or for some of them, with the same author, reason or texts.
+ */
+export function successorOf(one: Proposal, all: readonly Proposal[]): Proposal | undefined {
+  const texts = new Map(one.configs.map(config => [targetOf(config), config.newMd5]));
+  const isLater = (other: Proposal): boolean => other.id > one.id && (one.phase === 'open' || other.openedMs >= one.endedMs) && (other.phase !== 'withdrawn' || isHurried(other));
+  const isAlike = ({ author, reason, configs }: Proposal): boolean =>
+    configs.length > 0 &&
+    configs.every(config => texts.has(targetOf(config))) &&
+    (author === one.author || (reason !== '' && reason === one.reason) || configs.every(config => texts.get(targetOf(config)) === config.newMd5));
+  return all.filter(other => isLater(other) && isAlike(other)).sort((first, second) => first.id - second.id)[0];
+}
+
 /** A rejection that its author has not read is told for so long, ms. */
 const TOLD_MS = 14 * 86_400_000;
 
-/** The proposals that wait for a user, with own ones that were rejected, unless their ids are among those `read`. */
+/** The proposals that wait for a user, with own ones that were rejected, unless their ids are among those `read` or they were proposed again. */
 export const waitingFor = (all: readonly Proposal[], user: string | null, read: readonly number[], nowMs: number): Proposal[] =>
-  all.filter(one => (one.phase === 'rejected' ? one.author === user && one.endedBy !== user && !isHurried(one) && nowMs - one.endedMs < TOLD_MS && !read.includes(one.id) : waitsFor(one, user)));
+  all.filter(one => (one.phase === 'rejected' ? one.author === user && one.endedBy !== user && !isHurried(one) && nowMs - one.endedMs < TOLD_MS && !read.includes(one.id) && !successorOf(one, all) : waitsFor(one, user)));
 
 /** What a proposal changes, each once. The configs of an MCP server or agent go by its name. */
 export const namesOf = ({ configs }: Proposal): string[] => [...new Set(configs.map(one => one.subject ?? one.dataId))];

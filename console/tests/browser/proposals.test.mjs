@@ -186,6 +186,7 @@ test('a reader proposes, learns of the rejection, proposes again, and the publis
   await lena.page.locator('.cm-merge-b').getByText('pool: 2').waitFor();
   await isAccessible(lena.page);
   await shoot(lena.page, 'rejected');
+  const rejected = new URL(lena.page.url()).hash.slice(2);
   await lena.page.getByRole('button', { name: 'Propose again…' }).click();
   await typeAtEnd(lena.page, 'again.yaml', '');
   await lena.page.keyboard.press('Home');
@@ -194,6 +195,10 @@ test('a reader proposes, learns of the rejection, proposes again, and the publis
   await confirm(lena.page, 'Propose');
   await lena.page.getByText('0 of 1 approvals').first().waitFor();
   await go(page, new URL(lena.page.url()).hash.slice(2));
+  await go(lena.page, rejected);
+  await lena.page.getByRole('link', { name: /^Followed by proposal/ }).waitFor();
+  await lena.page.locator('.cm-merge-b').getByText('pool: 2', { exact: true }).waitFor();
+  assert.equal(await lena.page.getByRole('button', { name: 'Propose again…' }).count(), 0);
   await go(lena.page, 'proposals');
   await lena.page.getByText('Nothing waits for you').waitFor();
 

@@ -234,4 +234,5 @@ export const changes: Record<string, string> = {
   'The variant ends: {{who}} will get the text for everyone else.': '灰度版本将结束：{{who}} 将改用其他客户端的内容。',
   'The variant starts again: {{who}} will stay on the tried text until you stop it. All other clients will get the earlier text.': '灰度版本将恢复：在你停止之前，{{who}} 仍使用灰度内容。其他客户端将恢复为之前的内容。',
   'The variant starts again: {{who}} will get its text.': '灰度版本将恢复：{{who}} 将得到灰度内容。',
+  'Followed by proposal {{number}}': '后续为变更申请 {{number}}',
 };

@@ -7,8 +7,8 @@ import { Link, useParams } from 'react-router';
 import { get } from '../../api';
 import { aiPath } from '../../lib/ai';
 import { configPath } from '../../lib/paths';
-import { PROPOSALS, type Proposal, type Proposed, type ProposedText, isHurried } from '../../lib/proposals';
-import { markRead } from '../../lib/waiting';
+import { PROPOSALS, type Proposal, type Proposed, type ProposedText, isHurried, successorOf } from '../../lib/proposals';
+import { markRead, useProposals } from '../../lib/waiting';
 import { useRefresh, useSession } from '../../session';
 import { Empty, Loaded } from '../../ui/loaded';
 import { Head } from '../../ui/parts';
@@ -72,8 +72,13 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
     if (isOwnRejection) markRead(user, id);
   }, [isOwnRejection, user, id]);
   const lacksApprovals = isOpen && proposal.canPublish && !proposal.isApproved && !proposal.isOutdated;
+  const all = useProposals();
+  const isOfAi = configs.some(entryOf);
+  // An open proposal of configs is proposed again under its own number.
+  const successor = !isPublished && (!isOpen || (isOfAi && proposal.isOutdated)) ? successorOf(proposal, all.data ?? []) : undefined;
+  const isReplaceable = !isPublished && !successor && !all.isLoading;
   // An AI entry is changed on its own page.
-  const canRevise = !isPublished && texts?.length === configs.length && !configs.some(entryOf);
+  const canRevise = isReplaceable && texts?.length === configs.length && !isOfAi;
   return (
     <>
       <Head
@@ -92,7 +97,12 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
             {proposal.isOutdated || !isOpen ? t('Propose again…') : t('Edit…')}
           </button>
         )}
-        {(proposal.isOutdated || !isOpen) && !isPublished && !canRevise && !query.isLoading && configs[0] && <Again name={configs[0]} />}
+        {(proposal.isOutdated || !isOpen) && isReplaceable && !canRevise && !query.isLoading && configs[0] && <Again name={configs[0]} />}
+        {successor && (
+          <Link className="button" to={`/proposals/${successor.id}`}>
+            {t('Followed by proposal {{number}}', { number: successor.id })}
+          </Link>
+        )}
       </Head>
       <Notes proposal={proposal} texts={texts} />
       <div className="split">
