@@ -202,8 +202,9 @@ export interface ConfigHit extends ConfigName {
   description: string;
   user: string;
   modifiedMs: number;
-  /** `isCut`: its beginning is missing. `above`: the line that it is nested in, or continues. */
-  line: { number: number; text: string; isCut?: boolean; above?: string | null } | null;
+  line: { number: number; text: string } | null;
+  /** The text that has this line, with `withText`, unless it is too large. */
+  content?: string | null;
 }
 
 export interface Config extends ConfigName {

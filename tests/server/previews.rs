@@ -267,6 +267,24 @@ async fn a_config_that_may_not_be_read_is_not_missing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_search_gives_the_texts_if_asked_and_if_they_are_small() {
+    let door = open().await;
+    publish(&door, "public", "a", "needle").await;
+    publish(&door, "public", "b", &format!("needle{}", "x".repeat(256 << 10))).await;
+    for (more, text) in [("", Value::Null), ("&withText=true", json!("needle"))] {
+        let found = ask(
+            &door,
+            &format!("/nacos/v3/console/rnacos/configs?content=needle&order=name{more}"),
+        )
+        .await;
+        let hits = &found["pageItems"];
+        assert_eq!((&hits[0]["content"], &hits[1]["content"]), (&text, &Value::Null));
+        assert_eq!(hits[1]["line"]["number"], 1);
+    }
+    door.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_description_changes_and_the_content_stays() {
     let door = open().await;
     publish(&door, "public", "a", "content").await;

@@ -106,30 +106,24 @@ test('a value is covered by its key or by its form', () => {
   expect([coveredValue('a.password', 'x'), coveredValue('url', 'redis://:x@cache'), coveredValue('pool', '10')]).toEqual([COVER, `redis://:${COVER}@cache`, '10']);
 });
 
-test.each<[string, { isCut?: boolean; above?: string }, string?]>([
-  ['password: «x»', {}],
-  ['pool: 10', { above: 'db:' }],
-  ['«second line»', { above: 'private-key: |' }],
-  ['- «x»', { above: 'passwords:' }],
-  ['"«x»",', { above: '"tokens": [' }, 'json'],
-  ['main: «x»', { above: 'secrets:\nsms:' }],
-  ['«two»', { above: 'db.password=one\\' }, 'properties'],
-  ['«second»', { above: 'secret = """' }, 'toml'],
-  ['«second»', { above: "password: 'first" }],
-  ['«"abcd",»', { above: '{\n"args": [' }, 'json'],
-  ['- --port', { above: 'args:' }, 'yaml'],
-  ['«abcd»', { above: '-----BEGIN PRIVATE KEY-----' }, 'text'],
-  ['«x»', { above: '<password>' }, 'xml'],
-  ['value: «x»', { above: '- name: DB_PASSWORD' }],
-  ['value: 10', { above: '- name: POOL' }],
-  ['<value>«x»</value>', { above: '<property>' }, 'xml'],
-  ['"value": "«x»"', { above: '{' }, 'json'],
-  ['«MIIEvQIBADANBgkqhkiG9w0BAQEFAASCBKcwggSjAgEAAoIBAQC7»', {}],
-  ['«ord":"x"»,"pool":1,"token":"«cut of»', { isCut: true }, 'json'],
-  ['«the middle of a long value»', { isCut: true }],
-  ['url: mysql://ann:«cut-of»', {}],
-  ['url: mysql://db:3306', {}],
-])('a search hit shows no password: %j', (text, more, type) => expect(coveredLine({ text: bare(text), ...more }, type ?? 'yaml')).toBe(wanted(text)));
+/** Each line of a text, as a search would show it. */
+const found = (content: string, type: string): string[] => content.split('\n').map((line, at) => coveredLine({ line: { number: at + 1, text: line.trim() }, content, type }));
+
+test.each([
+  ['yaml', 'passwords:\n- «one»\n- «two»\npool: 10'],
+  ['yaml', 'password: |\n  «one»\n\n  «two»\npool: one'],
+  ['yaml', 'secrets:\n# rotated\n  a:\n    b: «x»'],
+  ['toml', 'tokens = [\n"«a»",\n"«b»",\n]\n[secrets]\nmail = "«x»"'],
+  ['json', '{\n"tokens": [\n"«a»"\n],\n"args": [\n"--api-key",\n"«x»",\n"serve"\n]\n}'],
+  ['xml', '<password>\n«x»\n</password>\n<pool>1</pool>'],
+])('a search hit shows no password of several lines: %s %j', (type, text) => expect(found(bare(text), type)).toEqual(wanted(text).split('\n').map(line => line.trim())));
+
+test('a part of a line is covered by its place, and a line without its text as a whole', () => {
+  const content = '密\n{"password":"abcdef","pool":1,"token":"ghijkl"}';
+  const line = { number: 2, text: 'def","pool":1,"token":"ghi' };
+  expect(coveredLine({ line, content, type: 'json' })).toBe(`${COVER}","pool":1,"token":"${COVER}`);
+  expect(coveredLine({ line, content: null, type: 'json' })).toBe(COVER);
+});
 
 /** Mulberry32: the same seed gives the same texts. */
 function chance(seed: number) {
@@ -197,6 +191,7 @@ test.each(WRITERS)('no password survives in %s, and every other value does', (_,
     const shown = covered(text, type);
     const harmless = (all: string) => all.match(/db\.example|\/\/a:80|tokenTtl|password-policy|host|pool|user/g);
     expect(shown, `seed ${seed}: ${text}`).not.toContain('Q');
+    if (seed <= 30) expect(found(text, type).join('\n'), `seed ${seed}: ${text}`).not.toContain('Q');
     expect(harmless(shown), `seed ${seed}: ${text}`).toEqual(harmless(text));
   }
 });

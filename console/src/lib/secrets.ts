@@ -53,44 +53,21 @@ export const covered = (text: string, type?: string): string => withCovers(text,
 /** The value of a key to show. Under a harmless key it may still hold a password, as an address does. */
 export const coveredValue = (key: string, value: string): string => (isSecret(key, value) ? COVER : covered(value));
 
-/** One line of a text, as a search finds it. */
-export interface Line {
-  text: string;
-  /** Its beginning is missing. */
-  isCut?: boolean;
-  /** The lines that it is nested in or continues, the outermost first. */
-  above?: string | null;
+/** What a search has found in a config. */
+interface Hit {
+  line: { number: number; text: string } | null;
+  /** Missing if it is too large. */
+  content?: string | null;
+  type: string;
 }
 
-/** In a line without its beginning, the first key that is surely whole. */
-const WHOLE_KEY = /[,{]\s*"(?!value")[^"\s]+"\s*:|[&;?][\w.-]+=(?!=|$)|<(?!value>)[\w:.-]+[ >]|, (?!value:)[\w.-]+: /;
-
-/** A line of a key in PEM, whose head may be far above. */
-const BASE64 = /^(?:(?=.*\d)(?=.*[a-z])(?=.*[A-Z])[A-Za-z\d+/]{40,}={0,2}|(?:[A-Za-z\d+/]{4})*(?:[A-Za-z\d+/]{2}==|[A-Za-z\d+/]{3}=))$/;
-
-/** A value whose name stands in another line. */
-const NAMELESS = /^(?:- )?["<]?(?:[\w-]*-)?value"?\s*[:=>]/;
-
-/** The head of a list of arguments, and an item that is an option. Any other item may be the value of `--token` a line above. */
-const ARGUMENTS = /\b(?:args|arguments|command)["']?\s*[:=]\s*\[?$/;
-const OPTION = /^(?:- )?["']?--?\w/;
-
-/** The line of a search hit to show. What may be a part of a password is covered, since the rest of the text is unknown. */
-export function coveredLine({ text, isCut = false, above }: Line, type?: string): string {
-  if (BASE64.test(text)) return COVER;
-  const outer = above ? above.split('\n').map(line => line.trim()) : [];
-  if (ARGUMENTS.test(outer.at(-1) ?? '') && !OPTION.test(text)) return COVER;
-  const isNameless = NAMELESS.test(text) && !/\b(?:name|key)["']?\s*[:=]/.test(outer.at(-1) ?? '');
-  if (isNameless) outer.push(text.startsWith('<') ? '<name>password</name>' : 'name: password');
-  const head = outer.map((line, depth) => `${'    '.repeat(depth)}${line}\n`).join('') + '    '.repeat(outer.length);
-  // An address may be cut off before its @.
-  const tail = /:\/\/[^\s:/]*:[^\s@/]*[^\s\d@/"',;][^\s@/"',;]*$/.test(text) ? '@' : '';
-  // So may quotes that a line above has opened.
-  const quotes = above ? `\n""" '''` : '';
-  const kind = /^</.test(outer[0] ?? text) ? 'xml' : type;
-  const inContext = secretsIn(head + text + tail + quotes, kind).map(({ from, to }) => ({ from: Math.max(0, from - head.length), to: Math.min(text.length, to - head.length) }));
-  const unknown = isCut ? [{ from: 0, to: WHOLE_KEY.exec(text)?.index ?? text.length }] : [];
-  const isCovered = new Array<boolean>(text.length).fill(false);
-  for (const { from, to } of [...unknown, ...inContext, ...secretsIn(text, kind)]) isCovered.fill(true, from, Math.max(0, to));
-  return text.replace(/[^]/g, (one, at: number) => (!isCovered[at] ? one : isCovered[at - 1] ? '' : COVER));
+/** The line of a search hit to show, covered as in the editor. Only the whole text tells what belongs to a password. */
+export function coveredLine({ line, content, type }: Hit): string {
+  if (!line) return '';
+  if (!content) return COVER;
+  const begin = content.split('\n', line.number - 1).reduce((length, above) => length + above.length + 1, 0);
+  const at = content.indexOf(line.text, begin);
+  if (at < 0) return COVER;
+  const spans = secretsIn(content, type).map(({ from, to }) => ({ from: Math.max(0, from - at), to: Math.min(line.text.length, to - at) }));
+  return withCovers(line.text, spans.filter(({ from, to }) => from < to));
 }

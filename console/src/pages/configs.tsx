@@ -1,7 +1,7 @@
 // All configs that a user may read: searching, and work on many at once.
 
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
-import { useState } from 'react';
+import { useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useNavigate } from 'react-router';
 import { type ConfigHit, type Page, get } from '../api';
@@ -50,6 +50,9 @@ export function AiFilter() {
   );
 }
 
+/** Looking for passwords reads the whole text, so it is not repeated for each tick in the list. */
+const FoundLine = ({ hit, part }: { hit: ConfigHit; part: string }) => <Marked text={useMemo(() => coveredLine(hit), [hit])} part={part} />;
+
 type Asked = 'new' | 'import' | 'copy' | 'delete' | null;
 
 export function Configs() {
@@ -75,7 +78,7 @@ export function Configs() {
   };
   const query = useQuery({
     queryKey: ['configs', params],
-    queryFn: () => get<Page<ConfigHit>>('v3/console/rnacos/configs', params),
+    queryFn: () => get<Page<ConfigHit>>('v3/console/rnacos/configs', { ...params, withText: true }),
     placeholderData: keepPreviousData,
   });
   const filters = ['name', 'content', 'group', 'tag', 'type', 'namespaceId'].filter(name => filter(name) !== '');
@@ -230,7 +233,7 @@ export function Configs() {
                         <Link to={configPath(hit)}>{hit.dataId}</Link>
                         {hit.line && (
                           <span className="under mono">
-                            {hit.line.number}: <Marked text={coveredLine(hit.line, hit.type)} part={params.content} />
+                            {hit.line.number}: <FoundLine hit={hit} part={params.content} />
                           </span>
                         )}
                         <span className="under only-phone">

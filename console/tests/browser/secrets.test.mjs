@@ -96,9 +96,11 @@ test('a search shows no password', async () => {
     'block.yaml': 'secrets:\n  mail:\n    main: |\n      first\n      hush-found',
     'joined.properties': 'password=first\\\n  second\\\n  hush-found',
     'long.json': `{${filler},"token":"${'hush'.repeat(100)}-found","pool":1}`,
+    'list.toml': 'tokens = [\n"first",\n"hush-too-found",\n]',
+    'list.yml': 'passwords:\n- first\n- hush-too-found',
     'harmless.yaml': 'state: well-found',
   };
-  for (const [name, text] of Object.entries(texts)) await at.server.publish(name, text, { groupName: 'search', type: name.split('.')[1] });
+  for (const [name, text] of Object.entries(texts)) await at.server.publish(name, text, { groupName: 'search', type: name.split('.')[1].replace('yml', 'yaml') });
   const { page, wrong } = await visit(at, 'configs?content=-found');
   await page.getByText('state: well').waitFor();
   assert.doesNotMatch(await page.content(), /hush/);

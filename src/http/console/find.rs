@@ -1,5 +1,7 @@
 //! Searches of the console for configs, services, machines and entries of the AI registry in all namespaces.
 
+use std::cell::Cell;
+
 use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
@@ -29,6 +31,11 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/rnacos/services" NamingList Registry V3 services;
     Get "/v3/console/rnacos/machines" NamingList Registry V3 machines;
 };
+
+/// Maximum size of one text in the results of a search, in bytes. The console scans each for passwords.
+const TEXT_BYTES_MAX: usize = 256 << 10;
+/// Maximum size of all texts in these results, in bytes. Further results have none.
+const TEXTS_BYTES_MAX: usize = 4 << 20;
 
 fn text(params: &Params<'_>, name: &str) -> String {
     params.get(name).map(str::trim).unwrap_or_default().to_owned()
@@ -60,10 +67,12 @@ pub(super) fn namespaces(services: &Services, one: Option<NamespaceId>) -> Vec<N
     }
 }
 
+/// `withText=true` adds the texts that `content` was found in: a line alone does not tell whether it is part of a password.
 fn configs(call: Call<'_>) -> Result<Answer> {
     let (params, page) = (&call.params, page_v3(&call.params)?);
     let one = one_namespace(params);
     let visible = call.visible(Kind::Config, one.as_ref())?;
+    let with_text = params.flag("withText")?.unwrap_or(false);
     let search = Search {
         name: SearchText::part(&text(params, "name"))?,
         content: SearchText::part(&text(params, "content"))?,
@@ -85,12 +94,19 @@ fn configs(call: Call<'_>) -> Result<Answer> {
         let found = services
             .configs
             .find_configs(&namespaces(services, one), &search, page, &visible)?;
-        list.reply(PageJson::lazy(&found, config))
+        let room = Cell::new(if with_text { TEXTS_BYTES_MAX } else { 0 });
+        list.reply(PageJson::lazy(&found, |hit| config(hit, &room)))
     })
 }
 
-fn config(hit: &Hit) -> Value {
+/// `room`: the size of the texts that still fit, in bytes.
+fn config(hit: &Hit, room: &Cell<usize>) -> Value {
     let (entry, key) = (&hit.entry, &hit.entry.key);
+    let fits = hit.line.is_some() && entry.content.len() <= room.get().min(TEXT_BYTES_MAX);
+    let content = fits.then(|| {
+        room.set(room.get() - entry.content.len());
+        String::from_utf8_lossy(&entry.content)
+    });
     json!({
         "id": entry.id.0.to_string(),
         "namespaceId": key.public_namespace(),
@@ -106,6 +122,7 @@ fn config(hit: &Hit) -> Value {
         "modifiedMs": entry.modified_ms,
         "variants": hit.variants,
         "line": hit.line,
+        "content": content,
     })
 }
 

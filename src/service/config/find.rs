@@ -16,9 +16,6 @@ use engine::error::Result;
 /// Maximum length of the line that is shown for a match, in characters.
 const LINE_MAX: usize = 160;
 
-/// Maximum number of lines that are named above a match.
-const ABOVE_MAX: usize = 8;
-
 /// Results are thinned out when there are twice as many as this, or as the page and those before it hold.
 const KEPT_MIN: usize = 64;
 
@@ -73,16 +70,11 @@ pub struct Hit {
     pub variants: usize,
 }
 
-/// A line of a text, with what tells whether it shows a password.
+/// A line of a text, or the part of a long one around a match.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
 pub struct Line {
     number: usize,
     text: String,
-    /// Whether its beginning is missing.
-    is_cut: bool,
-    /// The beginnings of the lines that it continues or is nested in, outermost first.
-    above: Option<String>,
 }
 
 impl Search {
@@ -161,44 +153,10 @@ fn line_with(content: &[u8], looked_for: &SearchText) -> Option<Line> {
     let at = found - begin;
     let from = line.floor_char_boundary(at.saturating_sub(LINE_MAX / 2));
     let cut: String = line.get(from..)?.chars().take(LINE_MAX).collect();
-    let above = lines_above(content.get(..begin)?, line);
-    let above: Vec<String> = above
-        .iter()
-        .map(|above| above.chars().take(LINE_MAX).collect())
-        .collect();
     Some(Line {
         number: number + 1,
         text: cut.trim().to_owned(),
-        is_cut: from > 0,
-        above: (!above.is_empty()).then(|| above.join("\n")),
     })
-}
-
-/// The lines of `before` that `line` belongs to: the first one of a value of several lines, and those that are indented less.
-fn lines_above<'a>(before: &'a str, line: &'a str) -> Vec<&'a str> {
-    let continued = before
-        .lines()
-        .rev()
-        .take_while(|above| above.ends_with('\\'))
-        .last();
-    let is_open = |mark| before.matches(mark).count() % 2 == 1;
-    let mark = ["\"\"\"", "'''"].into_iter().find(|mark| is_open(*mark));
-    let mark = mark.or((before.rfind("-----BEGIN") > before.rfind("-----END")).then_some("-----BEGIN"));
-    let opening = mark.and_then(|mark| before.lines().rfind(|above| above.contains(mark)));
-    let mut found = Vec::from_iter(continued.or(opening));
-    let indent = |line: &str| line.len() - line.trim_start().len();
-    let mut least = indent(found.first().unwrap_or(&line));
-    for above in before.lines().rev().filter(|above| !above.trim().is_empty()) {
-        if least == 0 || found.len() == ABOVE_MAX {
-            break;
-        }
-        if indent(above) < least {
-            least = indent(above);
-            found.push(above);
-        }
-    }
-    found.reverse();
-    found
 }
 
 #[cfg(test)]
@@ -217,22 +175,9 @@ mod tests {
             line_with(content.as_bytes(), &text)
         };
         let url = line_with("URL: 10.2").expect("a match");
-        assert_eq!((url.number, &*url.text, url.is_cut), (2, "url: 10.2.0.9", false));
-        assert_eq!(url.above.as_deref(), Some("a: 1"));
+        assert_eq!((url.number, &*url.text), (2, "url: 10.2.0.9"));
         let long = line_with("Needle").expect("a match");
-        assert!(
-            long.number == 3 && long.text.contains("needle") && long.text.len() == LINE_MAX && long.is_cut
-        );
-        assert_eq!(lines_above("a=1\nkey=x\\\ny\\\n", "z"), ["key=x\\"]);
-        assert_eq!(
-            lines_above("a:\n  b: 1\n  key: |\n    x\n", "    y"),
-            ["a:", "  key: |"]
-        );
-        assert_eq!(lines_above("key = \"\"\"\nx\n", "y"), ["key = \"\"\""]);
-        assert_eq!(
-            lines_above("-----BEGIN KEY-----\nx\n", "y"),
-            ["-----BEGIN KEY-----"]
-        );
+        assert!(long.number == 3 && long.text.contains("needle") && long.text.len() == LINE_MAX);
         assert_eq!((line_with(""), line_with("nowhere")), (None, None));
     }
 }

@@ -60,7 +60,7 @@ export function useFinds(text: string, isRested: boolean): Finds {
   const found = useQueries({
     queries: [
       search('configs', configs, () => byWords(findConfigs, one => [one.dataId, one.groupName])),
-      search('contents', configs && isRested && text.length >= CONTENT_CHARACTERS_MIN, () => findConfigs({ content: text, pageNo: 1, pageSize: CONTENTS })),
+      search('contents', configs && isRested && text.length >= CONTENT_CHARACTERS_MIN, () => findConfigs({ content: text, withText: true, pageNo: 1, pageSize: CONTENTS })),
       search('services', services, () => byWords(findServices, one => [one.name, one.groupName])),
       search('ai', rights.any('r', 'ai'), () => byWords(async params => (await findAi(params)).pageItems, one => [one.name, one.kind])),
       search('machines', services && isLikeAddress(text), () => get<MachineInstance[]>('v3/console/rnacos/machines', { address: text })),

@@ -149,7 +149,7 @@ export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
     { name: t('Pages'), items: matching.slice(0, SHOWN).map(ofPage) },
     { name: t('Namespaces'), items: namespaces.slice(0, SHOWN).map(one => ({ id: `namespace ${one.namespace}`, title: one.namespaceShowName, hint: one.namespace, to: namespacePath(one.namespace) })) },
     { name: t('Proposals'), items: proposals },
-    { name: t('In the text of configs'), items: finds.contents.map(one => ({ id: `content ${one.id}`, title: one.dataId, hint: `${place(one.namespaceId)}${punct(': ')}${one.line ? coveredLine(one.line, one.type) : ''}`, to: configPath(one) })) },
+    { name: t('In the text of configs'), items: finds.contents.map(one => ({ id: `content ${one.id}`, title: one.dataId, hint: `${place(one.namespaceId)}${punct(': ')}${coveredLine(one)}`, to: configPath(one) })) },
     { name: t('Users'), items: finds.users.slice(0, SHOWN).map(one => ({ id: `user ${one}`, title: one, hint: '', to: `/access/effective?user=${encodeURIComponent(one)}` })) },
     { name: t('Actions'), items: isLikeAddress(text) ? [] : finds.configs.slice(0, ACTIONS).flatMap(actions.back) },
     {
