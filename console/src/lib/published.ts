@@ -59,6 +59,9 @@ export interface Reader {
   heardMs?: number | null;
 }
 
+/** The port that a client connects from. The id of a connection is `time_address_port`, as in Nacos. */
+export const portOf = ({ id }: Reader): string => id.slice(id.lastIndexOf('_') + 1);
+
 export interface Readers {
   listening: number;
   current: number;

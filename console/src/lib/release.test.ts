@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import type { Config, Variant } from '../api';
 import { ahead, sentence } from './format';
-import { type Reader, spreadOf, variantFor } from './published';
+import { type Reader, portOf, spreadOf, variantFor } from './published';
 import { indented } from './readable';
 import { partsOfReason } from './reasons';
 import { asVariant, changeOf, changedAttributes, inParts, inverse, stepOf } from './release';
@@ -68,4 +68,9 @@ test('a time ahead has its day, its zone and its distance', () => {
 test('stored forms get lines, and lose nothing', () => {
   expect(indented('{"a":[9223372036854775807,{}],"b":"x,{\\"y"}')).toBe('{\n  "a": [\n    9223372036854775807,\n    {}\n  ],\n  "b": "x,{\\"y"\n}');
   expect(indented('{ no JSON')).toBe('{ no JSON');
+});
+
+test('clients at one address differ by the port of their connection', () => {
+  const ports = ['1798370574641_10.0.0.1_38206', '1798370574641_::1_59114'].map(id => portOf({ id, ip: '10.0.0.1', md5: '', variant: '', isCurrent: true }));
+  expect(ports).toEqual(['38206', '59114']);
 });

@@ -224,4 +224,6 @@ export const configs: Record<string, string> = {
   'the text for {{who}}': '{{who}} 的灰度内容',
   'Publish this variant': '发布此灰度版本',
   'Add a variant (gray release)': '添加灰度版本',
+  'connected from port {{port}}': '来源端口 {{port}}',
+  'asks over HTTP': '通过 HTTP 轮询',
 };

@@ -5,8 +5,8 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type ConfigName, put } from '../../api';
 import { applicationNamed } from '../../lib/processes';
-import { type Reader, type Readers as Found, readersOf, ruleOf, spreadOf } from '../../lib/published';
-import { inList, punct } from '../../lib/punctuation';
+import { type Reader, type Readers as Found, portOf, readersOf, ruleOf, spreadOf } from '../../lib/published';
+import { punct } from '../../lib/punctuation';
 import { useRefresh } from '../../session';
 import { useAttempt } from '../../ui/attempt';
 import { Columns } from '../../ui/columns';
@@ -14,6 +14,7 @@ import { Empty, Loaded } from '../../ui/loaded';
 import { Cells, Time } from '../../ui/parts';
 import { useTell } from '../../ui/told';
 import { useVariantName } from '../../ui/variant';
+import { SilentNodes } from '../clients/silent';
 import type { Published } from '../config';
 import { Rollout } from './rollout';
 
@@ -60,8 +61,8 @@ function All({ name, published, found, atMs }: { name: ConfigName; published: Pu
       <div className="section">
         <h2>{counted}</h2>
         {apart.count > 0 && <p>{t('With the text for everyone else: {{have}}. With a variant: {{apart}}.', { have, apart: apart.count })}</p>}
-        {silent.length > 0 && <p className="warn">{t('The clients of nodes {{nodes}} are missing because the nodes did not respond.', { count: silent.length, nodes: inList(silent) })}</p>}
       </div>
+      <SilentNodes ids={silent} />
       <Marks found={found} label={counted} />
       {late.length > 0 && <Late name={name} published={published} late={late} count={listening - current} atMs={atMs} />}
       {late.length > 0 && upToDate.length > 0 && (
@@ -113,11 +114,14 @@ function Marks({ found: { clients, listening, current }, label }: { found: Found
 }
 
 function Who({ one }: { one: Reader }) {
-  const facts = [applicationNamed(one.app), one.agent].filter(Boolean).join(punct(', '));
+  const { t } = useTranslation();
+  // Several clients can have one address, and even one application. Their connections tell them apart.
+  const connection = one.id ? t('connected from port {{port}}', { port: portOf(one) }) : t('asks over HTTP');
+  const facts = [applicationNamed(one.app), one.agent, connection].filter(Boolean).join(punct(', '));
   return (
     <th scope="row" className="mono">
       <Link to={`/machines?address=${encodeURIComponent(one.ip)}`}>{one.ip}</Link>
-      {(facts || one.id) && <span className="under">{facts || one.id}</span>}
+      <span className="under">{facts}</span>
     </th>
   );
 }

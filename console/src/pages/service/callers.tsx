@@ -12,6 +12,7 @@ import { Loaded } from '../../ui/loaded';
 import { NamespaceName } from '../../ui/namespace';
 import { Cells } from '../../ui/parts';
 import { State } from '../../ui/state';
+import { SilentNodes } from '../clients/silent';
 
 /** So many configs of a caller are named. */
 const CONFIGS_MAX = 4;
@@ -25,11 +26,7 @@ export function WhoCalls({ service, instances }: { service: ServiceName; instanc
     <Loaded query={query}>
       {found => (
         <>
-          {found.silent.length > 0 && (
-            <div className="note warn" role="status">
-              <p>{t('The clients of nodes {{nodes}} are missing because the nodes did not respond.', { count: found.silent.length, nodes: inList(found.silent) })}</p>
-            </div>
-          )}
+          <SilentNodes ids={found.silent} />
           <div className="columns flow">
             <section>
               <h2>
