@@ -5,7 +5,7 @@ import { useTranslation } from 'react-i18next';
 import { post, remove } from '../api';
 import { inOwnWords } from '../i18n/server';
 import { punct } from '../lib/punctuation';
-import { useRefresh } from '../session';
+import { useRefresh, useSession } from '../session';
 import { Listed } from '../ui/about';
 import { useAttempt } from '../ui/attempt';
 import { Columns } from '../ui/columns';
@@ -27,6 +27,7 @@ interface Answered {
 
 export function Webhooks() {
   const { t } = useTranslation();
+  const { isAdministrator } = useSession();
   const formNames = useFormNames();
   const refresh = useRefresh();
   const attempt = useAttempt();
@@ -40,7 +41,7 @@ export function Webhooks() {
   return (
     <>
       <Head title={t('Webhooks')} about={t('Tell a chat or another system about changes. Contents are never sent.')}>
-        {query.data && (
+        {isAdministrator && (
           <button type="button" className="button main" onClick={() => setEdited('new')}>
             {t('New webhook')}
           </button>

@@ -6,7 +6,7 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type Page, get, post, remove } from '../../api';
 import { punct } from '../../lib/punctuation';
-import { useRefresh } from '../../session';
+import { useRefresh, useSession } from '../../session';
 import { useAttempt } from '../../ui/attempt';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
@@ -58,6 +58,7 @@ async function rolesNamed(part: string): Promise<{ roles: Role[]; isWhole: boole
 
 export function Roles() {
   const { t } = useTranslation();
+  const { isAdministrator } = useSession();
   const [filter] = useFilters();
   const [asked, setAsked] = useState<Asked | null>(null);
   const part = filter('role');
@@ -73,12 +74,12 @@ export function Roles() {
         <div className="search">
           <SearchField name="role" label={t('Role')} />
         </div>
-        {query.data && (
+        {isAdministrator && (
           <button type="button" className="button" onClick={() => setAsked({ what: 'add' })}>
             {t('Add a permission')}
           </button>
         )}
-        {query.data && (
+        {isAdministrator && (
           <button type="button" className="button main" onClick={() => setAsked({ what: 'assign' })}>
             {t('Assign a role')}
           </button>

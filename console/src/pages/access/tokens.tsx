@@ -2,7 +2,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { get, post, remove } from '../../api';
-import { useRefresh } from '../../session';
+import { useRefresh, useSession } from '../../session';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
 import { CopyButton } from '../../ui/copy';
@@ -20,6 +20,7 @@ interface Token {
 
 export function Tokens() {
   const { t } = useTranslation();
+  const { isAdministrator } = useSession();
   const refresh = useRefresh();
   const [adding, setAdding] = useState(false);
   const [ending, setEnding] = useState<Token | null>(null);
@@ -29,7 +30,7 @@ export function Tokens() {
     <>
       <div className="bar row between">
         <p className="second">{t('For Prometheus, CI jobs and scripts, which cannot log in every few hours.')}</p>
-        {query.data && (
+        {isAdministrator && (
           <button type="button" className="button main" onClick={() => setAdding(true)}>
             {t('New token')}
           </button>

@@ -38,7 +38,7 @@ export function Users() {
         <div className="search">
           <SearchField name="username" label={t('Name')} />
         </div>
-        {query.data && (
+        {session.isAdministrator && (
           <button type="button" className="button main" onClick={() => setAsked({ what: 'add', user: '' })}>
             {t('New user')}
           </button>

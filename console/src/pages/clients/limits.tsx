@@ -2,7 +2,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { get, post, remove } from '../../api';
-import { useRefresh } from '../../session';
+import { useRefresh, useSession } from '../../session';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
 import { Field, FormDialog, Time } from '../../ui/parts';
@@ -24,6 +24,7 @@ interface Limit {
 /** The limits that administrators have set for clients. */
 export function Limits() {
   const { t } = useTranslation();
+  const { isAdministrator } = useSession();
   const refresh = useRefresh();
   const [adding, setAdding] = useState(false);
   const [ending, setEnding] = useState<Limit | null>(null);
@@ -37,7 +38,7 @@ export function Limits() {
     <>
       <div className="bar row between">
         <p className="second">{t('Requests beyond a limit wait for up to two seconds, and are then refused.')}</p>
-        {query.data && (
+        {isAdministrator && (
           <button type="button" className="button main" onClick={() => setAdding(true)}>
             {t('New limit')}
           </button>
