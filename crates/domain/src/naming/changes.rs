@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::own::RecordId;
+use super::own_keys::RecordId;
 use super::record::{RecordKey, Revision};
 
 /// Maximum number of removals that are remembered. Beyond it the oldest are forgotten, and a peer that has not received

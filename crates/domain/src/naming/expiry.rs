@@ -71,7 +71,6 @@ impl Registry {
 
     /// Releases memory left over from a burst, if there is any.
     pub fn shrink(&mut self) {
-        self.own.shrink();
         if self.connections.len() < self.connections.capacity() / 4 {
             self.connections.shrink_to(self.connections.len() * 2);
         }

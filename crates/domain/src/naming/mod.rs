@@ -28,6 +28,7 @@ mod instance;
 mod memory;
 mod overlay;
 mod own;
+mod own_keys;
 mod places;
 mod publishers;
 mod record;

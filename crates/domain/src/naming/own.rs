@@ -1,7 +1,6 @@
 //! The records that this node writes.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeSet, BinaryHeap};
+use std::collections::BTreeSet;
 
 use crate::model::{Endpoint, ServiceKey};
 
@@ -13,78 +12,6 @@ use super::registry::{Registry, Shown, Timer};
 use super::service::Service;
 use super::stamp::Stamp;
 use super::wheel::Wheel;
-
-/// Identifies a record of this node in four bytes. The id is valid as long as the record exists; afterwards it may be
-/// given to another record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct RecordId(pub(super) u32);
-
-impl RecordId {
-    /// Used in copies of other nodes' records, which have no id here.
-    pub(super) const NONE: RecordId = RecordId(u32::MAX);
-}
-
-/// Keys of this node's records by id. Timers, the order of changes and connections refer to records by id, so that each
-/// key is stored once.
-#[derive(Debug, Default)]
-pub(super) struct Own {
-    keys: Vec<Option<RecordKey>>,
-    /// Free slots. The lowest is used first, so that after a burst the free ones gather at the end and can be released.
-    free: BinaryHeap<Reverse<RecordId>>,
-}
-
-/// Free slots kept before memory is released.
-const SPARE: usize = 4_096;
-
-impl Own {
-    fn add(&mut self, key: RecordKey) -> RecordId {
-        if let Some(Reverse(id)) = self.free.pop()
-            && let Some(slot) = self.keys.get_mut(id.0 as usize)
-        {
-            *slot = Some(key);
-            return id;
-        }
-        // The caller limits a node to a million records, so the conversion cannot fail.
-        let id = RecordId(u32::try_from(self.keys.len()).unwrap_or(u32::MAX));
-        self.keys.push(Some(key));
-        id
-    }
-
-    fn remove(&mut self, id: RecordId) -> Option<RecordKey> {
-        let key = self.keys.get_mut(id.0 as usize)?.take()?;
-        self.free.push(Reverse(id));
-        Some(key)
-    }
-
-    /// The key of a record; `None` if the record no longer exists.
-    pub(super) fn get(&self, id: RecordId) -> Option<&RecordKey> {
-        self.keys.get(id.0 as usize)?.as_ref()
-    }
-
-    /// Releases the free slots at the end, if more than half of all slots are free.
-    pub(super) fn shrink(&mut self) {
-        if self.free.len() < SPARE.max(self.keys.len() / 2) {
-            return;
-        }
-        let last = self.keys.iter().rposition(Option::is_some);
-        let len = last.map_or(0, |last| last + 1);
-        self.keys.truncate(len);
-        self.keys.shrink_to_fit();
-        self.free.retain(|Reverse(id)| (id.0 as usize) < len);
-        self.free.shrink_to_fit();
-    }
-
-    /// Number of slots that memory is allocated for.
-    #[cfg(test)]
-    pub(super) fn room(&self) -> usize {
-        self.keys.capacity()
-    }
-
-    /// Number of records.
-    pub(super) fn len(&self) -> usize {
-        self.keys.len() - self.free.len()
-    }
-}
 
 impl Registry {
     /// Number of records of this node, including tombstones.

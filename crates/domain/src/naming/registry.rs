@@ -15,7 +15,7 @@ use super::bugs::{Bug, has};
 use super::changes::{Changes, Digest};
 use super::expiry::TOMBSTONE_MAX_MS;
 use super::instance::{BEAT_INTERVAL_MS, DELETE_TIMEOUT_MS, Instance};
-use super::own::{Own, RecordId};
+use super::own_keys::{OwnKeys, RecordId};
 use super::record::{Body, Origin, Owner, Record, RecordKey, Revision};
 use super::replica::Copies;
 use super::returning::Returning;
@@ -124,7 +124,7 @@ pub struct Registry {
     /// Records that each connection of this node keeps alive.
     pub(super) connections: HashMap<Arc<str>, BTreeSet<RecordId>, Seeded>,
     /// Keys of this node's records.
-    pub(super) own: Own,
+    pub(super) own: OwnKeys,
     pub(super) changes: Changes,
     pub(super) digest: Digest,
     pub(super) copies: BTreeMap<Origin, Copies>,
@@ -178,7 +178,7 @@ impl Registry {
             services: ServiceTable::default(),
             listed: listed::Listed::default(),
             connections: HashMap::default(),
-            own: Own::default(),
+            own: OwnKeys::default(),
             changes: Changes::default(),
             digest: Digest::default(),
             copies: BTreeMap::new(),

@@ -12,7 +12,7 @@ use crate::model::{Endpoint, ServiceKey};
 
 use super::bugs::{Bug, has};
 use super::changes::{BUCKETS, Digest, RecordChange, bucket_of};
-use super::own::RecordId;
+use super::own_keys::RecordId;
 use super::record::{Body, Origin, Owner, Record, RecordKey, Revision};
 use super::registry::{Registry, RegistryEvent};
 use super::service::Service;

@@ -135,11 +135,13 @@ fn what_a_burst_leaves_is_given_back() {
         registry.disconnect(1, &Arc::from(format!("c{number}").as_str()));
     }
     registry.shrink();
-    // The slots of the last records prevent the release of those before them, until the last ones are removed as well.
-    registry.disconnect(2, &Arc::from("late"));
-    registry.shrink();
     let room = registry.own.room();
-    assert!(room <= 200, "{room}");
+    assert!(
+        room <= 2 * 4_096,
+        "only the blocks with the first and the last records stay: {room}"
+    );
+    registry.disconnect(2, &Arc::from("late"));
+    assert_eq!(registry.own.room(), 4_096);
     assert!(registry.connections.capacity() < 100);
     fill(&mut registry, &connection("again"), 100);
     assert_eq!(

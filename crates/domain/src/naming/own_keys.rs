@@ -1,0 +1,155 @@
+//! The keys of this node's records by id. Timers, the order of changes and connections refer to records by id, so that
+//! each key is stored once.
+//!
+//! The keys lie in blocks. A single list would be copied whenever it doubles, while the registry is locked.
+
+use std::collections::BTreeSet;
+
+use super::record::RecordKey;
+
+/// Number of keys in a full block.
+const BLOCK_KEYS: usize = 4_096;
+
+/// Identifies a record of this node in four bytes. The id is valid as long as the record exists; afterwards it may be
+/// given to another record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct RecordId(pub(super) u32);
+
+impl RecordId {
+    /// Used in copies of other nodes' records, which have no id here.
+    pub(super) const NONE: RecordId = RecordId(u32::MAX);
+
+    fn block(self) -> usize {
+        self.0 as usize / BLOCK_KEYS
+    }
+
+    fn slot(self) -> usize {
+        self.0 as usize % BLOCK_KEYS
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct OwnKeys {
+    blocks: Vec<Block>,
+    /// Blocks that are not full. The first is filled first, so that the later ones become empty after a burst.
+    with_room: BTreeSet<usize>,
+    len: usize,
+}
+
+/// A block without keys has no memory.
+#[derive(Debug, Default)]
+struct Block {
+    slots: Vec<Option<RecordKey>>,
+    /// Ids of the slots without a key.
+    free: Vec<RecordId>,
+}
+
+impl Block {
+    fn len(&self) -> usize {
+        self.slots.len() - self.free.len()
+    }
+}
+
+impl OwnKeys {
+    pub(super) fn add(&mut self, key: RecordKey) -> RecordId {
+        let number = self.with_room.first().copied().unwrap_or_else(|| {
+            self.with_room.insert(self.blocks.len());
+            self.blocks.push(Block::default());
+            self.blocks.len() - 1
+        });
+        // Cannot panic: blocks are never removed, and a free id has its slot.
+        let block = &mut self.blocks[number];
+        let id = block.free.pop().unwrap_or_else(|| {
+            let next = number * BLOCK_KEYS + block.slots.len();
+            block.slots.push(None);
+            // Four billion records would take two TiB of memory.
+            RecordId(u32::try_from(next).unwrap_or(u32::MAX))
+        });
+        block.slots[id.slot()] = Some(key);
+        if block.len() == BLOCK_KEYS {
+            self.with_room.remove(&number);
+        }
+        self.len += 1;
+        id
+    }
+
+    pub(super) fn remove(&mut self, id: RecordId) -> Option<RecordKey> {
+        let block = self.blocks.get_mut(id.block())?;
+        let key = block.slots.get_mut(id.slot())?.take()?;
+        block.free.push(id);
+        if block.len() == 0 {
+            *block = Block::default();
+        }
+        self.with_room.insert(id.block());
+        self.len -= 1;
+        Some(key)
+    }
+
+    /// The key of a record; `None` if the record no longer exists.
+    pub(super) fn get(&self, id: RecordId) -> Option<&RecordKey> {
+        self.blocks.get(id.block())?.slots.get(id.slot())?.as_ref()
+    }
+
+    /// Number of slots that memory is allocated for.
+    #[cfg(test)]
+    pub(super) fn room(&self) -> usize {
+        self.blocks.iter().map(|block| block.slots.capacity()).sum()
+    }
+
+    /// Number of records.
+    pub(super) fn len(&self) -> usize {
+        self.len
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use rand::rngs::StdRng;
+    use rand::{RngExt as _, SeedableRng as _};
+
+    use super::*;
+    use crate::model::{Endpoint, NamespaceId, ServiceKey};
+    use crate::naming::Owner;
+
+    fn key(port: u16) -> RecordKey {
+        RecordKey {
+            service: ServiceKey::new(&NamespaceId::default(), "g", "s"),
+            endpoint: Endpoint::new("10.0.0.1", port, ""),
+            owner: Owner::Beats,
+        }
+    }
+
+    #[test]
+    fn each_id_names_its_key_until_it_is_removed() {
+        let (mut keys, mut random) = (OwnKeys::default(), StdRng::seed_from_u64(1));
+        let (mut expected, mut ids) = (BTreeMap::new(), Vec::new());
+        for share_added in [0.9, 0.3, 0.7, 0.0] {
+            for port in 0..20_000 {
+                if random.random_bool(share_added) {
+                    let id = keys.add(key(port));
+                    assert_eq!(expected.insert(id, port), None, "{id:?} is in use");
+                    ids.push(id);
+                } else if !ids.is_empty() {
+                    let id = ids.swap_remove(random.random_range(0..ids.len()));
+                    assert_eq!(keys.remove(id), expected.remove(&id).map(key));
+                    assert_eq!((keys.get(id).cloned(), keys.remove(id)), (None, None));
+                }
+            }
+            assert_eq!(keys.len(), expected.len());
+            assert!(
+                expected
+                    .iter()
+                    .all(|(id, port)| keys.get(*id) == Some(&key(*port)))
+            );
+            assert!(
+                keys.blocks
+                    .iter()
+                    .all(|block| block.slots.capacity() <= BLOCK_KEYS)
+            );
+        }
+        assert_eq!((keys.len(), keys.room()), (0, 0));
+        assert_eq!(keys.get(RecordId::NONE), None);
+    }
+}
