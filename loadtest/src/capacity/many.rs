@@ -90,6 +90,14 @@ pub(super) async fn instances(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     let at_rest = longest_read(&mut reader, resting).await?;
     let (full, listed) = (plan.usage()?, listed_count(plan).await?);
     anyhow::ensure!(listed == count as f64, "{listed} of {count} instances are listed");
+    // The node stores an answer for each service, and drops it again.
+    let reading = with_each(&mut clients, async |client, sdk| {
+        for service in (client..services).step_by(connections) {
+            query(sdk, service).await?;
+        }
+        Ok(())
+    });
+    let while_read = longest_read(&mut reader, reading).await?;
     // One connection takes its instances with it.
     clients.pop();
     let leaving = async {
@@ -109,6 +117,7 @@ pub(super) async fn instances(plan: &CapacityPlan) -> anyhow::Result<Figures> {
         ("bytes each", bytes_each(empty, full, count)),
         ("ms for a list at most while they arrive", while_filling),
         ("at rest", at_rest),
+        ("while all are read", while_read),
         ("while some leave", while_leaving),
     ])
 }
@@ -116,6 +125,16 @@ pub(super) async fn instances(plan: &CapacityPlan) -> anyhow::Result<Figures> {
 async fn listed_count(plan: &CapacityPlan) -> anyhow::Result<f64> {
     let listed = metric(plan.address, "rnacos_naming_instances").await;
     listed.context("the node has no metric rnacos_naming_instances")
+}
+
+async fn query(sdk: &mut Sdk, service: usize) -> anyhow::Result<()> {
+    let query = ServiceQueryRequest {
+        service_name: format!("service-{service}").into(),
+        group_name: GROUP.into(),
+        ..Default::default()
+    };
+    understood::<QueryServiceResponse<'_>>(&ask(sdk, &query).await?)?;
+    Ok(())
 }
 
 /// Asks for a list again and again during some work. Returns the longest time for an answer in ms. No lock of the
@@ -127,14 +146,9 @@ async fn longest_read(
     let is_over = Cell::new(false);
     let reading = async {
         let mut longest = Duration::ZERO;
-        for number in (0_u64..).take_while(|_| !is_over.get()) {
-            let query = ServiceQueryRequest {
-                service_name: format!("service-{number}").into(),
-                group_name: GROUP.into(),
-                ..Default::default()
-            };
+        for service in (0..).take_while(|_| !is_over.get()) {
             let begun = Instant::now();
-            understood::<QueryServiceResponse<'_>>(&ask(reader, &query).await?)?;
+            query(reader, service).await?;
             longest = longest.max(begun.elapsed());
             sleep(READ_EVERY).await;
         }

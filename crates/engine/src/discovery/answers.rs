@@ -12,7 +12,8 @@ use crate::capacity::Capacity;
 use crate::shared_json::SharedJson;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{
-    BEAT_INTERVAL_MS, Filter, InstanceView, Metadata, Registry, Stamp, View, Whole, preserved,
+    BEAT_INTERVAL_MS, BUCKETS, Filter, InstanceView, Metadata, Registry, Stamp, View, Whole, bucket_of,
+    preserved,
 };
 
 /// Time for which clients may cache an answer, ms: `cacheMillis`.
@@ -21,6 +22,8 @@ pub const CACHE_MS: u64 = 10_000;
 const IDLE_SWEEPS: u8 = 3;
 /// Maximum number of answers stored for a service. Clients can choose any filter, so there may be many.
 const PER_SERVICE_MAX: usize = 16;
+/// The oldest answers are searched among about this many services. Each of them takes some 200 ns under the lock.
+const SEARCHED_SERVICES: usize = 10_000;
 /// For a service with this number of instances, the data that answers are rendered from is stored as well. Copying it
 /// costs some 50 ns for each instance.
 const WIDE_HOSTS: usize = 256;
@@ -43,7 +46,9 @@ pub enum Form {
 /// gets a [`Job`], renders it without the lock, and then stores the result for others.
 #[derive(Debug, Default)]
 pub(super) struct Answers {
-    by_service: HashMap<ServiceKey, OfService>,
+    by_service: ByService,
+    /// The bucket at which the next search for old answers begins.
+    next_bucket: usize,
     /// Size of all stored answers and the data that they are rendered from.
     bytes: usize,
     /// Limits `bytes`. Beyond it the oldest answers are dropped; the next reader of each renders it again.
@@ -52,6 +57,31 @@ pub(super) struct Answers {
     given: u64,
     /// Services whose answers are too large for some SDKs, or nearly so.
     pub(super) wide: WideServices,
+}
+
+/// One map for each bucket of the registry, so that no step visits or copies the answers of all services.
+#[derive(Debug)]
+struct ByService(Vec<HashMap<ServiceKey, OfService>>);
+
+impl Default for ByService {
+    fn default() -> ByService {
+        ByService(std::iter::repeat_with(HashMap::new).take(BUCKETS).collect())
+    }
+}
+
+impl ByService {
+    fn bucket(&mut self, number: usize) -> &mut HashMap<ServiceKey, OfService> {
+        // Cannot panic: there are this many maps.
+        &mut self.0[number % BUCKETS]
+    }
+
+    fn near(&mut self, service: &ServiceKey) -> &mut HashMap<ServiceKey, OfService> {
+        self.bucket(bucket_of(service))
+    }
+
+    fn get_mut(&mut self, service: &ServiceKey) -> Option<&mut OfService> {
+        self.near(service).get_mut(service)
+    }
 }
 
 /// Stored answers of a service. All of them show the same state.
@@ -285,12 +315,10 @@ impl Answers {
 
     /// Changes what is stored for a service. Anything that shows an earlier state is dropped first.
     fn change(&mut self, service: &ServiceKey, content: Stamp, change: impl FnOnce(&mut OfService)) {
-        let bytes_max = self.capacity.answer_bytes_max();
-        if self.bytes > bytes_max {
-            // This visits all services, so it makes room for many answers.
-            self.drop_oldest(bytes_max / 4 * 3);
+        while self.bytes > self.capacity.answer_bytes_max() {
+            self.drop_oldest();
         }
-        let shown = self.by_service.entry(service.clone());
+        let shown = self.by_service.near(service).entry(service.clone());
         let shown = shown.or_insert_with(|| OfService::showing(content));
         self.bytes -= shown.bytes();
         if shown.content != content {
@@ -300,43 +328,54 @@ impl Answers {
         self.bytes += shown.bytes();
     }
 
-    /// Drops the answers of the services that were read longest ago, until at most `bytes_max` are left.
-    fn drop_oldest(&mut self, bytes_max: usize) {
-        let all = self.by_service.values();
-        let mut ages: Vec<(u64, usize)> = all.map(|shown| (shown.given(), shown.bytes())).collect();
-        ages.sort_unstable();
-        let (mut left, mut kept_from) = (self.bytes, 0);
-        for (given, bytes) in ages {
-            if left <= bytes_max {
-                break;
-            }
-            (left, kept_from) = (left - bytes, given + 1);
+    /// Searches the next buckets for the services that were read longest ago, and drops their answers: a quarter of the
+    /// bytes in these buckets, and those of one service at least.
+    fn drop_oldest(&mut self) {
+        let mut buckets = self.next_bucket..self.next_bucket;
+        let mut ages: Vec<(u64, usize)> = Vec::new();
+        while buckets.len() < BUCKETS && ages.len() < SEARCHED_SERVICES {
+            let stored = self.by_service.bucket(buckets.end).values();
+            ages.extend(stored.map(|shown| (shown.given(), shown.bytes())));
+            buckets.end += 1;
         }
-        self.by_service.retain(|_, shown| shown.given() >= kept_from);
-        self.bytes = self.by_service.values().map(OfService::bytes).sum();
+        self.next_bucket = buckets.end % BUCKETS;
+        ages.sort_unstable();
+        let mut wanted = ages.iter().map(|(_, bytes)| bytes).sum::<usize>() / 4;
+        let last_dropped = ages.into_iter().find(|(_, bytes)| {
+            wanted = wanted.saturating_sub(*bytes);
+            wanted == 0
+        });
+        let is_old = |shown: &OfService| last_dropped.is_some_and(|(given, _)| shown.given() <= given);
+        for bucket in buckets {
+            let dropped = self
+                .by_service
+                .bucket(bucket)
+                .extract_if(|_, shown| is_old(shown));
+            self.bytes -= dropped.map(|(_, shown)| shown.bytes()).sum::<usize>();
+        }
     }
 
-    /// Drops answers that nobody has asked for recently. Clients that poll do so every ten seconds; answers that were
-    /// pushed are not asked for again.
-    pub(super) fn sweep(&mut self) {
-        let mut bytes = 0;
-        self.by_service.retain(|_, shown| {
+    /// Drops the answers in a bucket that nobody has asked for recently. Clients that poll do so every ten seconds;
+    /// answers that were pushed are not asked for again.
+    pub(super) fn sweep(&mut self, bucket: usize) {
+        let stored = self.by_service.bucket(bucket);
+        stored.retain(|_, shown| {
+            self.bytes -= shown.bytes();
             shown.ready.retain_mut(|ready| {
                 ready.idle += 1;
                 ready.idle < IDLE_SWEEPS
             });
             shown.ready.shrink_to_fit();
             let keep = !shown.ready.is_empty();
-            bytes += if keep { shown.bytes() } else { 0 };
+            self.bytes += if keep { shown.bytes() } else { 0 };
             keep
         });
-        self.by_service.shrink_to(self.by_service.len() * 2);
-        self.bytes = bytes;
+        stored.shrink_to(stored.len() * 2);
     }
 
     /// Drops the answers of a service that has become empty.
     pub(super) fn forget(&mut self, service: &ServiceKey) {
-        if let Some(shown) = self.by_service.remove(service) {
+        if let Some(shown) = self.by_service.near(service).remove(service) {
             self.bytes -= shown.bytes();
         }
     }
@@ -572,7 +611,7 @@ mod tests {
             assert!(!is_ready(&mut answers, &registry, &format!("odd-{odd}")));
             assert!(is_ready(&mut answers, &registry, ""));
         }
-        assert!(answers.by_service[&service()].ready.len() <= PER_SERVICE_MAX);
+        assert!(answers.by_service.near(&service())[&service()].ready.len() <= PER_SERVICE_MAX);
     }
 
     #[test]
@@ -591,9 +630,38 @@ mod tests {
             }
         }
         let half = answers.bytes() / 2;
-        answers.drop_oldest(half);
-        let kept = services.map(|service| answers.by_service.contains_key(&service));
+        answers.drop_oldest();
+        answers.drop_oldest();
+        let kept = services.map(|service| answers.by_service.get_mut(&service).is_some());
         assert_eq!((kept, answers.bytes()), ([true, false, false, true], half));
+    }
+
+    #[test]
+    fn of_very_many_answers_only_a_part_is_searched_at_a_time() {
+        let (mut answers, count) = (Answers::default(), 4 * SEARCHED_SERVICES);
+        for given in 0..count {
+            let service = ServiceKey::new(&NamespaceId::default(), "g", &format!("s{given}"));
+            let answer = Ready {
+                filter: Filter::default(),
+                form: Form::Http,
+                stamp: Stamp::default(),
+                json: Bytes::from_static(b"{}").into(),
+                idle: 0,
+                given: given as u64,
+            };
+            answers.change(&service, Stamp::default(), |shown| shown.keep(answer));
+        }
+        let each = answers.bytes() / count;
+        answers.drop_oldest();
+        let dropped = count - answers.bytes() / each;
+        assert!(
+            (SEARCHED_SERVICES / 4..SEARCHED_SERVICES / 3).contains(&dropped),
+            "{dropped}"
+        );
+        while answers.bytes() > 0 {
+            answers.drop_oldest();
+        }
+        assert!(answers.by_service.0.iter().all(HashMap::is_empty));
     }
 
     #[test]
@@ -609,7 +677,7 @@ mod tests {
         register(&mut registry, 9_999);
         let changed = looked(job(&mut answers, &registry, "b"));
         assert_eq!(changed.len(), WIDE_HOSTS + 1);
-        answers.sweep();
+        answers.sweep(bucket_of(&service()));
         assert_eq!(answers.bytes(), 0, "nobody asked for what was made of it");
     }
 }

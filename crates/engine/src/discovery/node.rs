@@ -177,10 +177,10 @@ impl DiscoveryState {
         self.swept_ms = now_ms;
         for _ in 0..due.min(SWEEP_COUNT) {
             self.registry.sweep_bucket(now_ms, self.sweeps);
+            self.answers.sweep(self.sweeps);
             self.sweeps = (self.sweeps + 1) % BUCKETS;
             if self.sweeps == 0 {
                 self.registry.shrink();
-                self.answers.sweep();
                 self.answers.wide.sweep(&self.registry);
             }
         }
