@@ -2,7 +2,7 @@
 # Size of the program, and what some crates add to it. What logins with accounts of the company cost those who do not use
 # them:
 #   CARGO_PROFILE_RELEASE_STRIP=none cargo build --release
-#   loadtest/size.sh target/release/rnacos provider ldap3 lber
+#   loadtest/size.sh target/release/rnacos identity ldap3 lber
 # Functions of a crate that the compiler has merged into others are not counted.
 set -euo pipefail
 program=$1

@@ -60,17 +60,19 @@ pub(crate) struct Floor {
     syncs: Arc<AtomicU64>,
 }
 
+/// What the minimal server does.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct FloorPlan {
+    /// Size of the content of every config.
+    pub content_bytes: usize,
+    /// Without it there is no fdatasync, which shows the lower bound for servers without durable writes.
+    pub syncs: bool,
+    /// With it the server keeps the instances of gRPC clients, and pushes their lists.
+    pub pushes: bool,
+}
+
 /// Serves on 127.0.0.1 until the process ends.
-///
-/// If `sync` is false, there is no fdatasync. This shows the lower bound for servers without durable writes.
-/// With `pushes`, it keeps the instances of gRPC clients, and pushes their lists.
-pub async fn serve(
-    port: u16,
-    directory: &Path,
-    content_bytes: usize,
-    sync: bool,
-    pushes: bool,
-) -> anyhow::Result<()> {
+pub async fn serve(port: u16, directory: &Path, plan: FloorPlan) -> anyhow::Result<()> {
     std::fs::create_dir_all(directory)?;
     let path = directory.join("floor.log");
     let file = OpenOptions::new()
@@ -83,15 +85,15 @@ pub async fn serve(
     let counter = Arc::clone(&syncs);
     std::thread::Builder::new()
         .name("floor-log".into())
-        .spawn(move || write_log(file, &queue, sync, &counter))?;
+        .spawn(move || write_log(file, &queue, plan.syncs, &counter))?;
     let floor = Arc::new(Floor {
-        content: Bytes::from(vec![b'x'; content_bytes]),
+        content: Bytes::from(vec![b'x'; plan.content_bytes]),
         list: Bytes::from(list_json("floor", 0..INSTANCES)),
         log,
         syncs,
     });
 
-    let answers = Arc::new(Answers::new(Arc::clone(&floor), content_bytes, pushes));
+    let answers = Arc::new(Answers::new(Arc::clone(&floor), plan.content_bytes, plan.pushes));
     let grpc = TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port + GRPC_OFFSET))).await?;
     tokio::spawn(floor_grpc::serve(grpc, answers));
     let listener = TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port))).await?;

@@ -4,7 +4,7 @@
 //! Nothing is repeated, merged or removed.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use h2::SendStream;
@@ -15,6 +15,7 @@ use proto::nacos::naming::{
 };
 use proto::nacos::{self, Payload, Response as _};
 
+use crate::locked;
 use crate::naming::GROUP;
 
 /// The stream on which a client gets pushes, once it has opened it.
@@ -38,13 +39,13 @@ impl Services {
     /// Stores an instance, and pushes its service. `None` if the request cannot be read.
     pub(crate) fn register(&self, payload: &Payload) -> Option<()> {
         let request: InstanceRequest<'_> = payload.read().ok()?;
-        let mut services = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut services = locked(&self.0);
         let service = services.entry(request.service_name.to_string()).or_default();
         let address = request.instance.ip.to_string();
         service.registrations.insert(address, payload.clone());
         let push = service.encode(&request.service_name);
         for subscriber in &service.subscribers {
-            let mut stream = subscriber.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut stream = locked(subscriber);
             stream.take_if(|stream| stream.send_data(push.clone(), false).is_err());
         }
         Some(())
@@ -53,7 +54,7 @@ impl Services {
     /// Adds a subscriber, and returns its answer. `None` if the request cannot be read.
     pub(crate) fn subscribe(&self, payload: &Payload, outlet: &Arc<Outlet>) -> Option<Bytes> {
         let request: SubscribeServiceRequest<'_> = payload.read().ok()?;
-        let mut services = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut services = locked(&self.0);
         let service = services.entry(request.service_name.to_string()).or_default();
         if service.answer.is_empty() {
             service.encode(&request.service_name);
@@ -118,8 +119,12 @@ mod tests {
             changes_per_second: 50.0,
             after_loss: Duration::ZERO,
         };
+        let pushing = crate::floor::FloorPlan {
+            pushes: true,
+            ..Default::default()
+        };
         let figures = tokio::select! {
-            ended = crate::floor::serve(port, folder.path(), 16, false, true) => panic!("{ended:?}"),
+            ended = crate::floor::serve(port, folder.path(), pushing) => panic!("{ended:?}"),
             figures = Box::pin(run(&plan, None::<fn(usize) -> anyhow::Result<()>>)) => figures.expect("runs"),
         };
         assert!(figures.is_well() && figures.phases[2].lists > 0, "{figures}");

@@ -321,7 +321,12 @@ fn main() -> anyhow::Result<()> {
             Command::Dns(dns) => Box::pin(dns_cli::run(dns)).await,
             Command::Echo(echo) => loadtest::dns::echo(echo.port).await,
             Command::Floor(floor) => {
-                floor::serve(floor.port, &floor.dir, floor.size, !floor.no_sync, floor.pushes).await
+                let plan = floor::FloorPlan {
+                    content_bytes: floor.size,
+                    syncs: !floor.no_sync,
+                    pushes: floor.pushes,
+                };
+                floor::serve(floor.port, &floor.dir, plan).await
             }
             Command::Compare(compare) => Box::pin(side_by_side(compare)).await,
         }

@@ -20,7 +20,7 @@ use crate::say;
 
 #[derive(Debug, Args)]
 struct Servers {
-    /// A comparison file whose peers are started and take turns; the floor is left out.
+    /// A comparison file whose peers are started and take turns; the floor is left out unless it is named.
     #[arg(long, conflicts_with_all = ["address", "pid"], required_unless_present = "address")]
     peers: Option<PathBuf>,
     /// Only these of its peers, by name.

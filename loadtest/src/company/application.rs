@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -22,6 +22,7 @@ use super::lists::{Known, SERVICE_SIZE};
 use crate::content::Dice;
 use crate::figures::{histogram, record};
 use crate::grpc::{Manner, OnPush, Sdk, beside, understood};
+use crate::locked;
 use crate::naming::fanout::{CHANGE, register};
 use crate::naming::{GROUP, instance_of};
 
@@ -274,9 +275,4 @@ async fn announce(company: &Company, number: usize, sdk: &mut Sdk) -> anyhow::Re
 
 async fn ask(sdk: &mut Sdk, request: &impl Message) -> anyhow::Result<Payload> {
     Ok(timeout(PATIENCE, sdk.ask(request)).await.context("no answer")??)
-}
-
-/// A poisoned lock is ignored: a panic ends the run in any case.
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -504,7 +504,7 @@ mod tests {
         let scratch = crate::process::Scratch::new(None, "loadtest-naming").expect("scratch");
         let port = crate::ports::pairs(1).expect("free ports")[0];
         let folder = scratch.path().to_path_buf();
-        let floor = tokio::spawn(async move { crate::floor::serve(port, &folder, 16, false, false).await });
+        let floor = tokio::spawn(async move { crate::floor::serve(port, &folder, Default::default()).await });
         let address = SocketAddr::from(([127, 0, 0, 1], port));
         let mut connection = loop {
             match Connection::open(address).await {
