@@ -1,4 +1,3 @@
-import com.alibaba.nacos.api.ai.model.mcp.McpServerBasicInfo;
 import com.alibaba.nacos.api.exception.NacosException;
 import com.alibaba.nacos.maintainer.client.ai.AiMaintainerService;
 import java.lang.reflect.InvocationTargetException;
@@ -8,14 +7,10 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 
-/** Every method for MCP servers, agents, skills, prompts and pipelines. This server must answer that it has none. */
+/** Every method for agent specs and pipelines. This server must answer that it does not have them. */
 final class AiMethods {
     static void run(Report report, AiMaintainerService ai) {
-        refused(report, "mcp", ai.mcp());
-        refused(report, "a2a", ai.a2a());
-        refused(report, "skill", ai.skill());
         refused(report, "agentSpec", ai.agentSpec());
-        refused(report, "prompt", ai.prompt());
         refused(report, "pipeline", ai.pipeline());
     }
 
@@ -26,7 +21,7 @@ final class AiMethods {
             List<Method> overloads = Arrays.stream(methods).filter(method -> method.getName().equals(name)).toList();
             report.method(area + "." + name, () -> {
                 for (Method method : overloads) {
-                    Report.refused(501, "no AI registry", () -> call(method, service));
+                    Report.refused(501, "this part of the AI registry", () -> call(method, service));
                 }
             });
         }
@@ -34,12 +29,6 @@ final class AiMethods {
 
     private static void call(Method method, Object service) throws Exception {
         Object[] arguments = Arrays.stream(method.getParameterTypes()).map(AiMethods::some).toArray();
-        for (Object argument : arguments) {
-            // The SDK itself refuses other protocols for a local server.
-            if (argument instanceof McpServerBasicInfo server && method.getName().contains("Local")) {
-                server.setProtocol("stdio");
-            }
-        }
         try {
             method.invoke(service, arguments);
         } catch (InvocationTargetException error) {

@@ -162,7 +162,8 @@ final class CoreMethods {
 
     private void create() throws Exception {
         Report.check(writer.createNamespace(run, run + " name", "größe"), "it said no");
-        Report.check(writer.createNamespace(run + " unnumbered", "gets an id"), "it said no");
+        // The SDK sends no id here, which Nacos refuses too.
+        Report.refused(400, "namespaceId", () -> writer.createNamespace(run + " unnumbered", "has no id"));
         Report.refused(400, "", () -> writer.createNamespace(run, "again", ""));
     }
 
@@ -182,7 +183,6 @@ final class CoreMethods {
     private void list() throws Exception {
         report.soon(() -> {
             Report.equal("namespace", named(run + " name").getNamespace(), run);
-            Report.check(!named(run + " unnumbered").getNamespace().isBlank(), "it got no id");
             Report.equal("type of public", named("public").getType(), 0);
         });
     }
@@ -198,7 +198,6 @@ final class CoreMethods {
     }
 
     private void delete() throws Exception {
-        Report.check(writer.deleteNamespace(named(run + " unnumbered").getNamespace()), "it said no");
         Report.check(writer.deleteNamespace(run), "it said no");
         report.soon(() -> Report.equal("there", reader.checkNamespaceIdExist(run), false));
     }
