@@ -53,6 +53,14 @@ impl Context {
             (None, None, _) => Login::None,
         };
         let url = either(&server.url, "RNACOS_URL");
+        if known
+            .get("RNACOS_URL")
+            .is_some_and(|own| Some(own) != url.as_ref())
+        {
+            complain(
+                "warning: the server of the profile is not used, because --url or RNACOS_URL names another",
+            );
+        }
         let grpc_port = url.is_none().then_some(settings.network.grpc_port);
         let login = match login {
             Login::None if url.is_none() => Login::Machine(settings.storage.dir.clone(), users::ticket),

@@ -58,14 +58,20 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
         ExportCommand::Nacos { remote, prune, how } => {
             into_running(&remote, &how, Kind::Nacos, prune, settings).await
         }
-        // Addresses have a port or a scheme.
-        ExportCommand::RNacos { remote, how } if !remote.at.contains(':') => {
+        ExportCommand::RNacos { remote, how } if !is_address(&remote.at) => {
             transfer::into_file(Path::new(&remote.at), &how, settings).await
         }
         ExportCommand::RNacos { remote, how } => {
             into_running(&remote, &how, Kind::RNacos, false, settings).await
         }
     }
+}
+
+/// Tells the address of a server from the name of a file. An address has a scheme or a port.
+fn is_address(at: &str) -> bool {
+    let host = at.split('/').next().unwrap_or_default();
+    let port = host.rsplit_once(':').map(|(_, port)| port.parse::<u16>());
+    at.contains("://") || matches!(port, Some(Ok(_)))
 }
 
 /// Writes a download. A file of this name stays as it is until the new one is complete.
@@ -213,4 +219,24 @@ async fn take(
     }
     target.settle(&mut report).await?;
     Ok(report)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_address;
+
+    #[test]
+    fn a_file_may_have_a_colon_in_its_name() {
+        for address in [
+            "http://old",
+            "old:8848",
+            "user:secret@old:8848/nacos",
+            "[::1]:8848",
+        ] {
+            assert!(is_address(address), "{address}");
+        }
+        for file in ["all.data", "all-10:00.data", "./10:00", r"C:\all.data"] {
+            assert!(!is_address(file), "{file}");
+        }
+    }
 }

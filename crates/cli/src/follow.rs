@@ -44,6 +44,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
         FollowCommand::Status { dismiss, server } => {
             let mut context = Context::open(server, settings)?;
             if *dismiss {
+                context.confirm_write("dismiss the conflicts")?;
                 turn(&mut context, "dismiss").await?;
             }
             let status = context.client.own(Method::GET, ROUTE, &[]).await?;

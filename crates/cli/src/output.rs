@@ -61,6 +61,13 @@ impl Output {
     }
 }
 
+/// A number with its noun: "1 config", "2 configs".
+pub(crate) fn counted(count: impl ToString, noun: &str) -> String {
+    let count = count.to_string();
+    let ending = if count == "1" { "" } else { "s" };
+    format!("{count} {noun}{ending}")
+}
+
 /// A text in an answer of the server; empty if there is none.
 pub(crate) fn field(value: &Value, name: &str) -> String {
     let text = value.get(name).and_then(Value::as_str);

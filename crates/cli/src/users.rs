@@ -105,17 +105,20 @@ fn run(request: &LocalCommand, made: Option<String>, folder: &Path) -> CommandRe
 
 /// Requests an administrator's token from the node with this data folder. This requires write access to the folder.
 pub(crate) fn ticket(folder: &Path) -> Option<String> {
-    match ask(&LocalCommand::Ticket, folder) {
-        Ok(Some(LocalAnswer::Done(lines))) => lines.into_iter().next(),
+    let why = match ask(&LocalCommand::Ticket, folder) {
+        Ok(Some(LocalAnswer::Done(lines))) => return lines.into_iter().next(),
+        Ok(None) => format!(
+            "the data folder {}: no node answers there (--data-dir names another)",
+            folder.display()
+        ),
+        Err(why) if folder.is_dir() => why,
         // Without a folder, this is probably not the machine of the node.
-        Err(why) if folder.is_dir() => {
-            engine::terminal::complain(format!(
-                "rnacos: no login through {why}; give --user and --password, or --token"
-            ));
-            None
-        }
-        _ => None,
-    }
+        _ => return None,
+    };
+    engine::terminal::complain(format!(
+        "rnacos: no login through {why}; give --user and --password, or --token"
+    ));
+    None
 }
 
 /// Sends a request and returns the node's answer; `None` if there was none in time.

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use super::{folder, publish};
 use crate::arguments::ai::{Place, Pushed};
+use crate::output::counted;
 use crate::{CommandResult, Context, Failure, Output, release};
 use client::Released;
 use domain::ai::skill::{self, BadSkill, Files, Skill};
@@ -123,7 +124,7 @@ pub(super) async fn get(
         .map(|(path, file)| (inside(path), file))
         .collect();
     let others = folder::write(&dir, &files)?;
-    let mut said = format!("wrote {} files to {}", files.len(), dir.display());
+    let mut said = format!("wrote {} to {}", counted(files.len(), "file"), dir.display());
     if !others.is_empty() {
         said.push_str(&format!(
             "; these files there are no part of this version: {}",

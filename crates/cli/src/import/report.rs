@@ -6,7 +6,7 @@ use migration::report::{Imported, Outcome, Report};
 
 use super::sources::WITHOUT_MYSQL;
 use crate::Output;
-use crate::output::one_line;
+use crate::output::{counted, one_line};
 
 /// Number of names below a notice. The JSON has more.
 const NAMES_SHOWN: usize = 20;
@@ -121,9 +121,11 @@ fn comparison_text(report: &Report) -> String {
         }
         Some(_) if report.left().iter().any(|left| left.is_failure) => {
             format!(
-                "The {count} configs that came along have the same MD5 on both sides. See the lines with - for the rest.\n"
+                "What came along has the same MD5 on both sides: {}. See the lines with - for the rest.\n",
+                counted(count, "config")
             )
         }
+        Some(_) if count == 1 => "The config has the same MD5 on both sides.\n".to_owned(),
         Some(_) => format!("All {count} configs have the same MD5 on both sides.\n"),
     }
 }
