@@ -146,7 +146,7 @@ fn effective(call: Call<'_>) -> Result<Answer> {
     let given = |name: &str| params.get(name).map(str::trim).filter(|text| !text.is_empty());
     let kind = given("type").map(|text| {
         Kind::parse(text)
-            .ok_or_else(|| Error::Invalid(format!("type '{text}' is neither config, naming nor lock")))
+            .ok_or_else(|| Error::Invalid(format!("type '{text}' is neither config, naming, ai nor lock")))
     });
     let namespace = NamespaceId::from(params.get("namespaceId"));
     let resource = kind.transpose()?.map(|kind| Resource {

@@ -165,7 +165,7 @@ fn state(call: Call<'_>) -> Result<Answer> {
 /// Without the usual envelope, as recorded from Nacos.
 fn state_of_console(call: Call<'_>) -> Result<Answer> {
     let mut state = call.services.server_state();
-    // Consoles of Nacos 3.2 expect this text. There is no AI registry.
+    // Consoles of Nacos 3.2 expect this text.
     state.insert("ai_hub_enabled".to_owned(), "false".into());
     Ok(Answer::Ready(reply::json(JSON, &state)))
 }

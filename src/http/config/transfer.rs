@@ -67,7 +67,7 @@ pub(super) fn archive(call: &Call<'_>, form: Form) -> Result<Answer> {
     };
     let query = Query {
         data_id: Pattern::blur(text(&["dataId"])),
-        group: Pattern::blur(text(&["group", "groupName"])),
+        group: Pattern::blur(params.group().unwrap_or_default()),
         app_name: Pattern::accurate(text(&["appName"])),
         ..Query::all(namespace)
     };

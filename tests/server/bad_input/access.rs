@@ -106,7 +106,7 @@ pub(crate) fn rows() -> Vec<Row> {
             "/v3/console/rnacos/access/effective",
             vec![
                 missing("/v3/", "", "username", "String"),
-                case("username=x&type=y", 400, "neither config, naming nor lock"),
+                case("username=x&type=y", 400, "neither config, naming, ai nor lock"),
             ],
         ),
         (

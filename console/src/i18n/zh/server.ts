@@ -171,7 +171,7 @@ export const server: Record<string, string> = {
   'a {} of 1 to {} bytes without control characters is expected': '{1} 须为 1 到 {2} 字节，且不含控制字符',
   'RNACOS_ENABLE_OPEN_API_AUTH is set on this node and wins over the switch: remove it first': '此节点设置了 RNACOS_ENABLE_OPEN_API_AUTH，它优先于此开关：请先移除该设置',
   '{} kinds of requests of the last 6 hours would have been refused; see /v3/console/rnacos/access/observed, or say force=true': '最近 6 小时有 {1} 类请求会被拒绝：请先查看“会被拒绝的请求”',
-  "type '{}' is neither config, naming nor lock": '类型 {1} 不是 config、naming 或 lock',
+  "type '{}' is neither config, naming, ai nor lock": '类型 {1} 不是 config、naming、ai 或 lock',
   'there is no administrator yet: create one on the first page of the web console, or set RNACOS_INIT_ADMIN_PASSWORD': '还没有管理员：请在控制台首页创建，或设置 RNACOS_INIT_ADMIN_PASSWORD',
   'user or password were wrong at the login: log in again!': '登录时的用户名或密码不正确：请重新登录',
   'server is STARTING now: it does not know the users yet, please try again later!': '服务器正在启动，尚未加载用户，请稍后再试',
