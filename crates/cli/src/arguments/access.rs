@@ -65,7 +65,7 @@ pub(crate) enum PermissionCommand {
         /// Name of the role.
         role: String,
         /// NAMESPACE:GROUP:TYPE/NAME, for example `dev:shop:config/*`. `*` matches any text.
-        /// TYPE is config, naming or lock.
+        /// TYPE is config, naming, lock or ai.
         resource: String,
         /// `r` to read, `w` to write, or `rw`.
         actions: String,
