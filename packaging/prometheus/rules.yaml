@@ -67,7 +67,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "writes are refused (2: also deletes)"
+          summary: "the node is low on space; unless a majority has enough, writes are refused (2: also deletes)"
           description: "free or add space"
           runbook: docs/operations.md#alarms
       - alert: RnacosBackupMissing
