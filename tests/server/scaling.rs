@@ -8,6 +8,7 @@ mod console;
 mod differing;
 mod naming;
 mod operators;
+mod reading;
 mod server_list;
 mod starting;
 mod writers;

@@ -55,7 +55,7 @@ pub(super) fn read(call: &Call<'_>, key: ConfigKey, show: Show) -> Result<Answer
     let tag = call.params.get("tag");
     check_tag(tag)?;
     let client = request_client(call.request);
-    if !is_linearizable(call.services, &call.params)? {
+    if !is_linearizable_by_default(call.services, &call.params)? {
         return show.answer(call.services, reading(call.services, client, &key, tag)?);
     }
     let services = Arc::clone(call.services);
@@ -74,14 +74,13 @@ pub(super) fn check_tag(tag: Option<&str>) -> Result<()> {
     checked.map_err(|invalid| Error::Invalid(invalid.to_string()))
 }
 
-/// `consistency=local|linearizable`; the default is in the settings.
-fn is_linearizable(services: &Services, params: &Params<'_>) -> Result<bool> {
+/// True if a request without `consistency` must be linearizable. With `consistency=linearizable`, this node has caught up
+/// before any handler is called.
+fn is_linearizable_by_default(services: &Services, params: &Params<'_>) -> Result<bool> {
     match params.get("consistency") {
         None | Some("") => Ok(services.configs.reads_are_linearizable()),
-        Some(text) => match Consistency::parse(text) {
-            Some(consistency) => Ok(consistency == Consistency::Linearizable),
-            None => Err(Error::Invalid(format!("invalid consistency : {text}"))),
-        },
+        Some(text) if Consistency::parse(text).is_some() => Ok(false),
+        Some(text) => Err(Error::Invalid(format!("invalid consistency : {text}"))),
     }
 }
 

@@ -43,6 +43,7 @@ use crate::service::clients::admission::Seat;
 use crate::service::clients::busiest::{Counted, Tally};
 use engine::clock;
 use engine::error::{Error, Result};
+use engine::settings::Consistency;
 use engine::shutdown::Shutdown;
 
 /// Serves a connection until it ends. After `shutdown`, it ends with the present request.
@@ -275,6 +276,13 @@ async fn answer(services: &Arc<Services>, seat: &Seat, found: RouteMatch, reques
     }
     if let Some(refusal) = refusal {
         return *refusal;
+    }
+    if route.needs == Needs::Log
+        && route.verb == Verb::Get
+        && call.params.get("consistency").and_then(Consistency::parse) == Some(Consistency::Linearizable)
+        && let Err(error) = Box::pin(services.configs.catch_up()).await
+    {
+        return failure(route.dialect, &error);
     }
     let audited = guard::is_audited(route).then(|| (call.who.clone(), guard::address(&request)));
     let rights = guard::left_to_handler(&call).then(|| call.rights());

@@ -1,0 +1,32 @@
+//! Reads on a node that has lost the others.
+
+use rnacos::server::Tuning;
+
+use super::writers::call;
+use support::cluster::Cluster;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_majority_every_linearizable_read_is_refused() {
+    let mut cluster = Cluster::of(3, Tuning::default()).await;
+    let http = cluster.node(1).server().http_address();
+    let published = call(http, "POST", "/v2/cs/config", "dataId=c&groupName=g&content=x");
+    assert_eq!(published.await.0, 200);
+    cluster.settle().await;
+    cluster.take(2).stop().await;
+    cluster.take(3).stop().await;
+
+    let check = async |target: &str| {
+        assert_eq!(call(http, "GET", target, "").await.0, 200, "{target}");
+        let target = format!("{target}&consistency=linearizable");
+        assert_eq!(call(http, "GET", &target, "").await.0, 503, "{target}");
+    };
+    let targets = [
+        "/v1/cs/configs?dataId=c&group=g",
+        "/v1/cs/configs?dataId=c&group=g&show=all",
+        "/v1/cs/configs?search=blur&dataId=&group=&pageNo=1&pageSize=10",
+        "/v2/cs/config?dataId=c&group=g",
+        "/v3/client/cs/config?dataId=c&groupName=g",
+    ];
+    futures_util::future::join_all(targets.map(&check)).await;
+    cluster.stop().await;
+}
