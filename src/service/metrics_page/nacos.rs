@@ -18,7 +18,7 @@ impl Services {
             .with_registry(|registry, _| (registry.listed_count(), registry.instance_count()));
         let pushes = self.naming.subscribers.naming_push.metrics.state(false);
         let leads = self.cluster.log.consensus().status().leads();
-        let long_polls = (waiting as f64 - connections as f64).max(0.0);
+        let long_polls = self.configs.push.long_polls().min(waiting) as f64;
         let core = [("longConnection", connections as f64)];
         let config = [
             ("configCount", self.configs.state.config_count() as f64),

@@ -49,6 +49,8 @@ pub struct ConfigPush {
 #[derive(Debug, Default)]
 pub(super) struct ConfigListeners {
     pub(super) listeners: Listeners<ConfigKey, HeldVersion, Arc<ConfigWatcher>>,
+    /// Number of the clients that wait in a long poll.
+    pub(super) long_polls: usize,
     /// The last changes, for clients that connect after them.
     pub(super) recent: Recent,
     /// Watched configs that have changed and whose clients have not been marked yet. There is at most one entry for
@@ -231,7 +233,9 @@ impl ConfigPush {
         labels: Option<Arc<ClientLabels>>,
     ) -> Watch {
         let watcher = Arc::new(ConfigWatcher::new(id, ip, tag, labels));
-        let id = self.lock().listeners.add(Arc::clone(&watcher));
+        let mut shared = self.lock();
+        shared.long_polls += usize::from(id.is_empty());
+        let id = shared.listeners.add(Arc::clone(&watcher));
         Watch::new(Arc::clone(self), id, watcher)
     }
 
@@ -352,6 +356,11 @@ impl ConfigPush {
             watcher.mark(*slot, now);
         }
         late.len()
+    }
+
+    /// Number of the clients that wait in a long poll.
+    pub fn long_polls(&self) -> usize {
+        self.lock().long_polls
     }
 
     /// Numbers of clients, of watched configs, and of watches.

@@ -97,6 +97,8 @@ impl Drop for Watch {
                 slot += 1;
             }
         }
-        self.push.lock().listeners.remove(self.id);
+        let mut shared = self.push.lock();
+        shared.long_polls -= usize::from(self.watcher.id().is_empty());
+        shared.listeners.remove(self.id);
     }
 }
