@@ -21,9 +21,6 @@ use engine::settings;
 /// Time limit for confirming with a majority that this node is up to date.
 const CURRENT_WITHIN: Duration = Duration::from_secs(2);
 
-/// Shorter tokens are never accepted, as in r-nacos.
-const TOKEN_BYTES_MIN: usize = 32;
-
 /// Backups of this node.
 #[derive(Debug)]
 pub struct Backups {
@@ -120,7 +117,7 @@ impl Backups {
     /// True for the token from the settings, provided that it is long enough to be safe from guessing.
     pub fn accepts(&self, given: &str) -> bool {
         let mut tokens = self.token.iter().flat_map(settings::Secret::forms);
-        tokens.any(|token| token.len() >= TOKEN_BYTES_MIN && equal(token, given))
+        tokens.any(|token| token.len() >= settings::BACKUP_TOKEN_BYTES_MIN && equal(token, given))
     }
 
     /// True if this node has everything that was acknowledged before the call.

@@ -35,8 +35,11 @@ impl Context {
             let given = given.as_ref().map(plain);
             given.or_else(|| known.get(name).cloned())
         };
+        // A user who is named takes precedence over the token of a profile.
+        let token =
+            either(&server.token, "RNACOS_TOKEN").filter(|_| server.token.is_some() || server.user.is_none());
         let login = match (
-            either(&server.token, "RNACOS_TOKEN"),
+            token,
             either(&server.user, "RNACOS_USER"),
             either(&server.password, "RNACOS_PASSWORD"),
         ) {

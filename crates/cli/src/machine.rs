@@ -83,7 +83,7 @@ async fn set(
                 .any(|one| one.service == it.service && one.address == it.address);
             count = count.saturating_sub(is_chosen.into());
             others.push_str(&format!(
-                "\n{} of {} stays out: its application has disabled it",
+                "\n{} of {} stays out: it is registered as disabled",
                 it.address, it.service
             ));
         }

@@ -39,6 +39,9 @@ pub use self::value::{Secret, host_port, interval};
 use crate::tls::peer::PeerTls;
 use domain::model::Subnet;
 
+/// Shorter tokens for backups are never accepted, as in r-nacos.
+pub const BACKUP_TOKEN_BYTES_MIN: usize = 32;
+
 /// Upper limit for the configurable maximum size of a content (nacos-protocol.md, "Limits": `maxContent`).
 pub const CONTENT_BYTES_MAX: u64 = 10_485_760;
 /// Maximum size of a settings file.

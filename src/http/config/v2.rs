@@ -39,8 +39,13 @@ fn show(reading: Option<Reading>, json: Option<SharedJson>) -> Result<Reply> {
 /// POST: publishes a config. Missing and blank parameters cause the same error.
 fn publish(call: Call<'_>) -> Result<Answer> {
     let params = &call.params;
-    for name in ["dataId", "group", "content"] {
-        if params.get(name).is_none_or(|text| text.trim().is_empty()) {
+    let given = [
+        ("dataId", params.get("dataId")),
+        ("group", params.group()),
+        ("content", params.get("content")),
+    ];
+    for (name, text) in given {
+        if text.is_none_or(|text| text.trim().is_empty()) {
             names::config(params).check_characters()?;
             return Err(Error::Missing { name, kind: "" });
         }

@@ -174,7 +174,7 @@ impl Cluster {
         let sentence = |(id, _): (&NodeId, &MemberAnswer)| {
             format!(
                 "node {} finds accounts of the company, or their roles, by other settings than node {}: give all nodes the same \
-                 RNACOS_LDAP_* variables",
+                 RNACOS_LDAP_*, RNACOS_OIDC_* and RNACOS_OAUTH2_* variables",
                 id.0,
                 self.node.id()
             )

@@ -359,7 +359,7 @@ fn an_instance_that_was_put_back_is_as_its_application_says() {
     send("POST", true);
     assert!(!is_called());
     send("POST", false);
-    assert!(put_back().contains("its application has disabled it"));
+    assert!(put_back().contains("it is registered as disabled"));
     // Through the API an operator can still override the application.
     take_out();
     send("PUT", true);

@@ -56,8 +56,8 @@ const NAMES: &str = "\
 |---|---|
 | namespace id | {crates/domain/src/model/validate NAMESPACE_ID_MAX} characters: letters, digits, `_`, `-` |
 | data id; group | {crates/domain/src/model/validate DATA_ID_MAX}; {crates/domain/src/model/validate GROUP_MAX} characters: letters, digits, `_`, `-`, `.`, `:`; not `.` or `..` |
-| service name | {crates/domain/src/model/validate SERVICE_NAME_MAX} characters; no white space, no `@@`, no `@` at the start |
-| cluster name | {crates/domain/src/model/validate CLUSTER_NAME_MAX} characters: letters, digits, `_`, `-` |
+| service name | {crates/domain/src/model/validate SERVICE_NAME_MAX} characters of ASCII (any with `RNACOS_PARAM_CHECK=false`); no white space, no `@@`, no `@` at the start |
+| cluster name | {crates/domain/src/model/validate CLUSTER_NAME_MAX} characters: letters, digits, `-`; in queries also `_` |
 | content | {crates/domain/src/model/validate CONTENT_MAX}, or less with `RNACOS_CONFIG_MAX_CONTENT` |
 | tag of a variant | {crates/domain/src/model/validate TAG_MAX} characters |
 | tags of a config | {crates/domain/src/model/validate tags}, of {crates/domain/src/model/validate tag} characters each |

@@ -122,7 +122,7 @@ families! {
     FEATURE_LEVEL_KNOWN = Gauge "rnacos_feature_level_known" "Highest feature level that the version of this node supports.";
     PENDING_OPERATIONS = Gauge "rnacos_pending_operations" "Writes of clients of this node that are not applied.";
     PENDING_BYTES = Gauge "rnacos_pending_bytes" "Bytes of the writes of clients of this node that are not applied.";
-    DISK_SPACE = Gauge "rnacos_disk_space" "Free space on the data volume. 0: enough, 1: low (writes are refused), 2: critical (deletes are refused too).";
+    DISK_SPACE = Gauge "rnacos_disk_space" "Free space on the data volume. 0: enough, 1: low (writes are refused unless a majority has space), 2: critical (deletes are refused too).";
     LOG_FAILED = Gauge "rnacos_log_failed" "1 after a failed write or sync of the log. The node is then read-only and stops.";
     LOG_SYNCS = Counter "rnacos_log_syncs_total" "Syncs of the log.";
     LOG_SYNC_DURATION = Histogram "rnacos_log_sync_duration_seconds" "Time to write and sync a batch of the log.";

@@ -5,8 +5,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::{
-    Backups, CONTENT_BYTES_MAX, Cluster, Config, Consistency, DEFAULT_FOLDER, GRPC_PORT_OFFSET, HealthChecks,
-    LogFormat, Naming, Network, Operation, Settings, Sources, Storage, access, dns, nacos, value,
+    BACKUP_TOKEN_BYTES_MIN, Backups, CONTENT_BYTES_MAX, Cluster, Config, Consistency, DEFAULT_FOLDER,
+    GRPC_PORT_OFFSET, HealthChecks, LogFormat, Naming, Network, Operation, Settings, Sources, Storage,
+    access, dns, nacos, value,
 };
 use crate::capacity;
 use crate::tls::peer::PeerTls;
@@ -180,11 +181,20 @@ fn storage(sources: &mut Sources) -> Storage {
     let dir = sources.take("RNACOS_CONFIG_DB_DIR", value::text, || DEFAULT_FOLDER.to_owned());
     let dir = sources.take("RNACOS_DATA_DIR", value::text, || dir);
     let dir = sources.stored().quoted_folder.clone().unwrap_or(dir);
+    let backup_token = sources.take_secret("RNACOS_BACKUP_TOKEN", value::secret);
+    if backup_token
+        .as_ref()
+        .is_some_and(|token| token.expose().len() < BACKUP_TOKEN_BYTES_MIN)
+    {
+        sources.warn(format!(
+            "RNACOS_BACKUP_TOKEN has no effect: it needs at least {BACKUP_TOKEN_BYTES_MIN} characters"
+        ));
+    }
     Storage {
         dir: PathBuf::from(dir),
         disk_reserve_bytes: sources.take_optional("RNACOS_DISK_RESERVE", value::bytes),
         backups: backups(sources),
-        backup_token: sources.take_secret("RNACOS_BACKUP_TOKEN", value::secret),
+        backup_token,
     }
 }
 

@@ -161,7 +161,7 @@ pub const SETTINGS: &[Setting] = &[
         "param-check",
         "BOOL",
         "true",
-        "Accept only the characters that Nacos allows in names of namespaces, groups and services. `false` accepts all visible characters, as `nacos.core.param.check.enabled=false` does in Nacos. Use the same value on all nodes.",
+        "Accept only the characters that Nacos allows in names of namespaces, services and their groups. `false` accepts all visible characters, as `nacos.core.param.check.enabled=false` does in Nacos. Use the same value on all nodes.",
     ),
     row(
         NETWORK,
@@ -419,7 +419,7 @@ pub const SETTINGS: &[Setting] = &[
         "config-default-consistency",
         "local|linearizable",
         "local",
-        "Consistency of config reads that do not specify `consistency=`. `local`: the data of the node that answers, which can be milliseconds old. `linearizable`: includes every write that was acknowledged before the read began; needs the leader.",
+        "Consistency with which clients read a config if they do not specify `consistency=`. `local`: the data of the node that answers, which can be milliseconds old. `linearizable`: includes every write that was acknowledged before the read began; needs the leader.",
     ),
     row(
         NAMING,
@@ -446,7 +446,7 @@ pub const SETTINGS: &[Setting] = &[
         "naming-health-check-networks",
         "LIST",
         "none",
-        "Additional networks that health checks may reach, such as `127.0.0.0/8,fe80::/10`. By default, checks reach neither this machine nor link-local, multicast and cloud metadata addresses.",
+        "Additional networks that health checks may reach, such as `127.0.0.0/8,fe80::/10`. By default, checks reach neither loopback nor link-local, multicast and cloud metadata addresses.",
     ),
     row(
         NAMING,
@@ -632,7 +632,7 @@ pub const SETTINGS: &[Setting] = &[
         "password-policy",
         "default|none",
         "default",
-        "Rules for new passwords. `default`: at least 8 characters, and no well-known password.",
+        "Rules for new passwords. `default`: at least 8 characters, and none of ten well-known passwords.",
     ),
     row(
         ACCESS,
@@ -728,7 +728,7 @@ pub const SETTINGS: &[Setting] = &[
         "ldap-user-filter",
         "FILTER",
         "(uid=%s)",
-        "Filter that finds a user; `%s` stands for the name. For Active Directory: `(sAMAccountName=%s)`.",
+        "Filter that finds a user; `%s` stands for the name. For Active Directory: `(sAMAccountName=%s)`. The default holds only with RNACOS_LDAP_BIND_DN.",
     ),
     row(
         COMPANY,
@@ -1076,7 +1076,7 @@ pub const SETTINGS: &[Setting] = &[
         "webhook-networks",
         "LIST",
         "none",
-        "Additional networks that webhooks may reach, such as `127.0.0.0/8`. By default, they reach neither this machine nor link-local, multicast and cloud metadata addresses.",
+        "Additional networks that webhooks may reach, such as `127.0.0.0/8`. By default, they reach neither loopback nor link-local, multicast and cloud metadata addresses.",
     ),
     Setting {
         secret: true,
