@@ -1,5 +1,6 @@
 //! The client of a command, made from its flags, a profile and the settings.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use crate::arguments::server::Server;
@@ -29,33 +30,8 @@ impl Context {
             .transpose()
             .map_err(Failure::NotDone)?
             .unwrap_or_default();
-        // The environment of a container may have quotes around the whole value.
-        let plain = |given: &String| settings::unquoted(given).unwrap_or_else(|| given.clone());
-        let either = |given: &Option<String>, name: &str| {
-            let given = given.as_ref().map(plain);
-            given.or_else(|| known.get(name).cloned())
-        };
-        // A user who is named takes precedence over the token of a profile.
-        let token =
-            either(&server.token, "RNACOS_TOKEN").filter(|_| server.token.is_some() || server.user.is_none());
-        let login = match (
-            token,
-            either(&server.user, "RNACOS_USER"),
-            either(&server.password, "RNACOS_PASSWORD"),
-        ) {
-            (Some(token), ..) => Login::Token(token),
-            (None, Some(user), Some(password)) => {
-                // Earlier servers took the quotes for a part of the password.
-                let quoted = server.password.clone().filter(|given| *given != password);
-                Login::Password(user, std::iter::once(password).chain(quoted).collect())
-            }
-            (None, Some(user), None) => {
-                let why = format!("the password of {user} is missing: set RNACOS_PASSWORD");
-                return Err(Failure::NotDone(why));
-            }
-            (None, None, _) => Login::None,
-        };
-        let url = either(&server.url, "RNACOS_URL");
+        let login = login(server, &known)?;
+        let url = given_or(&server.url, known.get("RNACOS_URL"));
         if known
             .get("RNACOS_URL")
             .is_some_and(|own| Some(own) != url.as_ref())
@@ -111,5 +87,36 @@ impl Context {
             return Ok(());
         }
         confirm(shown, Confirmer::Terminal)
+    }
+}
+
+/// The value of a flag or variable, or else that of the profile.
+fn given_or(given: &Option<String>, in_profile: Option<&String>) -> Option<String> {
+    // The environment of a container may have quotes around the whole value.
+    let plain = |given: &String| settings::unquoted(given).unwrap_or_else(|| given.clone());
+    given.as_ref().map(plain).or_else(|| in_profile.cloned())
+}
+
+fn login(server: &Server, profile: &BTreeMap<String, String>) -> Result<Login, Failure> {
+    // A user who is named takes precedence over the token of a profile.
+    let token_of_profile = profile.get("RNACOS_TOKEN").filter(|_| server.user.is_none());
+    match (
+        given_or(&server.token, token_of_profile),
+        given_or(&server.user, profile.get("RNACOS_USER")),
+        given_or(&server.password, profile.get("RNACOS_PASSWORD")),
+    ) {
+        (Some(token), ..) => Ok(Login::Token(token)),
+        (None, Some(user), Some(password)) => {
+            // Earlier servers took the quotes for a part of the password.
+            let quoted = server.password.clone().filter(|given| *given != password);
+            Ok(Login::Password(
+                user,
+                std::iter::once(password).chain(quoted).collect(),
+            ))
+        }
+        (None, Some(user), None) => Err(Failure::NotDone(format!(
+            "the password of {user} is missing: set RNACOS_PASSWORD"
+        ))),
+        (None, None, _) => Ok(Login::None),
     }
 }

@@ -239,7 +239,26 @@ fn failed(route: &Route, path: &str, rights: Option<&Rights>, error: &Error) -> 
     guard::refusal(route, path, denied)
 }
 
-/// Calls the handler of a route and renders the result.
+/// True for a read of the log's data that must include every acknowledged write.
+fn is_linearizable(call: &Call<'_>) -> bool {
+    let asked = || call.params.get("consistency").and_then(Consistency::parse);
+    call.route.needs == Needs::Log
+        && call.route.verb == Verb::Get
+        && asked() == Some(Consistency::Linearizable)
+}
+
+/// Calls the handler of a route, unless the registry refuses such requests now.
+fn handle(call: Call<'_>) -> Result<Answer> {
+    let route = call.route;
+    if route.needs == Needs::Registry
+        && let Some((status, text)) = refused(call.services, call.request, route.verb == Verb::Get)
+    {
+        return Ok(Answer::Ready(route.dialect.refuse(status, &text)));
+    }
+    (route.handler)(call)
+}
+
+/// Admits a request, calls its handler and renders the result.
 async fn answer(services: &Arc<Services>, seat: &Seat, found: RouteMatch, request: Request) -> Reply {
     let (route, head_only) = match found {
         RouteMatch::Route(_, route, head_only) => (route, head_only),
@@ -277,23 +296,14 @@ async fn answer(services: &Arc<Services>, seat: &Seat, found: RouteMatch, reques
     if let Some(refusal) = refusal {
         return *refusal;
     }
-    if route.needs == Needs::Log
-        && route.verb == Verb::Get
-        && call.params.get("consistency").and_then(Consistency::parse) == Some(Consistency::Linearizable)
+    if is_linearizable(&call)
         && let Err(error) = Box::pin(services.configs.catch_up()).await
     {
         return failure(route.dialect, &error);
     }
     let audited = guard::is_audited(route).then(|| (call.who.clone(), guard::address(&request)));
     let rights = guard::left_to_handler(&call).then(|| call.rights());
-    let called = catch_unwind(AssertUnwindSafe(|| {
-        if route.needs == Needs::Registry
-            && let Some((status, text)) = refused(services, &request, route.verb == Verb::Get)
-        {
-            return Ok(Answer::Ready(route.dialect.refuse(status, &text)));
-        }
-        (route.handler)(call)
-    }));
+    let called = catch_unwind(AssertUnwindSafe(|| handle(call)));
     // The request is dropped before waiting: a long poll may last half a minute, and its body may have 32 MiB.
     let uri = request.uri.clone();
     drop(request);
