@@ -1,5 +1,6 @@
 //! What the user can do about errors of connections.
 
+use crate::Failure;
 use client::ClientError;
 
 /// The text of an error, with the flags that may help.
@@ -12,6 +13,7 @@ pub(crate) fn advised(error: &ClientError) -> String {
         ClientError::NotAllowed(_) if has("no administrator yet") => {
             "; on the machine of a node, a command without --url needs no login"
         }
+        ClientError::NotAllowed(_) if has("authorization failed") => "; this login lacks the permission",
         ClientError::NotAllowed(_) => "; name a user with --user and --password, or a token with --token",
         ClientError::Unreachable(_) if has("CertificateRequired") => {
             "; the server asks for a client certificate: name one with --cert-file and --key-file"
@@ -32,5 +34,15 @@ pub(crate) fn advised(error: &ClientError) -> String {
     match advice {
         "" => text,
         advice => text.trim_end_matches(['.', '!']).to_owned() + advice,
+    }
+}
+
+/// Replaces the server's advice to propose a change. For commands that have no `--propose`.
+pub(crate) fn instead_of_proposing(failure: Failure, advice: &str) -> Failure {
+    match failure {
+        Failure::Client(ClientError::NotAllowed(why)) if why.contains("others must approve") => {
+            ClientError::NotAllowed(format!("others must approve changes there: {advice}")).into()
+        }
+        failure => failure,
     }
 }

@@ -121,7 +121,11 @@ impl Import {
         let taking = self.take(receiver, how.policy, dry_run);
         let (read, taken) = tokio::join!(Box::pin(origin.read(&wanted, sender)), Box::pin(taking));
         // If the server refuses, the source is only told that nobody listens any more.
-        with_end_of(read, taken?)
+        let advice = "import before a rule for approvals is set, or lower the rule first";
+        with_end_of(
+            read,
+            taken.map_err(|failure| crate::advice::instead_of_proposing(failure, advice))?,
+        )
     }
 
     async fn take(

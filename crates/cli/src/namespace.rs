@@ -3,11 +3,11 @@
 use http::Method;
 use serde_json::{Value, json};
 
+use crate::advice::instead_of_proposing;
 use crate::arguments::naming::{MoreOfRules, NamespaceCommand};
 use crate::config::plan::is_known;
 use crate::output::field;
 use crate::{CommandResult, Context, Failure, Output};
-use client::ClientError;
 use domain::proposal::AI_GROUPS;
 use engine::settings::Settings;
 
@@ -88,13 +88,9 @@ async fn remove(mut context: Context, id: &str) -> CommandResult {
         return Err(Failure::NotDone(format!("there is no namespace {id}")));
     };
     context.confirm_write(&format!("delete the namespace {id}"))?;
-    context.client.delete_namespace(id).await.map_err(|error| match error {
-        // The server's advice names flags that this command does not have.
-        ClientError::NotAllowed(why) if why.contains("others must approve") => ClientError::NotAllowed(format!(
-            "others must approve changes in {id}: lower the rule first, with `rnacos namespace approvals {id} 0`"
-        )),
-        error => error,
-    })?;
+    let advice = format!("lower the rule first, with `rnacos namespace approvals {id} 0`");
+    let deleted = context.client.delete_namespace(id).await;
+    deleted.map_err(|error| instead_of_proposing(error.into(), &advice))?;
     let mut done = format!("deleted the namespace {id}");
     if !matches!(there.configs.as_str(), "" | "0") {
         done.push_str(&format!(

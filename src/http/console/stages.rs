@@ -59,7 +59,9 @@ fn stages(call: Call<'_>) -> Result<Answer> {
             text => {
                 let known = NAMES.iter().find(|(name, _)| *name == text);
                 let (_, agreement) = known.ok_or_else(|| {
-                    Error::Invalid(format!("state '{text}' is neither same nor differs nor missing"))
+                    Error::Invalid(format!(
+                        "state '{text}' is none of same, differs, missing, unequal, unknown"
+                    ))
                 })?;
                 Some(*agreement)
             }

@@ -68,7 +68,7 @@ pub(crate) fn rows() -> Vec<Row> {
         case(
             "namespaces=public&state=x",
             400,
-            "neither same nor differs nor missing",
+            "none of same, differs, missing, unequal, unknown",
         ),
         unreadable("namespaces=public&withText=perhaps", "boolean"),
     ]);

@@ -272,7 +272,7 @@ export const server: Record<string, string> = {
   'at most {} services can be asked about, not {}': '一次最多查询 {1} 个服务，不能是 {2} 个',
   'services is not a JSON list of names: {}': 'services 不是名称的 JSON 列表：{1}',
   'at most {} namespaces can be compared, not {}': '最多比较 {1} 个命名空间，不能是 {2} 个',
-  "state '{}' is neither same nor differs nor missing": '状态 {1} 不是 same、differs 或 missing',
+  "state '{}' is none of same, differs, missing, unequal, unknown": '状态 {1} 不是 same、differs、missing、unequal 或 unknown',
   "order '{}' is neither changed nor name": '排序方式 {1} 不是 changed 或 name',
   'configs is not a JSON list of groups and data ids: {}': 'configs 不是由 Group 和 Data ID 组成的 JSON 列表：{1}',
   'the search text is too long': '搜索内容过长',
