@@ -106,7 +106,7 @@ pub(crate) enum ExportCommand {
     },
     /// Write everything into a transfer file for the console of r-nacos, and name what it cannot hold.
     ///
-    /// With a URL instead of a file, only namespaces, configs and persistent instances arrive there, without their history.
+    /// With a URL instead of a file, only namespaces, configs, services and persistent instances arrive there, without their history.
     #[command(name = "r-nacos")]
     RNacos {
         #[command(flatten)]
