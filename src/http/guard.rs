@@ -55,11 +55,12 @@ fn area(route: &Route) -> Option<Area> {
 /// True for operations of administrators, which are written to the log. (Changes of configs are recorded in their
 /// history.)
 pub(super) fn is_audited(route: &Route) -> bool {
-    let is_administration = matches!(
-        route.access,
-        Access::NamespaceWrite | Access::OperatorWrite | Access::Users | Access::OwnPassword
-    );
-    is_administration && route.verb != Verb::Get
+    match route.access {
+        // Nacos moves clients with GET.
+        Access::OperatorWrite => true,
+        Access::NamespaceWrite | Access::Users | Access::OwnPassword => route.verb != Verb::Get,
+        _ => false,
+    }
 }
 
 /// Checks the permissions for a route. Names are parsed by the same functions as in the handlers, so that both refer to

@@ -32,8 +32,8 @@ pub(super) async fn prepare(
 ) {
     if settings.open_access_refused {
         tracing::warn!(
-            "RNACOS_ENABLE_CONSOLE_AUTH=false counts only with RNACOS_SDK_HOST=127.0.0.1: users, roles and permissions \
-             need a login"
+            "RNACOS_ENABLE_CONSOLE_AUTH=false counts only with RNACOS_SDK_HOST=127.0.0.1, and a RNACOS_CONSOLE_HOST on \
+             loopback: users, roles and permissions need a login"
         );
     }
     let cluster = node.cluster_name();

@@ -8,6 +8,7 @@ use serde_json::json;
 
 use crate::http::answer::Answer;
 use crate::http::content::Content;
+use crate::http::guard;
 use crate::http::reply::{self, Reply, TEXT};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
@@ -34,8 +35,14 @@ fn backup(call: Call<'_>) -> Result<Answer> {
         secrets: call.params.flag("secrets")?.unwrap_or(true),
     };
     call.services.operation.backups.check_tables()?;
+    Ok(download(&call, scope))
+}
+
+fn download(call: &Call<'_>, scope: BackupScope) -> Answer {
+    let (user, from) = (call.who.name(), guard::address(call.request));
+    tracing::info!(target: "rnacos::audit", user, %from, secrets = scope.secrets, "a backup is downloaded");
     let services = Arc::clone(call.services);
-    Ok(Answer::later(async move { Ok(file(services, scope).await) }))
+    Answer::later(async move { Ok(file(services, scope).await) })
 }
 
 async fn file(services: Arc<Services>, scope: BackupScope) -> Reply {
@@ -85,10 +92,9 @@ fn with_token(call: Call<'_>) -> Result<Answer> {
             why,
         )));
     }
-    let services = Arc::clone(call.services);
     let scope = BackupScope {
         users: true,
-        secrets: services.operation.backups.with_secrets(),
+        secrets: call.services.operation.backups.with_secrets(),
     };
-    Ok(Answer::later(async move { Ok(file(services, scope).await) }))
+    Ok(download(&call, scope))
 }

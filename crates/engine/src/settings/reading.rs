@@ -34,7 +34,8 @@ impl Settings {
         let config = config(sources);
         let naming = naming(sources);
         let dns = dns::read(sources, &network);
-        let access = access::read(sources, network.host.is_loopback());
+        let is_console_local = network.console.is_none_or(|console| console.ip().is_loopback());
+        let access = access::read(sources, network.host.is_loopback() && is_console_local);
         let operation = operation(sources, memory_bytes);
         let nacos = nacos::carried(|name| sources.value(name));
         let cluster = Cluster {

@@ -437,7 +437,7 @@ pub const SETTINGS: &[Setting] = &[
         "naming-keep-lost",
         "LIST",
         "none",
-        "Networks of the proxies in front of the gRPC port, such as `10.0.9.0/24`. If most connections of such a proxy end at once, their instances are kept for up to 60 s, until their clients have returned. Other instances behind it are removed 2 s after their connection has ended.",
+        "Networks of the proxies in front of the gRPC port, such as `10.0.9.0/24`. If most connections of such a proxy end at once, and at least 50, their instances are kept for up to 60 s, until their clients have returned. Other instances behind it are removed 2 s after their connection has ended.",
     ),
     row(
         NAMING,
@@ -545,7 +545,7 @@ pub const SETTINGS: &[Setting] = &[
         "enable-console-auth",
         "BOOL",
         "true",
-        "Require a login for all routes under `/v3/console/`, and for users, roles and permissions. `false` only works if RNACOS_SDK_HOST is a loopback address.",
+        "Require a login for all routes under `/v3/console/`, and for users, roles and permissions. `false` only works if RNACOS_SDK_HOST and RNACOS_CONSOLE_HOST are loopback addresses.",
     ),
     row(
         ACCESS,

@@ -450,7 +450,9 @@ fn logins_and_permissions_are_checked_together() {
     let open = ("RNACOS_ENABLE_CONSOLE_AUTH", "false");
     let elsewhere = access(&[open]);
     assert!(elsewhere.access && elsewhere.open_access_refused);
-    assert!(!access(&[open, ("RNACOS_SDK_HOST", "127.0.0.1")]).access);
+    let local = ("RNACOS_SDK_HOST", "127.0.0.1");
+    assert!(!access(&[open, local]).access);
+    assert!(access(&[open, local, ("RNACOS_CONSOLE_HOST", "0.0.0.0")]).access);
 }
 
 #[test]
