@@ -14,7 +14,7 @@ import { Release } from '../ui/release';
 import { Content } from './config/content';
 import { History } from './config/history';
 import { OpenProposals } from './config/proposed';
-import { usePublished } from './config/published';
+import { useFollowsChanges, usePublished } from './config/published';
 import { Readers } from './config/readers';
 
 export interface Published {
@@ -32,6 +32,7 @@ export function ConfigPage() {
   const name: ConfigName = { namespaceId, groupName, dataId };
   const [deleting, setDeleting] = useState(false);
   const query = usePublished(name);
+  useFollowsChanges(name);
   const path = configPath(name);
   return (
     <>

@@ -122,3 +122,16 @@ test('the only version is shown, and compared with nothing', async () => {
   assert.equal(await page.getByText('Both texts are the same').count(), 0);
   assert.deepEqual(wrong, []);
 });
+
+test('an open page follows what others publish', async () => {
+  await publish('followed.yaml', 1, 2);
+  const { page, wrong } = await visit(at, path('followed.yaml'));
+  await page.getByLabel(/^Older: /).getByText('size: 1').waitFor();
+  await publish('followed.yaml', 3);
+  await page.getByLabel(/^Newer: published now/).getByText('size: 3').waitFor({ timeout: 20_000 });
+  await page.getByLabel(/^Older: /).getByText('size: 2').waitFor();
+  await page.getByRole('link', { name: 'Content', exact: true }).click();
+  await publish('followed.yaml', 4);
+  await page.getByLabel('Content of followed.yaml').getByText('size: 4').waitFor({ timeout: 20_000 });
+  assert.deepEqual(wrong, []);
+});

@@ -1,6 +1,6 @@
 // The versions of a config: the difference between two of them, and going back to one.
 
-import { useQuery } from '@tanstack/react-query';
+import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type ConfigName, type HistoryRow, type Page, get } from '../../api';
@@ -35,10 +35,16 @@ export function History({ name, published }: { name: ConfigName; published: Publ
   const [one, setOne] = useState(linked[0]);
   const [other, setOther] = useState(linked[1]);
   const [back, setBack] = useState<HistoryRow | null>(null);
+  const client = useQueryClient();
   const pageNo = Number(filter('page')) || 1;
   const query = useQuery({
     queryKey: ['history', name, pageNo],
-    queryFn: () => get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo, pageSize: PAGE_SIZE, withMd5: true }),
+    queryFn: async () => {
+      const found = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo, pageSize: PAGE_SIZE, withMd5: true });
+      // The newest row stands for the published text, so that text must not be older than the rows.
+      await client.refetchQueries({ queryKey: ['config', name] }, { cancelRefetch: false });
+      return found;
+    },
   });
   return (
     <Loaded query={query} empty={found => found.totalCount === 0 && <Empty title={t('No history')} about={t('It begins with the first change after the creation.')} />}>

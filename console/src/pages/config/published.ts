@@ -1,7 +1,7 @@
 // What all tabs of a config's page share: its text, its variants, and the rights of the user.
 
-import { useQuery } from '@tanstack/react-query';
-import { type Config, type ConfigName, get } from '../../api';
+import { useQuery, useQueryClient } from '@tanstack/react-query';
+import { type Config, type ConfigName, type HistoryRow, type Page, get } from '../../api';
 import { rightsTo, variantsOf } from '../../lib/published';
 import type { Published } from '../config';
 
@@ -13,6 +13,25 @@ export const usePublished = (name: ConfigName, refetchInterval: number | false =
       return { config, variants, canWrite: rights.write, rights };
     },
     refetchInterval,
-    // Somebody who writes is not disturbed; that another one has published is told when it matters.
+    // The text may be large. `useFollowsChanges` reads it again when it has changed.
     refetchOnWindowFocus: false,
   });
+
+/** Reads text and history again when somebody has changed the config. Only the newest row of the history is asked for. */
+export function useFollowsChanges(name: ConfigName): void {
+  const client = useQueryClient();
+  const queryKey = ['newest change', name];
+  useQuery({
+    queryKey,
+    queryFn: async (): Promise<string> => {
+      const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: 1 });
+      const [before, now] = [client.getQueryData<string>(queryKey), pageItems[0]?.id ?? ''];
+      if (before !== undefined && before !== now) {
+        for (const part of ['config', 'history']) void client.invalidateQueries({ queryKey: [part, name] }, { cancelRefetch: false });
+      }
+      return now;
+    },
+    refetchInterval: 5_000,
+    retry: false,
+  });
+}
