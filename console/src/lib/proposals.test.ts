@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { type Proposal, type ProposedText, successorOf, waitingFor, waitsFor } from './proposals';
+import { type Proposal, type ProposedText, namesOf, successorOf, waitingFor, waitsFor } from './proposals';
 import { stepOf } from './release';
 import { changesOf, renewed } from './renewed';
 
@@ -52,4 +52,10 @@ test('a rejected proposal is followed by the next one for its configs', () => {
   expect([{}, { author: 'cy', reason: 'pool' }, { author: 'cy', configs: [config('one')] }].map(follows)).toEqual([true, true, true]);
   expect([{ author: 'cy' }, { openedMs: 5 }, { phase: 'withdrawn' as const }, { configs: [config('three')] }, { configs: [] }].filter(follows)).toEqual([]);
   expect(waitingFor([later({}), rejected], 'ann', [], 30)).toEqual([]);
+});
+
+test('equal names in two groups are two configs, and the configs of an agent are one', () => {
+  const config = (groupName: string, subject?: string) => ({ namespaceId: 'prod', groupName, dataId: 'a.yaml', subject });
+  const configs = [config('one'), config('two'), config('agent', 'helper'), config('agent-version', 'helper')];
+  expect(namesOf({ configs } as Proposal)).toEqual(['a.yaml', 'a.yaml', 'helper']);
 });

@@ -148,6 +148,9 @@ export const waitingFor = (all: readonly Proposal[], user: string | null, read: 
   all.filter(one => (one.phase === 'rejected' ? one.author === user && one.endedBy !== user && !isHurried(one) && nowMs - one.endedMs < TOLD_MS && !read.includes(one.id) && !successorOf(one, all) : waitsFor(one, user)));
 
 /** What a proposal changes, each once. The configs of an MCP server or agent go by its name. */
-export const namesOf = ({ configs }: Proposal): string[] => [...new Set(configs.map(one => one.subject ?? one.dataId))];
+export function namesOf({ configs }: Proposal): string[] {
+  const once = new Map(configs.map(one => [JSON.stringify([one.namespaceId, one.subject ?? [one.groupName, one.dataId]]), one]));
+  return [...once.values()].map(one => one.subject ?? one.dataId);
+}
 
 export const namespacesOf = ({ configs, rules }: Proposal): string[] => (rules ? [rules.namespaceId] : [...new Set(configs.map(one => one.namespaceId))]);

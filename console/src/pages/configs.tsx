@@ -116,7 +116,8 @@ export function Configs() {
         </Link>
         {query.data && query.data.totalCount > 0 && (
           <button type="button" className="button no-phone" onClick={() => void attempt(exportAll)}>
-            {t('Export all {{count}}', { count: query.data.totalCount })}
+            {/* A whole namespace is exported with the hidden configs of AI entries, which the list does not count. */}
+            {filters.some(name => name !== 'namespaceId') ? t('Export all {{count}}', { count: query.data.totalCount }) : t('Export all')}
           </button>
         )}
         {canImport && (

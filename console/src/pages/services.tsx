@@ -4,7 +4,7 @@ import { useTranslation } from 'react-i18next';
 import { Link, useNavigate } from 'react-router';
 import { type Params, get, post } from '../api';
 import { punct } from '../lib/punctuation';
-import { useNamespaces, useRefresh, useRights } from '../session';
+import { useNamespaces, useRefresh, useRights, useSession } from '../session';
 import { Columns } from '../ui/columns';
 import { Empty, Loaded } from '../ui/loaded';
 import { Cells, Field, FormDialog, Head, Pager, SearchField, Time, useFilters } from '../ui/parts';
@@ -33,6 +33,7 @@ export function Services() {
   const [filter, setFilters] = useFilters();
   const [asks, setAsks] = useState(false);
   const rights = useRights();
+  const { permissions } = useSession();
   const params = {
     name: filter('name'),
     instance: filter('instance'),
@@ -86,7 +87,7 @@ export function Services() {
         empty={found =>
           found.totalCount === 0 && (
             <Empty
-              title={lost.length > 0 ? t('No other service matches') : troubled ? t('No service has problems') : isFiltered ? t('No service matches') : t('No services yet')}
+              title={lost.length > 0 ? t('No other service matches') : troubled ? t('No service has problems') : isFiltered ? t('No service matches') : permissions ? t('There is no service that you may read') : t('No services yet')}
               about={isFiltered ? t('All services that you can see were searched.') : t('A service appears when its first instance registers.')}
             />
           )

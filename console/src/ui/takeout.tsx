@@ -24,7 +24,11 @@ export function TakeOut({ working, seconds, onClose, onDo }: Props) {
       action={t('Take out')}
       danger
       onClose={onClose}
-      onDo={form => onDo(form.get('keep') === 'on' ? working.filter(one => !last.includes(one)) : working, secondsOf(form))}
+      onDo={async form => {
+        const some = form.get('keep') === 'on' ? working.filter(one => !last.includes(one)) : working;
+        if (some.length === 0) throw new Error(t('Each of them is the last instance of its service. Clear the tick to take them out.'));
+        return onDo(some, secondsOf(form));
+      }}
     >
       <p>
         {t('Machines:')} <code>{named(working.map(one => one.ip))}</code>

@@ -171,7 +171,7 @@ releasing('many configs are exported, imported with each policy, copied and dele
   await dialog.getByText('Left as they are: 1').waitFor();
   assert.deepEqual(await texts('imports'), ['many-a: new', undefined], 'a look changes nothing');
   await shoot(page, 'import');
-  if (await release(page, 'Import')) await page.getByText('1 config was written.').waitFor();
+  if (await release(page, 'Import')) await page.getByText(/^1 config was written/).waitFor();
   assert.deepEqual(await texts('imports'), ['many-a: new', 'many-b: old']);
   await server.publish('many-a', 'many-a: new', { namespaceId: 'imports', desc: 'only here' });
   await choice('OVERWRITE');

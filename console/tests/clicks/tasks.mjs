@@ -193,7 +193,7 @@ async function resetPassword({ page, dialog, click, type }) {
 
 async function exportAll({ page, click }) {
   await click('link', 'Configs');
-  const [saved] = await Promise.all([page.waitForEvent('download'), click('button', /^Export all \d+$/)]);
+  const [saved] = await Promise.all([page.waitForEvent('download'), click('button', /^Export all/)]);
   return saved.path();
 }
 

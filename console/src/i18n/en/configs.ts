@@ -3,6 +3,7 @@ export const configs: Record<string, string> = {
   'Copy {{count}} configs': 'Copy 1 config',
   'Delete {{count}} configs': 'Delete 1 config',
   'Delete {{count}} configs?': 'Delete 1 config?',
+  '{{count}} configs were written to {{place}}.': '1 config was written to {{place}}.',
   '{{count}} configs were written.': '1 config was written.',
   '{{count}} versions': '1 version',
   '{{count}} configs were changed since, and stay as they are.': '1 config was changed since, and stays as it is.',

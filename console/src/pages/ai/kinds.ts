@@ -113,7 +113,7 @@ export async function entryOf(name: AiName): Promise<Entry | null> {
   }
 }
 
-export const useEntry = (name: AiName) => useQuery({ queryKey: ['ai', 'entry', name], queryFn: () => entryOf(name) });
+export const useEntry = (name: AiName) => useQuery({ queryKey: ['ai', 'entry', name], queryFn: () => entryOf(name), refetchInterval: 10_000 });
 
 /** The version that stands for an entry: the latest, or else the greatest. */
 export const mainVersion = (entry: Entry): string => entry.latest || (entry.versions[0]?.version ?? '');

@@ -62,8 +62,8 @@ export function PromptPage({ name, entry }: { name: AiName; entry: Entry | null 
 const keyOf = (name: AiName) => ['ai', 'prompt', name];
 
 function Writable({ name }: { name: AiName }) {
-  // The editor begins with what is on the server now, and whoever writes is not disturbed.
-  const query = useQuery({ queryKey: keyOf(name), queryFn: () => publishedOf(name), gcTime: 0, refetchOnWindowFocus: false, refetchOnReconnect: false });
+  // The editor begins with what is on the server now, and follows it until somebody writes.
+  const query = useQuery({ queryKey: keyOf(name), queryFn: () => publishedOf(name), gcTime: 0, refetchInterval: 10_000 });
   return <Loaded query={query}>{published => <Writing name={name} published={published} />}</Loaded>;
 }
 

@@ -210,6 +210,7 @@ function RollBack({ name, published, row, onClose, onDone }: RollBackProps) {
   const variant = variantOf(row);
   const current = variant ? published.variants.find(one => one.grayName === row.grayName) : published.config;
   const place = useNamespaceName()(name.namespaceId);
+  const user = row.srcUser ?? row.srcIp ?? t('somebody');
   const facts = { name: name.dataId, place, time: exact(row.modifyTime, i18n.language) };
   return (
     <Release
@@ -223,7 +224,7 @@ function RollBack({ name, published, row, onClose, onDone }: RollBackProps) {
       onDone={onDone}
       onClose={onClose}
     >
-      <p>{[t('A version by {{user}}', { user: row.srcUser ?? row.srcIp ?? t('somebody') }), reasonInWords(row.changeMessage)].filter(Boolean).join(': ')}</p>
+      <p>{[row.opType.trim() === 'D' ? t('Deleted by {{user}}', { user }) : t('A version by {{user}}', { user }), reasonInWords(row.changeMessage)].filter(Boolean).join(': ')}</p>
     </Release>
   );
 }

@@ -203,6 +203,7 @@ export function Import({ onClose }: { onClose: () => void }) {
   /** `turn` tells a file from an earlier one with the same name. */
   const [{ file, turn }, setFile] = useState<{ file?: File; turn: number }>({ turn: 0 });
   const goal = chosen ?? { namespaceId: first, policy: 'SKIP' };
+  const place = useNamespaceName();
   const { mayDiffer } = useNamespaceSettings()(goal.namespaceId);
   return (
     <Transfer
@@ -212,7 +213,7 @@ export function Import({ onClose }: { onClose: () => void }) {
       asked={[turn, goal]}
       incoming={goal.policy === 'OVERWRITE' ? { namespaceId: goal.namespaceId, read: ({ group, dataId }) => configIn(file!, group, dataId) } : undefined}
       isReady={file !== undefined && goal.namespaceId !== ''}
-      done={({ succCount: count }) => t('{{count}} configs were written.', { count })}
+      done={({ succCount: count }) => t('{{count}} configs were written to {{place}}.', { count, place: place(goal.namespaceId) })}
       onClose={onClose}
     >
       <Field name={t('Zip file')} help={t('An export of Nacos, r-nacos or rnacos.')}>
