@@ -89,10 +89,10 @@ export function Overview() {
   const worst = useWorst(found);
   const isEmpty = services.data?.totalCount === 0 && configs.data?.totalCount === 0 && lost.length === 0;
   const [isUnused, hideConnect] = useIsUnused(services.data && services.data.totalCount + lostCount, configs.data?.pageItems);
-  const isFine = (services.data || !seesServices) && isReady;
   const members = useMembers(session.isAdministrator);
+  const isFine = (services.data || !seesServices) && isReady && !members.data?.some(one => !one.isReachable || one.space !== 'ample');
   // Only administrators know more than the state of the services.
-  const isRestWell = session.loginsRequired && !hooks.data?.some(isFailing) && members.data?.every(one => one.isReachable && one.space === 'ample');
+  const isRestWell = session.loginsRequired && !hooks.data?.some(isFailing) && members.data;
   const fine = !isFine ? t('Overview') : isRestWell ? t('All is well') : isEmpty || !seesServices ? t('Overview') : t('No service has problems');
   const title = lacksLeader ? t('There is no leader: writes are rejected') : reason ? t('Node {{node}} is not ready', { node: session.node }) : worst || fine;
   const counts = [

@@ -349,7 +349,7 @@ test('a label that moves is shown with its difference, and the server is named w
   await until('it is published', async () => (await at.server.ask('GET', '/v3/console/rnacos/proposals', { id: proposal }))[0].phase === 'published');
   await go(page, `proposals/${proposal}`);
   await page.getByText('Label “stable”').waitFor();
-  await page.getByText('Published by').waitFor();
+  await page.getByText('Published by the server').waitFor();
   assert.doesNotMatch(await page.getByRole('main').innerText(), /MD5|disabled/);
   await go(page, 'activity?kind=proposals');
   await page.getByRole('row', { name: /farewell.*Proposal published.*The server, at the given time/ }).waitFor();

@@ -198,6 +198,8 @@ export const changes: Record<string, string> = {
   'As it is, it will not be published at its time.': '否则到时不会发布。',
   'Will be published on {{time}}, if it is approved by then.': '若届时已通过审批，将于 {{time}}发布。',
   '{{user}} has set this time.': '时间由 {{user}} 设置。',
+  'Published by the server, {{time}}: the time that {{user}} had set.': '服务端已于 {{time}} 按 {{user}} 设定的时间发布。',
+  'The server published it at the given time': '服务端按设定的时间发布',
   'Published by {{user}}, {{time}}.': '{{user}} 已于 {{time}} 发布。',
   'Another text has replaced it since.': '此后已被其他内容取代。',
   'Proposal {{number}} by {{user}}': '{{user}} 的变更申请 {{number}}',

@@ -14,6 +14,7 @@ import { nameOf } from '../../lib/published';
 import { lowers } from '../../lib/rules';
 import { Arrival, UndoButton } from '../../ui/release/after';
 import { entryOf } from './change';
+import { useWasTimed } from './timed';
 
 /** Rows of the history among which the release is looked for. */
 const ROWS_MAX = 100;
@@ -103,10 +104,11 @@ function Published({ proposal, texts }: { proposal: Proposal; texts: ProposedTex
   const targets = configs.filter((one, at) => isLive(at) && one.newMd5 !== '');
   const { data: release } = useQuery({ queryKey: ['release of', id], queryFn: () => releaseOf(proposal), enabled: stands && canPublish && !isHurried(proposal) });
   const facts = { user: endedBy || t('somebody'), time: moment(endedMs, i18n.language) };
+  const ordinary = useWasTimed(proposal) ? t('Published by the server, {{time}}: the time that {{user}} had set.', facts) : t('Published by {{user}}, {{time}}.', facts);
   return (
     <div className="note good" role="status">
       <p>
-        <strong>{isHurried(proposal) ? t('Published in an emergency by {{user}}, {{time}}.', facts) : t('Published by {{user}}, {{time}}.', facts)}</strong> {stands && <Arrival targets={targets} />}
+        <strong>{isHurried(proposal) ? t('Published in an emergency by {{user}}, {{time}}.', facts) : ordinary}</strong> {stands && <Arrival targets={targets} />}
         {!entry && !stands && Boolean(texts?.length) && t('Another text has replaced it since.')}
       </p>
       {stands && release ? (

@@ -5,7 +5,7 @@ import { useTranslation } from 'react-i18next';
 import { choose, hasMarks } from '../../lib/merge';
 import { partsOf } from '../../lib/moments';
 import { part } from '../../lib/part';
-import type { Proposal, ProposedText } from '../../lib/proposals';
+import { type Proposal, type ProposedText, isHurried, lastWords } from '../../lib/proposals';
 import { type Change, revise } from '../../lib/release';
 import { changesOf, renewed } from '../../lib/renewed';
 import type { Read } from '../../ui/editor';
@@ -75,6 +75,11 @@ export function Revise({ proposal, texts, onRevised, onClose }: { proposal: Prop
         return Promise.resolve(STAY);
       }}
     >
+      {proposal.phase === 'rejected' && !isHurried(proposal) && (
+        <p>
+          <strong>{t('Rejected by {{user}}:', { user: proposal.endedBy || t('somebody') })}</strong> {lastWords(proposal)?.text}
+        </p>
+      )}
       {isOutdated && <p className="second">{t('What others have published is a part of the texts now.')}</p>}
       {isMarked && (
         <div className="note warn" role="alert">

@@ -12,6 +12,7 @@ import { Field, FormDialog, Time } from '../../ui/parts';
 import { NamespaceName } from '../../ui/namespace';
 import { TimeField, atMsOf } from '../../ui/release/time';
 import { Named } from './change';
+import { useWasTimed } from './timed';
 
 const ACTIONS = ['approve', 'publish', 'schedule', 'reject', 'withdraw'] as const;
 
@@ -181,7 +182,8 @@ function Events({ proposal }: { proposal: Proposal }) {
   const by = (user: string) => ({ user: user || t('somebody') });
   const hurried = isHurried(proposal);
   const reason = phase === 'rejected' || hurried ? lastWords(proposal) : undefined;
-  const ends = { published: t('{{user}} published it', by(endedBy)), rejected: t('{{user}} rejected it', by(endedBy)), withdrawn: endedBy ? t('{{user}} withdrew it', by(endedBy)) : t('The server closed it') };
+  const published = useWasTimed(proposal) ? t('The server published it at the given time') : t('{{user}} published it', by(endedBy));
+  const ends = { published, rejected: t('{{user}} rejected it', by(endedBy)), withdrawn: endedBy ? t('{{user}} withdrew it', by(endedBy)) : t('The server closed it') };
   const timed = [
     ...comments.filter(one => one !== reason).map(one => ({ what: t('{{user}} commented', by(one.user)), atMs: one.atMs, words: one.text })),
     ...(revision !== id && revisedMs ? [{ what: t('Its texts or its time were changed'), atMs: revisedMs }] : []),

@@ -1,0 +1,20 @@
+// Whether the server has published a proposal at its given time. An ended proposal only names whoever had set that time.
+
+import { useQuery } from '@tanstack/react-query';
+import { type AuditRow, get } from '../../api';
+import { isByServer } from '../../lib/acts';
+import { ACTIVITY } from '../../lib/happened';
+import type { Proposal } from '../../lib/proposals';
+
+export function useWasTimed({ id, phase, endedMs }: Proposal): boolean {
+  const { data } = useQuery({
+    queryKey: ['was timed', id],
+    enabled: phase === 'published',
+    queryFn: async () => {
+      const { items } = await get<{ items: AuditRow[] }>(ACTIVITY, { action: 'proposal.publish', fromMs: endedMs, toMs: endedMs + 1, pageSize: 100 });
+      return items.some(row => isByServer(row) && new RegExp(` proposal ${id}( |$)`).test(row.target));
+    },
+    retry: false,
+  });
+  return data ?? false;
+}
