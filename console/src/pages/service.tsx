@@ -102,6 +102,9 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
   // Instances of another registry stand apart, after those of this cluster.
   const places = [...new Map(shown.map(one => [placeOf(one), { site: one.site ?? '', cluster: one.clusterName }]))].sort(([one], [other]) => (one < other ? -1 : 1));
   const id = (one: Instance): string => idOf(service, one);
+  // By their ids: the list is read again while the dialog is open.
+  const taken = new Set(taking?.map(id));
+  const staying = all.filter(one => takesTraffic(one) && !taken.has(id(one))).length;
   const selected = all.filter(one => chosen.has(id(one)));
   const toggle = (one: Instance): void => {
     const now = new Set(chosen);
@@ -206,12 +209,10 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
           </p>
           <TimeOut />
           <p>
-            {all.filter(one => takesTraffic(one) && !taking.includes(one)).length === 0 ? (
+            {staying === 0 ? (
               <strong className="bad">{t('No instance remains: callers of this service will get an empty list.')}</strong>
             ) : (
-              t('{{count}} other instances take over the traffic. The instances stay registered and can be put back.', {
-                count: all.filter(one => takesTraffic(one) && !taking.includes(one)).length,
-              })
+              t('{{count}} other instances take over the traffic. The instances stay registered and can be put back.', { count: staying })
             )}
           </p>
           <Noticed service={service} />

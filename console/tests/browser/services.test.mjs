@@ -88,6 +88,10 @@ test('instances get weights and metadata, and are taken out one by one or togeth
   for (const ip of ['10.1.0.2', '10.1.0.3']) await page.getByLabel(`Select ${ip}:80`).check();
   await page.getByRole('button', { name: 'Take out…' }).last().click();
   await dialog.getByText('One other instance takes over the traffic.').waitFor();
+  // A chosen instance that changes while the dialog is open is still no other one.
+  await at.server.ask('PUT', '/v3/console/ns/instance', { serviceName: 'pay', groupName: 'DEFAULT_GROUP', namespaceId: 'public', ip: '10.1.0.2', port: 80, metadata: '{"seen":"again"}' });
+  await page.getByText('seen=again').waitFor({ state: 'attached', timeout: 20_000 });
+  await dialog.getByText('One other instance takes over the traffic.').waitFor();
   await confirm(page, 'Take out');
   assert.deepEqual(await out(), ['10.1.0.2', '10.1.0.3']);
   await shoot(page, 'instances-out');

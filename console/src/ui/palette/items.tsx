@@ -10,7 +10,7 @@ import { inList, punct } from '../../lib/punctuation';
 import { recent } from '../../lib/recent';
 import { coveredLine } from '../../lib/secrets';
 import { useProposals } from '../../lib/waiting';
-import { type Verb, beginsWords, hasWords, isLikeAddress } from '../../lib/wanted';
+import { type Verb, beginsWords, hasWords, isLikeAddress, readingsOf } from '../../lib/wanted';
 import { useReadable, useRights, useSession } from '../../session';
 import { NamespaceName, useNamespaceName } from '../namespace';
 import { ProposalState, useTitleOf } from '../proposal';
@@ -111,7 +111,8 @@ export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
   const actions = useActions();
   const pages = usePages();
   const proposals = useFoundProposals(text);
-  const namespaces = useReadable().filter(one => hasWords(text, [one.namespace, one.namespaceShowName]));
+  const readable = useReadable();
+  const namespaces = readable.filter(one => hasWords(text, [one.namespace, one.namespaceShowName]));
   const configs = finds.configs.map(one => ({ id: `config ${one.id}`, title: one.dataId, hint: where(one.namespaceId, one.groupName), to: configPath(one) }));
   const ofPlace = (one: Place): Item => ({ id: `recent ${pathOfPlace(one)}`, title: one.name, hint: where(one.namespaceId, one.groupName), to: pathOfPlace(one) });
   const open = placeOf(here);
@@ -133,12 +134,13 @@ export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
   const matching = pages.all.filter(page => beginsWords(text, wordsOf(page)));
   const machines = [...new Set(finds.machines.map(one => one.ip))];
   const query = encodeURIComponent(text);
+  const named = new URLSearchParams({ ...readingsOf(text, readable)[0] }).toString();
   const configLists = [
-    { id: 'all names', title: t('Configs named “{{text}}”', { text }), hint: '', to: `/configs?name=${query}` },
+    { id: 'all names', title: t('Configs named “{{text}}”', { text }), hint: '', to: `/configs?${named}` },
     { id: 'all contents', title: t('Configs that contain “{{text}}”', { text }), hint: '', to: `/configs?content=${query}` },
   ];
   const serviceLists = [
-    { id: 'all services', title: t('Services named “{{text}}”', { text }), hint: '', to: `/services?name=${query}` },
+    { id: 'all services', title: t('Services named “{{text}}”', { text }), hint: '', to: `/services?${named}` },
     { id: 'all machines', title: t('Machines with the address “{{text}}”', { text }), hint: '', to: `/machines?address=${query}` },
   ];
   return [
