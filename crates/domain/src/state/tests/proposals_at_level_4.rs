@@ -333,10 +333,12 @@ fn roles_from_the_company_count_for_30_days_and_not_for_who_has_left() {
     assert_eq!(cluster.publish_at(id, 50), Outcome::ProposalDone(id));
 }
 
+const PROMPT: &[u8] = br#"{"template":"be brief","variables":[]}"#;
+
 fn prompt(expected: u64) -> Box<Put> {
     let content = Content {
-        bytes: Bytes::from_static(b"be brief"),
-        md5: Md5::of(b"be brief"),
+        bytes: Bytes::from_static(PROMPT),
+        md5: Md5::of(PROMPT),
         author: "ann".into(),
         message: "".into(),
         now_ms: 1,
@@ -426,7 +428,7 @@ fn a_rule_covers_prompts_if_it_names_them_at_level_4() {
         .reader()
         .resource_content(&prompt(0).key, "0.0.1")
         .expect("reads");
-    assert_eq!(stored.as_deref(), Some(&b"be brief"[..]));
+    assert_eq!(stored.as_deref(), Some(PROMPT));
 }
 
 #[test]
