@@ -155,9 +155,7 @@ function OfNode({ member, silence, isBack, atMs }: { member: Member; silence: Si
       <WhenCell ms={atMs} />
       <th scope="row">
         <Link to="/cluster">{t('Node {{id}}', { id: member.id })}</Link>
-        <span className={isBack ? 'under' : 'under bad'}>
-          <Listed parts={[isBack ? t('Responds again') : lost, member.address]} />
-        </span>
+        <span className={isBack ? 'under' : 'under bad'}>{isBack ? t('Responds again') : lost}</span>
       </th>
       <td className="no-phone second">–</td>
       <td className="no-phone" />

@@ -6,10 +6,13 @@ import { inList } from '../lib/punctuation';
 import { reasonInWords } from '../lib/reasons';
 import '../styles/release.css';
 
+const NAMED_MAX = 3;
+
 /** What a proposal is called: its reason, or else what it changes. */
 export function useTitleOf(): (one: Proposal) => string {
   const { t } = useTranslation();
-  return one => reasonInWords(one.reason) || (one.rules ? t('Rules for approvals') : inList(namesOf(one).slice(0, 3)));
+  const named = (names: string[]): string => (names.length > NAMED_MAX ? `${inList(names.slice(0, NAMED_MAX))} ${t('and {{count}} more', { count: names.length - NAMED_MAX })}` : inList(names));
+  return one => reasonInWords(one.reason) || (one.rules ? t('Rules for approvals') : named(namesOf(one)));
 }
 
 export function ProposalState({ proposal }: { proposal: Proposal }) {

@@ -74,7 +74,7 @@ export const ai: Record<string, string> = {
   Parameter: '参数',
   'Programs ask for the prompt by this name.': '程序通过此名称获取提示词。',
   'Programs can use it again.': '程序将可以重新使用它。',
-  'Programs fill in what stands in double braces.': '双花括号中的内容由程序填写。',
+  'Programs fill in names in double braces, written without spaces.': '双花括号中的名称由程序填写，括号内不能有空格。',
   'Programs no longer use it, also when a new version is published. Its versions stay stored.': '程序将不再使用它，即使发布了新版本也是如此。已有版本仍会保留。',
   'Programs that ask for this version no longer find it.': '指定此版本的程序将无法再找到它。',
   'Programs that ask for this version no longer get it. It stays stored.': '指定此版本的程序将无法再获取它。该版本仍会保留。',

@@ -228,7 +228,7 @@ function Side({ name, draft, reason, onGoOn }: { name: AiName; draft: Draft; rea
       </section>
       <section className="stack">
         <h3>{t('Variables')}</h3>
-        <p className="help">{t('Programs fill in what stands in double braces.')}</p>
+        <p className="help">{t('Programs fill in names in double braces, written without spaces.')}</p>
         {draft.variables.map(({ name: variable, defaultValue, description }) => (
           <fieldset key={variable} className="entry-variable">
             <legend>

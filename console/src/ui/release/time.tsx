@@ -29,10 +29,11 @@ export function atMsOf(when: When): number | undefined {
 
 export function TimeField({ when, onChange }: { when: When; onChange: (when: When) => void }) {
   const { t, i18n } = useTranslation();
-  const [today] = useState(() => partsOf(Date.now()).day);
+  const [openedMs] = useState(() => Date.now());
+  const today = partsOf(openedMs).day;
   const { timeZone } = new Intl.DateTimeFormat().resolvedOptions();
   const atMs = read(when);
-  const help = atMs ? t('Will be published on {{time}}.', { time: ahead(atMs, i18n.language) }) : t('In your time zone, {{zone}}. Leave empty to set no time.', { zone: timeZone });
+  const help = atMs && atMs <= openedMs ? t('This time has passed. Choose a later one.') : atMs ? t('Will be published on {{time}}.', { time: ahead(atMs, i18n.language) }) : t('In your time zone, {{zone}}. Leave empty to set no time.', { zone: timeZone });
   return (
     <Field name={t('Publish at')} help={help}>
       <span className="row release-time">
