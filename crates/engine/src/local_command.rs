@@ -134,7 +134,7 @@ impl LocalCommand {
 }
 
 impl LocalAnswer {
-    /// Writes the answer for the command and removes the request. Does nothing if another request has replaced it
+    /// Removes the request and writes the answer for the command. Does nothing if another request has replaced it
     /// meanwhile, because the command that waits now would take the answer for its own.
     ///
     /// # Errors
@@ -143,8 +143,9 @@ impl LocalAnswer {
         if LocalCommand::find(folder)?.as_ref() != Some(to) {
             return Ok(());
         }
-        write(folder, ANSWER, &serde_json::to_string(self)?)?;
-        remove(&folder.join(REQUEST))
+        // In this order: once the answer is there, the next command can leave its request.
+        remove(&folder.join(REQUEST))?;
+        write(folder, ANSWER, &serde_json::to_string(self)?)
     }
 
     /// Reads and removes the node's answer, if there is one.
