@@ -60,14 +60,14 @@ pub(crate) struct Floor {
     syncs: Arc<AtomicU64>,
 }
 
-/// What the minimal server does.
+/// Options of the minimal server.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct FloorPlan {
     /// Size of the content of every config.
     pub content_bytes: usize,
-    /// Without it there is no fdatasync, which shows the lower bound for servers without durable writes.
+    /// Whether writes are followed by an fdatasync. `false` shows the lower bound for servers without durable writes.
     pub syncs: bool,
-    /// With it the server keeps the instances of gRPC clients, and pushes their lists.
+    /// Whether the server keeps the instances of gRPC clients, and pushes their lists.
     pub pushes: bool,
 }
 

@@ -143,7 +143,7 @@ impl LocalAnswer {
         if LocalCommand::find(folder)?.as_ref() != Some(to) {
             return Ok(());
         }
-        // In this order: once the answer is there, the next command can leave its request.
+        // The request is removed first: once the answer is there, the next command can write its own request.
         remove(&folder.join(REQUEST))?;
         write(folder, ANSWER, &serde_json::to_string(self)?)
     }

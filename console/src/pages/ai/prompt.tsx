@@ -62,7 +62,7 @@ export function PromptPage({ name, entry }: { name: AiName; entry: Entry | null 
 const keyOf = (name: AiName) => ['ai', 'prompt', name];
 
 function Writable({ name }: { name: AiName }) {
-  // The editor begins with what is on the server now, and follows it until somebody writes.
+  // The editor shows the newest version of the prompt until the user changes the template.
   const query = useQuery({ queryKey: keyOf(name), queryFn: () => publishedOf(name), gcTime: 0, refetchInterval: 10_000 });
   return <Loaded query={query}>{published => <Writing name={name} published={published} />}</Loaded>;
 }

@@ -17,7 +17,7 @@ export const usePublished = (name: ConfigName, refetchInterval: number | false =
     refetchOnWindowFocus: false,
   });
 
-/** Reads text and history again when somebody has changed the config. Only the newest row of the history is asked for. */
+/** Reloads the text and history of a config after a change. To notice one, it polls the newest row of the history. */
 export function useFollowsChanges(name: ConfigName): void {
   const client = useQueryClient();
   const queryKey = ['newest change', name];

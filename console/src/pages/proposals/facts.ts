@@ -1,4 +1,4 @@
-// What a proposal changes of a prompt or a skill: its attributes, and which versions are worth comparing.
+// Finds the attributes of a prompt or skill that a proposal changes, and the versions to compare.
 
 import type { TFunction } from 'i18next';
 import type { Resource } from '../../lib/proposals';

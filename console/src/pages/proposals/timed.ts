@@ -1,4 +1,4 @@
-// Whether the server has published a proposal at its given time. An ended proposal only names whoever had set that time.
+// Tells from the audit log whether a proposal was published on schedule. The proposal itself only names the user who set the time.
 
 import { useQuery } from '@tanstack/react-query';
 import { type AuditRow, get } from '../../api';

@@ -25,10 +25,10 @@ pub struct ShownResource {
     is_public: bool,
     owner: Box<str>,
     tags: Vec<Box<str>>,
-    /// With `latest`.
+    /// Versions by label, including the label `latest`.
     labels: BTreeMap<String, String>,
     versions: Vec<ShownVersion>,
-    /// Of the latest version, and then of those that the change concerns, newest first.
+    /// The content of the latest version, and then those of the changed versions, newest first.
     contents: Vec<ShownContent>,
 }
 

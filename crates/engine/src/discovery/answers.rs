@@ -22,7 +22,7 @@ pub const CACHE_MS: u64 = 10_000;
 const IDLE_SWEEPS: u8 = 3;
 /// Maximum number of answers stored for a service. Clients can choose any filter, so there may be many.
 const PER_SERVICE_MAX: usize = 16;
-/// The oldest answers are searched among about this many services. Each of them takes some 200 ns under the lock.
+/// The oldest answers are searched among about this many services. This bounds the time under the lock.
 const SEARCHED_SERVICES: usize = 10_000;
 /// For a service with this number of instances, the data that answers are rendered from is stored as well. Copying it
 /// costs some 50 ns for each instance.
@@ -75,6 +75,7 @@ impl ByService {
         &mut self.0[number % BUCKETS]
     }
 
+    /// The map of the bucket that a service belongs to.
     fn near(&mut self, service: &ServiceKey) -> &mut HashMap<ServiceKey, OfService> {
         self.bucket(bucket_of(service))
     }
@@ -355,7 +356,7 @@ impl Answers {
         }
     }
 
-    /// Drops the answers in a bucket that nobody has asked for recently. Clients that poll do so every ten seconds;
+    /// Drops the answers of one bucket that no client has read recently. Clients that poll do so every ten seconds;
     /// answers that were pushed are not asked for again.
     pub(super) fn sweep(&mut self, bucket: usize) {
         let stored = self.by_service.bucket(bucket);

@@ -94,7 +94,7 @@ impl PartialEq for Access {
 
 impl Eq for Access {}
 
-/// Reads them. `is_local`: all ports listen on this machine only.
+/// Reads the settings for access. `is_local`: all ports listen on this machine only.
 pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
     let administration = |text: &str| match text.to_ascii_lowercase().as_str() {
         "auto" => Ok(Guarded::FromFirstAdministrator),
