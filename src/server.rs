@@ -6,6 +6,7 @@ mod aside;
 mod backups;
 mod capacity;
 mod certificates;
+mod clock_watch;
 mod company;
 mod discovery;
 mod feature_level;
@@ -14,9 +15,9 @@ mod formation;
 mod free_room;
 mod gathering;
 mod health_checks;
-mod housekeeping;
 mod local_commands;
 mod lock_expiry;
+mod log_compaction;
 mod named_nodes;
 mod naming_sweep;
 mod observers;
@@ -28,6 +29,7 @@ mod put_back;
 mod readdress;
 mod removal;
 mod repair;
+mod retention;
 mod service_manager;
 mod starts;
 mod tuning;
@@ -120,6 +122,7 @@ impl Server {
 
         let (clients, node, network) = (Shutdown::new(), Shutdown::new(), Shutdown::new());
         let connections = PeerConnections::new(&settings, token, &opened, &tuning, &network)?;
+        connections.note_quarantined_logs().await;
         let observers = Observers::open(identity.id, &settings, &reader, &ports.capacity);
         let observers = ports.during(observers).await?;
         let door = connections.connect(&observers.discovery);
@@ -156,7 +159,6 @@ impl Server {
         ports.serve(&services, &clients);
         tracing::info!(http = %http_address, grpc = %grpc_address, node = identity.id.0, boot = identity.boot.0, "serving");
         service_manager::say_ready();
-        node.spawn_while_running(service_manager::say_alive());
         Ok(Server {
             http_address,
             grpc_address,

@@ -349,6 +349,8 @@ export interface Member {
   featureLevel: number;
   freeBytes: number;
   space: string;
+  /** Null for nodes before version 0.5. */
+  replicaState: 'starting' | 'current' | 'lagging' | 'isolated' | null;
   storedBytes: number;
   memoryBytes: number;
   clients: number;

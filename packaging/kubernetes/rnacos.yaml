@@ -1,6 +1,6 @@
 # A cluster of three nodes. docs/install.md, "Without Helm", tells how to use this file.
 # It is made from the chart in packaging/helm: REWRITE=1 cargo test --workspace --test project chart
-# Checksum of the chart and of the text below: 585be222
+# Checksum of the chart and of the text below: bd687e2f
 ---
 # Source: rnacos/templates/disruption-budget.yaml
 # When machines are drained, one node stops at a time.
@@ -91,7 +91,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: rnacos
-          image: "rnacos:0.4.0"
+          image: "rnacos:0.5.0"
           imagePullPolicy: IfNotPresent
           env:
             - name: POD_NAME

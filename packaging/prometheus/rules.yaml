@@ -62,6 +62,24 @@ groups:
           summary: "the cluster refuses writes"
           description: "start enough nodes for a majority; check the network"
           runbook: docs/operations.md#alarms
+      - alert: RnacosNodeLagging
+        expr: "rnacos_replica_state{state=\"lagging\"} == 1"
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "the node applies nothing, and sends its clients to other nodes"
+          description: "A degraded cluster"
+          runbook: docs/operations.md#alarms
+      - alert: RnacosClockMismatch
+        expr: "rnacos_clock_mismatch > 0"
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "the clock of the node is over 60 s away from the majority (2), or no majority agrees (1)"
+          description: "check the time synchronization; A wrong clock"
+          runbook: docs/operations.md#alarms
       - alert: RnacosDiskFull
         expr: "rnacos_disk_space > 0"
         labels:

@@ -36,6 +36,8 @@ pub struct Client {
     pub(super) logins: ShownLogins,
     /// True if something is withheld from the client until it has the rights for it.
     pub(super) lacks_rights: AtomicBool,
+    /// True once a lagging node has asked the client to move.
+    pub(super) is_evacuated: AtomicBool,
     /// True if the client is in [`Connections::to_review`].
     is_to_be_reviewed: AtomicBool,
     extensions: Mutex<Option<Extensions>>,
@@ -99,6 +101,7 @@ impl Client {
             pushes: Pushes::new(queue, metrics),
             logins: ShownLogins::default(),
             lacks_rights: AtomicBool::new(false),
+            is_evacuated: AtomicBool::new(false),
             is_to_be_reviewed: AtomicBool::new(false),
             extensions: Mutex::new(Some(Extensions::new())),
         }

@@ -251,6 +251,7 @@ impl Conversation {
             gateway: self.gateway.clone(),
             takes_gzip: sender.takes_gzip,
             who: std::sync::OnceLock::new(),
+            authorization: std::sync::OnceLock::new(),
             admitted: Ok(Duration::ZERO),
         };
         match self.seat.as_ref().zip(self.gateway.clients()) {

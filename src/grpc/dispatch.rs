@@ -21,7 +21,7 @@ use super::gateway::Gateway;
 use super::rights::Rights;
 use crate::api_code;
 use crate::service::access::{Area, Identity};
-use crate::service::caller::Asked;
+use crate::service::caller::{Asked, Authorization};
 use crate::service::clients::Clients;
 use crate::service::clients::admission::{COST_BYTES, Seat};
 use crate::service::clients::busiest::Counted;
@@ -54,6 +54,8 @@ pub struct Call {
     pub(super) takes_gzip: bool,
     /// The user determined by the access check.
     pub(super) who: OnceLock<Identity>,
+    /// See [`Caller::authorization`].
+    pub(super) authorization: OnceLock<Authorization>,
     /// Time for which the request has waited, or why it must not be carried out.
     pub(super) admitted: Result<Duration, Failure>,
 }
@@ -81,6 +83,7 @@ impl Call {
             address: Some(super::guard::address(self)),
             ip: self.client.setup.client_ip.to_string(),
             waited: *self.admitted.as_ref().unwrap_or(&Duration::ZERO),
+            authorization: self.authorization.get().cloned(),
             ..Caller::default()
         }
     }
@@ -143,9 +146,10 @@ impl Call {
     }
 
     /// Stores the user determined by the access check.
-    pub(super) fn is_by(&self, who: Identity) {
+    pub(super) fn is_by(&self, who: Identity, authorization: Option<Authorization>) {
         // Each request is checked only once, so this never replaces a value.
         let _first = self.who.set(who);
+        let _first = authorization.map(|authorization| self.authorization.set(authorization));
     }
 
     /// Returns whether this node has applied everything that was acknowledged before it started. Before that, "not

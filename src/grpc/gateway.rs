@@ -93,6 +93,9 @@ impl Gateway {
         gateway
             .stopping
             .spawn_while_running(super::rights::watch(watched));
+        gateway
+            .stopping
+            .spawn_while_running(super::evacuation::run(gateway.clone()));
         if gateway.services.is_some() {
             let waited_for = gateway.clone();
             gateway

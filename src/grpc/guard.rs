@@ -56,9 +56,24 @@ pub(super) async fn admit<R: Guarded>(call: &Call, request: &R) -> Result<(), Fa
     let Some(access) = call.gateway.access() else {
         return Ok(());
     };
+    let check = || identify_and_check(call, access, request);
+    let (who, authorization) = match super::admission::is_write(call.payload.type_name()) {
+        true => access.authorize(Area::Applications, check).await?,
+        false => (check().await?.0, None),
+    };
+    call.is_by(who, authorization);
+    Ok(())
+}
+
+/// Returns the client, and whether it has sent a password instead of a token.
+async fn identify_and_check<R: Guarded>(
+    call: &Call,
+    access: &Access,
+    request: &R,
+) -> Result<(Identity, bool), Failure> {
     let is_observed = access.observes();
     if !is_observed && !access.guards(Area::Applications) {
-        return Ok(());
+        return Ok((Identity::Nobody, false));
     }
     let credentials = credentials(&call.payload);
     if R::IS_OPEN {
@@ -68,7 +83,7 @@ pub(super) async fn admit<R: Guarded>(call: &Call, request: &R) -> Result<(), Fa
         } else {
             bugs::request_without_login(&call.client.logins);
         }
-        return Ok(());
+        return Ok((Identity::Nobody, false));
     }
     let check = async || -> (Identity, Result<(), Denied>) {
         match identify(call, access, &credentials).await {
@@ -99,8 +114,7 @@ pub(super) async fn admit<R: Guarded>(call: &Call, request: &R) -> Result<(), Fa
         }
         access.observed.note_served(&refusable, reason);
     }
-    call.is_by(who);
-    Ok(())
+    Ok((who, credentials.token.is_none()))
 }
 
 /// Identifies the user, and remembers the login for the connection.

@@ -37,6 +37,7 @@ pub mod connection;
 mod conversation;
 mod detection;
 pub mod dispatch;
+mod evacuation;
 mod frame;
 mod gateway;
 mod guard;

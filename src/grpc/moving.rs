@@ -1,7 +1,7 @@
 //! Moving clients to other nodes with `ConnectResetRequest`.
 //!
-//! This is only a request. The client first opens a new connection and then closes this one, so it is registered twice
-//! for a moment. A client that ignores the request stays connected.
+//! This is only a request. The client opens a new connection, closes this one, and registers its instances again some
+//! seconds later. They stay listed meanwhile. A client that ignores the request stays connected.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,6 +17,7 @@ use super::metering;
 use crate::service::clients::{Connected, ConnectedClient, Destination, Metered};
 use engine::clock;
 use engine::cluster::BoxFuture;
+use engine::metrics::Grpc;
 
 /// Number of clients moved at a time, to limit the load on the nodes that take them.
 const BATCH: usize = 100;
@@ -33,6 +34,9 @@ impl Client {
             connection_id: Some((&*self.id).into()),
             ..ConnectResetRequest::default()
         });
+        if sent.is_ok() {
+            super::handlers::moving(self);
+        }
         sent.is_ok()
     }
 
@@ -92,14 +96,24 @@ impl Connected for Connections {
         let count = leaving.len();
         let (metrics, to) = (Arc::clone(self.metrics()), to.cloned());
         self.stopping().spawn_while_running(async move {
-            for batch in leaving.chunks(BATCH) {
-                for client in batch {
-                    metrics.resets.fetch_add(1, Relaxed);
-                    client.ask_to_move(to.as_ref());
-                }
-                sleep(PAUSE).await;
-            }
+            move_in_batches(&leaving, to.as_ref(), &metrics, || true).await
         });
         count
+    }
+}
+
+/// Asks these clients to move, as long as `is_wanted` holds.
+pub(super) async fn move_in_batches(
+    clients: &[Arc<Client>],
+    to: Option<&Destination>,
+    metrics: &Grpc,
+    is_wanted: impl Fn() -> bool,
+) {
+    for batch in clients.chunks(BATCH).take_while(|_| is_wanted()) {
+        for client in batch {
+            metrics.resets.fetch_add(1, Relaxed);
+            client.ask_to_move(to);
+        }
+        sleep(PAUSE).await;
     }
 }

@@ -5,7 +5,6 @@ mod audit;
 mod company;
 mod people;
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use http::StatusCode;
@@ -18,11 +17,11 @@ use super::pages::{PageJson, page};
 use super::reply::{self, JSON_UTF8, Reply, TEXT};
 use super::routes::{Call, Route, rows};
 use super::{cookie, guard};
-use crate::service::Services;
 use crate::service::access::accounts::AccessFilter;
 use crate::service::access::accounts::RolePermission;
 use crate::service::access::users::Welcome;
 use crate::service::access::{Access, Area, Denied, Identity, Needs};
+use crate::service::{Caller, Services};
 use domain::model::{Page, PageRequest};
 use engine::error::{Error, Result};
 
@@ -35,36 +34,36 @@ static OWN: &[Route] = rows! {
     Post   "/v1/auth/users/login"               Open        Nothing V1 login;
     Post   "/v1/auth/users/admin"               Open        Nothing V1 begin;
     Post   "/v1/auth/admin"                     Open        Nothing V1 begin;
-    Post   "/v1/auth"                           Users       Nothing V1 create_user;
-    Put    "/v1/auth"                           OwnPassword Nothing V1 set_password;
-    Delete "/v1/auth"                           Users       Nothing V1 delete_user;
+    Post   "/v1/auth"                           Users       Leader  V1 create_user;
+    Put    "/v1/auth"                           OwnPassword Leader  V1 set_password;
+    Delete "/v1/auth"                           Users       Leader  V1 delete_user;
     Get    "/v1/auth"                           Users       Nothing V1 users;
     Get    "/v1/auth/search"                    Users       Nothing V1 user_names;
-    Post   "/v1/auth/users"                     Users       Nothing V1 create_user;
-    Put    "/v1/auth/users"                     OwnPassword Nothing V1 set_password;
-    Delete "/v1/auth/users"                     Users       Nothing V1 delete_user;
+    Post   "/v1/auth/users"                     Users       Leader  V1 create_user;
+    Put    "/v1/auth/users"                     OwnPassword Leader  V1 set_password;
+    Delete "/v1/auth/users"                     Users       Leader  V1 delete_user;
     Get    "/v1/auth/users"                     Users       Nothing V1 users;
     Get    "/v1/auth/users/search"              Users       Nothing V1 user_names;
-    Post   "/v1/auth/roles"                     Users       Nothing V1 bind;
-    Delete "/v1/auth/roles"                     Users       Nothing V1 unbind;
+    Post   "/v1/auth/roles"                     Users       Leader  V1 bind;
+    Delete "/v1/auth/roles"                     Users       Leader  V1 unbind;
     Get    "/v1/auth/roles"                     Users       Nothing V1 roles;
     Get    "/v1/auth/roles/search"              Users       Nothing V1 role_names;
-    Post   "/v1/auth/permissions"               Users       Nothing V1 grant;
-    Delete "/v1/auth/permissions"               Users       Nothing V1 revoke;
+    Post   "/v1/auth/permissions"               Users       Leader  V1 grant;
+    Delete "/v1/auth/permissions"               Users       Leader  V1 revoke;
     Get    "/v1/auth/permissions"               Users       Nothing V1 permissions;
     Post   "/v3/auth/user/login"                Open        Nothing V3 login;
     Post   "/v3/auth/user/admin"                Open        Nothing V3 begin;
-    Post   "/v3/auth/user"                      Users       Nothing V3 create_user;
-    Put    "/v3/auth/user"                      OwnPassword Nothing V3 set_password;
-    Delete "/v3/auth/user"                      Users       Nothing V3 delete_user;
+    Post   "/v3/auth/user"                      Users       Leader  V3 create_user;
+    Put    "/v3/auth/user"                      OwnPassword Leader  V3 set_password;
+    Delete "/v3/auth/user"                      Users       Leader  V3 delete_user;
     Get    "/v3/auth/user/list"                 Users       Nothing V3 users;
     Get    "/v3/auth/user/search"               Users       Nothing V3 user_names;
-    Post   "/v3/auth/role"                      Users       Nothing V3 bind;
-    Delete "/v3/auth/role"                      Users       Nothing V3 unbind;
+    Post   "/v3/auth/role"                      Users       Leader  V3 bind;
+    Delete "/v3/auth/role"                      Users       Leader  V3 unbind;
     Get    "/v3/auth/role/list"                 Users       Nothing V3 roles;
     Get    "/v3/auth/role/search"               Users       Nothing V3 role_names;
-    Post   "/v3/auth/permission"                Users       Nothing V3 grant;
-    Delete "/v3/auth/permission"                Users       Nothing V3 revoke;
+    Post   "/v3/auth/permission"                Users       Leader  V3 grant;
+    Delete "/v3/auth/permission"                Users       Leader  V3 revoke;
     Get    "/v3/auth/permission/list"           Users       Nothing V3 permissions;
     Get    "/v3/auth/permission"                Users       Nothing V3 has_permission;
 };
@@ -164,11 +163,11 @@ fn create_user(call: Call<'_>) -> Result<Answer> {
         call.params.required("username")?.to_owned(),
         call.params.required("password")?.to_owned(),
     );
-    changed(call, "create user ok!", move |services, who, from| async move {
+    changed(call, "create user ok!", move |services, caller| async move {
         services
             .access
             .accounts
-            .create_user(&user, &password, &who, from)
+            .create_user(&user, &password, &caller)
             .await
     })
 }
@@ -194,14 +193,15 @@ fn set_password(call: Call<'_>) -> Result<Answer> {
     if old.is_none() && is_own && cookie::token(call.services, call.request).is_some() {
         return Err(Error::missing("oldPassword"));
     }
-    changed(call, "update user ok!", move |services, who, from| async move {
+    let from = guard::address(call.request);
+    changed(call, "update user ok!", move |services, caller| async move {
         let access = &services.access;
         if let Some(old) = old {
             access.confirm_password(&user, &old, from).await?;
         }
         access
             .accounts
-            .set_password(&user, &password, keep_tokens, &who, from)
+            .set_password(&user, &password, keep_tokens, &caller)
             .await
     })
 }
@@ -209,8 +209,8 @@ fn set_password(call: Call<'_>) -> Result<Answer> {
 /// DELETE `/users`.
 fn delete_user(call: Call<'_>) -> Result<Answer> {
     let user = call.params.required("username")?.to_owned();
-    changed(call, "delete user ok!", move |services, who, from| async move {
-        services.access.accounts.delete_user(&user, &who, from).await
+    changed(call, "delete user ok!", move |services, caller| async move {
+        services.access.accounts.delete_user(&user, &caller).await
     })
 }
 
@@ -220,8 +220,8 @@ fn bind(call: Call<'_>) -> Result<Answer> {
         call.params.required("role")?.to_owned(),
         call.params.required("username")?.to_owned(),
     );
-    changed(call, "add role ok!", move |services, who, from| async move {
-        services.access.accounts.bind(&role, &user, &who, from).await
+    changed(call, "add role ok!", move |services, caller| async move {
+        services.access.accounts.bind(&role, &user, &caller).await
     })
 }
 
@@ -230,12 +230,8 @@ fn unbind(call: Call<'_>) -> Result<Answer> {
     let role = call.params.required("role")?.to_owned();
     let user = call.params.get("username").unwrap_or_default().to_owned();
     let done = format!("delete role of user {user} ok!");
-    changed(call, done, move |services, who, from| async move {
-        services
-            .access
-            .accounts
-            .unbind(&role, Some(&user), &who, from)
-            .await
+    changed(call, done, move |services, caller| async move {
+        services.access.accounts.unbind(&role, Some(&user), &caller).await
     })
 }
 
@@ -255,12 +251,12 @@ fn permission(call: Call<'_>, done: &'static str, there: bool) -> Result<Answer>
         call.params.required("resource")?.to_owned(),
     );
     let actions = call.params.required("action")?.to_owned();
-    changed(call, done, move |services, who, from| async move {
+    changed(call, done, move |services, caller| async move {
         let permission = RolePermission::new(&role, &resource, &actions);
         services
             .access
             .accounts
-            .set_permission(permission, there, &who, from)
+            .set_permission(permission, there, &caller)
             .await
     })
 }
@@ -269,14 +265,13 @@ fn permission(call: Call<'_>, done: &'static str, there: bool) -> Result<Answer>
 fn changed<Work>(
     call: Call<'_>,
     done: impl Into<String>,
-    work: impl FnOnce(Arc<Services>, Identity, IpAddr) -> Work + Send + 'static,
+    work: impl FnOnce(Arc<Services>, Caller) -> Work + Send + 'static,
 ) -> Result<Answer>
 where
     Work: Future<Output = Result<()>> + Send + 'static,
 {
     let done = done.into();
-    let (services, from) = (Arc::clone(call.services), guard::address(call.request));
-    let changed = work(services, call.who.clone(), from);
+    let changed = work(Arc::clone(call.services), call.caller());
     call.done_after(changed, done)
 }
 

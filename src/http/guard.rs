@@ -19,7 +19,7 @@ use crate::service::Services;
 pub(super) use crate::service::access::Rights;
 use crate::service::access::observed::Refusable;
 use crate::service::access::{self as service, Area, Credentials, Denied, Identity, Needs};
-use crate::service::caller::{Asked, Caller};
+use crate::service::caller::{Asked, Authorization, Caller};
 use crate::service::routing::Routing;
 use domain::access::{Action, Kind, Resource, Visible};
 use domain::model::NamespaceId;
@@ -148,24 +148,37 @@ pub(super) async fn admit(
     route: &'static Route,
     request: &Request,
     params: &Params<'_>,
-) -> std::result::Result<Identity, Box<Reply>> {
-    let access = &services.access;
+) -> std::result::Result<(Identity, Option<Authorization>), Box<Reply>> {
     let Some(area) = area(route) else {
-        return Ok(Identity::Nobody);
+        return Ok((Identity::Nobody, None));
     };
+    let check = || identify_and_check(services, area, route, request, params);
+    match route.verb {
+        Verb::Get => check().await.map(|(who, _)| (who, None)),
+        _ => services.access.authorize(area, check).await,
+    }
+}
+
+/// Returns the client, and whether it has sent a password instead of a token.
+async fn identify_and_check(
+    services: &Services,
+    area: Area,
+    route: &'static Route,
+    request: &Request,
+    params: &Params<'_>,
+) -> std::result::Result<(Identity, bool), Box<Reply>> {
+    let access = &services.access;
     let is_observed = area == Area::Applications && access.observes();
     if !access.guards(area) && !is_observed {
-        return Ok(Identity::Nobody);
+        return Ok((Identity::Nobody, false));
     }
     let basic = basic(request);
     let credentials = credentials(services, request, params, basic.as_ref());
-    let from = address(request);
+    let (from, by_password) = (address(request), credentials.token.is_none());
     if route.access == Access::Shown && services.ai.store.is_public {
         // Whoever shows a valid login sees more than strangers.
-        return Ok(access
-            .identify(&credentials, from)
-            .await
-            .unwrap_or(Identity::Nobody));
+        let who = access.identify(&credentials, from).await;
+        return Ok((who.unwrap_or_default(), by_password));
     }
     let attempt = async || match access.identify(&credentials, from).await {
         Ok(who) => {
@@ -186,13 +199,13 @@ pub(super) async fn admit(
         (who, checked) = attempt().await;
     }
     let Err(denied) = checked else {
-        return Ok(who);
+        return Ok((who, by_password));
     };
     let (user, reason) = access.explain(&who, &credentials, denied);
     let refusable = refusable(route, request, &user);
     if is_observed {
         access.observed.note_served(&refusable, reason);
-        return Ok(who);
+        return Ok((who, by_password));
     }
     if area == Area::Applications {
         access.observed.note_refused(&refusable, reason);
@@ -339,6 +352,7 @@ impl Call<'_> {
                 ..Routing::default()
             },
             waited: self.waited,
+            authorization: self.authorization.clone(),
         }
     }
 }

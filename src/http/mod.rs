@@ -28,6 +28,7 @@ mod access;
 mod ai;
 mod cluster;
 mod config;
+mod consistency;
 mod console;
 mod namespace;
 mod naming;

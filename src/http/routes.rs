@@ -11,6 +11,7 @@ use super::form::Params;
 use super::request::Request;
 use crate::service::Services;
 use crate::service::access::Identity;
+use crate::service::caller::Authorization;
 use crate::service::clients::expensive::LIST_BYTES;
 use engine::error::Result;
 
@@ -43,8 +44,10 @@ impl Route {
 /// Data that a node must have before it can answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Needs {
-    /// The replicated state. A starting node waits until it has caught up, or answers with 503.
+    /// The replicated state. A starting node waits until it has caught up, or answers with 503. So does a lagging node.
     Log,
+    /// Everything that the leader has committed. For writes that compare with the state first.
+    Leader,
     /// The service registry. A starting node refuses reads. Operators can limit these requests.
     Registry,
     /// Nothing.
@@ -134,6 +137,8 @@ pub(super) struct Call<'a> {
     pub(super) who: Identity,
     /// Time for which the request has waited before it could start.
     pub(super) waited: Duration,
+    /// See [`crate::service::Caller::authorization`].
+    pub(super) authorization: Option<Authorization>,
 }
 
 impl Call<'_> {

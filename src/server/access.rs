@@ -7,6 +7,7 @@ use std::time::Duration;
 use crate::service::access::Access;
 use crate::service::failure_log::FailureLog;
 use crate::service::node::ThisNode;
+use crate::service::wall_clock::WallClock;
 use domain::access::{Edit, PasswordHash, SECRET_TEXT_MAX, SET_MAX, SecretsChange, TokenKeys};
 use domain::state::{ACCESS_LEVEL, Author, Command, LEVEL_3, Outcome, Reader};
 use engine::clock;
@@ -29,6 +30,7 @@ pub(super) async fn prepare(
     access: Arc<Access>,
     node: Arc<ThisNode>,
     settings: settings::Access,
+    wall_clock: Arc<WallClock>,
 ) {
     if settings.open_access_refused {
         tracing::warn!(
@@ -39,7 +41,7 @@ pub(super) async fn prepare(
     let cluster = node.cluster_name();
     tokio::join!(
         begin(&handle, &reader, &access, &node, &settings),
-        keep_secrets(&handle, &reader, cluster, &settings),
+        keep_secrets(&handle, &reader, cluster, &settings, &wall_clock),
     );
 }
 
@@ -119,7 +121,13 @@ async fn say_if_quoted(reader: &Reader, user: &str, password: &settings::Secret)
 
 /// Tells the cluster once which secrets the settings of this node contain, and replaces the secret of a cluster that was
 /// restored from a backup ([`domain::access::TokenSecrets`]). The leader also deletes former secrets.
-async fn keep_secrets(handle: &Handle, reader: &Reader, cluster: &str, settings: &settings::Access) {
+async fn keep_secrets(
+    handle: &Handle,
+    reader: &Reader,
+    cluster: &str,
+    settings: &settings::Access,
+    wall_clock: &WallClock,
+) {
     let own = settings.token_keys.as_deref().map(TokenKeys::secrets);
     let own = own.unwrap_or_default().iter();
     let set: Vec<_> = own
@@ -155,7 +163,12 @@ async fn keep_secrets(handle: &Handle, reader: &Reader, cluster: &str, settings:
                 until_s: now_s + lifetime_s * if nodes_change { 2 } else { 1 },
             };
             is_stored = propose(handle, &failures, Edit::ChangeSecrets(change)).await;
-        } else if secrets.has_ended(now_s) && handle.status().leads() {
+        } else if let Some(now_s) = wall_clock
+            .settled_ms()
+            .map(|now_ms| now_ms.unsigned_abs() / 1_000)
+            && secrets.has_ended(now_s)
+            && handle.status().leads()
+        {
             propose(handle, &failures, Edit::ForgetSecrets(now_s)).await;
         }
     }

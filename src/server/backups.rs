@@ -1,5 +1,7 @@
 //! Automatic backups (`RNACOS_BACKUP_DIR`). They are made one at a time and verified, and the oldest ones are deleted.
-//! File names contain the node id, so several nodes may use the same folder.
+//!
+//! Several nodes and clusters may use the same directory. A file belongs to this node only if its name has the node's id,
+//! and its manifest the id of the cluster. "Oldest" goes by the position in the log, which no wrong clock can change.
 
 use std::fs;
 use std::io;
@@ -8,8 +10,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::service::backup::Backups;
+use crate::service::wall_clock::WallClock;
 use domain::model::date_time;
-use engine::backup::{Backup, BackupScope, Unfinished};
+use engine::backup::{Backup, BackupScope, Manifest, Unfinished};
 use engine::clock;
 use engine::settings::Backups as Plan;
 
@@ -17,83 +20,128 @@ use engine::settings::Backups as Plan;
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 
 /// Time until the next attempt after a failure.
-const AGAIN_AFTER_MS: i64 = 60_000;
+const AGAIN_AFTER: Duration = Duration::from_secs(60);
+
+/// The last backup lies in the future if it is ahead by more than this. Smaller corrections of the clock are normal.
+const FUTURE_FROM_MS: i64 = 60_000;
 
 /// Makes backups until its task is stopped.
-pub(super) async fn make(backups: Arc<Backups>, plan: Plan) {
+pub(super) async fn make(backups: Arc<Backups>, plan: Plan, wall_clock: Arc<WallClock>) {
     let every_ms = i64::try_from(plan.every.as_millis()).unwrap_or(i64::MAX);
-    let mut failed_ms = i64::MIN;
+    let (of_node, dir) = (Arc::clone(&backups), plan.dir.clone());
+    if let Err(error) = super::blocking(move || resume(&of_node, &dir)).await {
+        tracing::warn!(%error, "the existing backups cannot be listed");
+    }
+    let mut last = clock::now();
     loop {
         tokio::time::sleep(CHECK_EVERY).await;
-        let now_ms = clock::wall_ms();
-        if now_ms.saturating_sub(failed_ms) < AGAIN_AFTER_MS {
+        let age_ms = wall_clock
+            .trusted_ms()
+            .map(|now_ms| now_ms.saturating_sub(backups.results().good_ms));
+        if age_ms.is_some_and(|age_ms| age_ms < -FUTURE_FROM_MS) {
+            tracing::warn!(
+                "the time of the last backup lies in the future, so the clock is or was wrong: creating a backup now"
+            );
+        } else if age_ms.is_none_or(|age_ms| age_ms < every_ms) && last.elapsed() < plan.every {
+            // The monotonic clock keeps the schedule while the wall clock is wrong.
             continue;
         }
-        let newest_ms = backups.results().good_ms;
-        // After a start, the time of the newest backup is taken from the folder.
-        let newest_ms = if newest_ms == 0 {
-            newest(&backups, &plan)
-        } else {
-            newest_ms
-        };
-        if now_ms.saturating_sub(newest_ms) < every_ms {
-            continue;
-        }
+        let started = clock::now();
         let is_current = backups.is_current().await;
         let (made_by, into) = (Arc::clone(&backups), plan.clone());
         let made = tokio::task::spawn_blocking(move || make_one(&made_by, &into, is_current)).await;
         let made = made.unwrap_or_else(|error| Err(error.to_string()));
-        match &made {
-            Ok((_, bytes)) => tracing::info!(dir = %plan.dir.display(), bytes, "made a backup"),
+        backups.note(made.clone());
+        match made {
+            Ok((_, bytes)) => {
+                last = started;
+                tracing::info!(dir = %plan.dir.display(), bytes, "made a backup");
+            }
             Err(error) => {
-                failed_ms = now_ms;
                 tracing::error!(dir = %plan.dir.display(), "no backup could be made, it is tried again: {error}");
+                tokio::time::sleep(AGAIN_AFTER).await;
             }
         }
-        backups.note(made);
     }
 }
 
-/// Time at which the newest backup of this node was started; 0 if there is none that can be read.
-fn newest(backups: &Backups, plan: &Plan) -> i64 {
-    let Some(path) = own(&plan.dir, backups.node_id()).pop() else {
-        return 0;
-    };
-    let backup = match Backup::open(&path) {
-        Ok(backup) => backup,
-        Err(error) => {
-            tracing::warn!(%error, "the newest backup cannot be read, so another one is made");
-            return 0;
-        }
-    };
-    backups.note(Ok((backup.manifest.made_ms, backup.size_bytes())));
-    backup.manifest.made_ms
+/// Continues the schedule from the newest backup of this node. Warns if there are only backups of another cluster.
+fn resume(backups: &Backups, dir: &Path) {
+    let (own, foreign) = list(backups, dir);
+    match (own.last(), foreign.last()) {
+        (Some(newest), _) => backups.note(Ok((newest.manifest.made_ms, newest.bytes))),
+        (None, Some(other)) => tracing::warn!(
+            cluster = backups.cluster_id(),
+            other_cluster = other.manifest.cluster,
+            "the backup directory contains backups of another cluster, such as {}. They are never deleted. If this node has lost its data directory, stop it and restore that backup",
+            other.path.display()
+        ),
+        (None, None) => {}
+    }
 }
 
-/// The backups of a node, oldest first.
-fn own(dir: &Path, node: u64) -> Vec<PathBuf> {
-    let beginning = format!("rnacos-node{node}-");
+/// A backup file in the directory.
+struct Listed {
+    path: PathBuf,
+    manifest: Manifest,
+    bytes: u64,
+}
+
+/// The readable backups with the id of this node, oldest first: those of this cluster, and those of others.
+fn list(backups: &Backups, dir: &Path) -> (Vec<Listed>, Vec<Listed>) {
+    let prefix = format!("rnacos-node{}-", backups.node_id());
     let entries = match fs::read_dir(dir) {
         Ok(entries) => entries,
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Vec::new(),
         Err(error) => {
-            tracing::warn!(%error, folder = %dir.display(), "the backups cannot be listed, so old ones are not removed");
-            return Vec::new();
+            if error.kind() != io::ErrorKind::NotFound {
+                tracing::warn!(%error, dir = %dir.display(), "the backups cannot be listed, so old ones are not removed");
+            }
+            return Default::default();
         }
     };
-    let mut found: Vec<PathBuf> = entries
+    let is_named = |name: &str| name.starts_with(&prefix) && name.ends_with(".backup");
+    let paths = entries
         .flatten()
-        .map(|entry| entry.path())
-        .filter(|path| {
-            let name = path
-                .file_name()
-                .and_then(|name| name.to_str())
-                .unwrap_or_default();
-            name.starts_with(&beginning) && name.ends_with(".backup")
-        })
-        .collect();
-    found.sort();
-    found
+        .filter(|entry| entry.file_name().to_str().is_some_and(is_named));
+    let open = |path: PathBuf| match Backup::open(&path) {
+        Ok(backup) => Some(Listed {
+            path,
+            bytes: backup.size_bytes(),
+            manifest: backup.manifest,
+        }),
+        Err(error) => {
+            tracing::warn!(%error, "a backup cannot be read: it is neither counted nor deleted");
+            None
+        }
+    };
+    let mut found: Vec<Listed> = paths.map(|entry| entry.path()).filter_map(open).collect();
+    // Backups at the same position have the same content. Of those, the ones from the future are deleted first.
+    let future_ms = clock::wall_ms().saturating_add(FUTURE_FROM_MS);
+    found.sort_by_key(|Listed { manifest, .. }| {
+        (
+            manifest.term,
+            manifest.index,
+            manifest.made_ms < future_ms,
+            manifest.made_ms,
+        )
+    });
+    let (own, mut foreign): (Vec<_>, Vec<_>) = found
+        .into_iter()
+        .partition(|file| file.manifest.cluster == backups.cluster_id());
+    foreign.sort_by_key(|file| file.manifest.made_ms);
+    (own, foreign)
+}
+
+/// A name for a new backup. After a jump of the clock, or beside another cluster, the usual one may be taken.
+fn unused_path(dir: &Path, node: u64, made_ms: i64) -> PathBuf {
+    let time = date_time(made_ms).replace(['-', ' ', ':'], "");
+    let mut path = dir.join(format!("rnacos-node{node}-{time}.backup"));
+    let mut number = 1;
+    while path.exists() {
+        number += 1;
+        path = dir.join(format!("rnacos-node{node}-{time}-{number}.backup"));
+    }
+    path
 }
 
 /// Makes a backup. Returns the time at which it was started and its size in bytes.
@@ -123,14 +171,12 @@ fn make_one(backups: &Backups, plan: &Plan, is_current: bool) -> Result<(i64, u6
     };
     let written = backups.write(is_current, scope, &mut unfinished);
     written.map_err(at(&path))?;
-    let kept = unfinished.keep_as(|manifest| {
-        let time = date_time(manifest.made_ms).replace(['-', ' ', ':'], "");
-        plan.dir.join(format!("rnacos-node{node}-{time}.backup"))
-    });
+    let kept = unfinished.keep_as(|manifest| unused_path(&plan.dir, node, manifest.made_ms));
     let (manifest, _, bytes) = kept.map_err(|error| error.to_string())?;
-    let all = own(&plan.dir, node);
-    for old in all.iter().take(all.len().saturating_sub(plan.keep)) {
-        fs::remove_file(old).map_err(at(old))?;
+    let (mut older, _) = list(backups, &plan.dir);
+    older.retain(|file| file.manifest != manifest);
+    for old in older.iter().take((older.len() + 1).saturating_sub(plan.keep)) {
+        fs::remove_file(&old.path).map_err(at(&old.path))?;
     }
     Ok((manifest.made_ms, bytes))
 }

@@ -150,6 +150,7 @@ pub(super) async fn open(folder: Folder, settings: &Settings, repairs_state: boo
         node_id: Some(NodeId(settings.cluster.node_id)),
         reserve_bytes: settings.storage.disk_reserve_bytes,
         repairs_state,
+        layout: domain::state::LAYOUT,
         ..storage::Options::default()
     };
     let opened = blocking(move || folder.start(options)).await??;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use raft::{Configuration, NodeId, Space};
 
-use super::{blocking, housekeeping};
+use super::{blocking, retention};
 use crate::service::cluster::Cluster;
 use crate::service::cluster::members::{MemberSpace, MemberState};
 use domain::state::Reader;
@@ -73,7 +73,7 @@ pub(super) async fn run(cluster: Arc<Cluster>, handle: Handle, reader: Arc<Reade
 async fn remove(handle: &Handle, reader: &Arc<Reader>, bytes: u64) -> anyhow::Result<u64> {
     let reader = Arc::clone(reader);
     match blocking(move || reader.oldest_history(bytes)).await?? {
-        Some(oldest) => housekeeping::remove_history(handle, oldest.before_ms, oldest.rows).await,
+        Some(oldest) => retention::remove_history(handle, oldest.before_ms, oldest.rows, None).await,
         None => Ok(0),
     }
 }

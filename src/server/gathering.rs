@@ -208,7 +208,8 @@ pub(super) async fn replace_former(
     token: &ClusterToken,
 ) -> anyhow::Result<()> {
     let deadline = clock::now() + super::formation::JOIN_WITHIN;
-    let mut address = through.to_owned();
+    const LOG_EVERY: std::time::Duration = std::time::Duration::from_secs(30);
+    let (mut address, mut logged) = (through.to_owned(), None);
     loop {
         let obstacle = match remove_former(member, &address, settings, token).await {
             Ok(Step::Done) => return Ok(()),
@@ -220,12 +221,15 @@ pub(super) async fn replace_former(
             Ok(Step::Ask(_)) => "the leader is changing".to_owned(),
             Err(why) => why,
         };
-        anyhow::ensure!(
-            clock::now() < deadline,
-            "node {} has lost its data, and its former life could not be taken out of the cluster: {obstacle}",
+        let problem = format!(
+            "node {} has lost its data, and cannot join again until its previous incarnation is removed ({obstacle}). If most members have lost their data, run `rnacos cluster status --at {through}` and follow \"A majority is lost for good\" in docs/operations.md",
             member.id
         );
-        tracing::info!(obstacle, "the previous incarnation is still a member");
+        anyhow::ensure!(clock::now() < deadline, problem);
+        if logged.is_none_or(|at: tokio::time::Instant| at.elapsed() >= LOG_EVERY) {
+            logged = Some(clock::now());
+            tracing::warn!("{problem}");
+        }
         through.clone_into(&mut address);
         tokio::time::sleep(PAUSE).await;
     }
@@ -259,13 +263,15 @@ async fn remove_former(
     if !is_former {
         return Ok(Step::Done);
     }
-    tracing::warn!(
-        node = member.id.0,
-        "this node is a member but has lost its data: its previous incarnation is removed, and it joins again"
-    );
     let remove = Call::Change(Change::Remove(member.id));
     match call(Kind::Operator, Identity::operator(), &remove).await? {
-        CallReply::Done(_) => Ok(Step::Done),
+        CallReply::Done(_) => {
+            tracing::warn!(
+                node = member.id.0,
+                "this node is a member but has lost its data: its previous incarnation is removed, and it joins again"
+            );
+            Ok(Step::Done)
+        }
         CallReply::Refused(refused) => match refused.why {
             WhyRefused::NotLeader(Some(leader)) => Ok(Step::Ask(leader.address)),
             _ => Err(refused.sentence),

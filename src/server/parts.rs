@@ -9,7 +9,8 @@ use tokio::sync::watch;
 use super::observers::Observers;
 use super::peer_connections::PeerConnections;
 use super::ports::Ports;
-use super::{Tuning, access, backups, capacity, free_room, local_commands, repair};
+use super::retention::Retention;
+use super::{Tuning, access, backups, capacity, clock_watch, free_room, local_commands, put_back, repair};
 use crate::service::access::Access;
 use crate::service::access::company::CompanyLogins;
 use crate::service::ai::{self, AiRegistry};
@@ -34,7 +35,9 @@ use crate::service::naming::subscribers::Subscribers;
 use crate::service::node::ThisNode;
 use crate::service::proposals::{self, Proposals};
 use crate::service::questions::OtherNodes;
+use crate::service::readiness::Readiness;
 use crate::service::release::Releases;
+use crate::service::wall_clock::WallClock;
 use crate::service::webhooks::{self, Webhooks};
 use crate::service::{Migration, Naming, Operation, Services, Shared};
 use domain::state::Reader;
@@ -137,9 +140,11 @@ fn shared(from: &Foundation<'_>) -> Shared {
         reader,
         ..
     } = *from;
+    let readiness = Arc::new(Readiness::default());
     let log = ReplicatedLog::new(
         handle.clone(),
         Arc::clone(reader),
+        Arc::clone(&readiness),
         settings.operation.write_timeout,
     );
     let node = ThisNode::new(
@@ -165,7 +170,9 @@ fn shared(from: &Foundation<'_>) -> Shared {
             is_shown: settings.operation.metrics,
             log_lines_dropped: engine::telemetry::dropped_lines,
         }),
-        readiness: Arc::default(),
+        readiness,
+        clock: Arc::new(WallClock::new(handle.clone())),
+        memory_bytes: from.ports.capacity.memory_bytes(),
         stopping: from.stopping.clone(),
     }
 }
@@ -265,9 +272,6 @@ pub(super) async fn start(
     stopping.spawn_while_running(async move { subscribers.explain_losses(&clients).await });
     let (logins, others) = (Arc::clone(&services.access), services.cluster.others.clone());
     stopping.spawn_while_running(async move { logins.with_others(&others).learn_ended_logins().await });
-    if let Some(plan) = settings.storage.backups.clone() {
-        stopping.spawn_while_running(backups::make(Arc::clone(&services.operation.backups), plan));
-    }
     stopping.spawn_while_running(follow::run(Arc::new(FollowerParts {
         follow: Arc::clone(&services.migration.follow),
         configs: Arc::clone(&services.configs),
@@ -276,8 +280,7 @@ pub(super) async fn start(
         resources: Arc::clone(&services.ai.resources),
     })));
     stopping.spawn_while_running(Arc::clone(&services.ai.mcp).keep_services());
-    stopping.spawn_while_running(proposals::publish_due(Arc::clone(&services.proposals)));
-    stopping.spawn_while_running(proposals::clear_old(Arc::clone(&services.proposals)));
+    start_by_wall_clock(services, from);
     start_webhooks(services, from);
     stopping.spawn_while_running(access::prepare(
         from.handle.clone(),
@@ -285,6 +288,7 @@ pub(super) async fn start(
         Arc::clone(&services.access),
         Arc::clone(&services.node),
         settings.access.clone(),
+        Arc::clone(services.cluster.clock()),
     ));
     stopping.spawn_while_running(local_commands::serve(
         Arc::clone(&services.access),
@@ -314,6 +318,37 @@ pub(super) async fn start(
         due,
     ));
     Ok(is_repair_due)
+}
+
+/// Starts the tasks whose work is due by the wall clock.
+fn start_by_wall_clock(services: &Services, from: &Foundation<'_>) {
+    let Foundation {
+        settings,
+        stopping,
+        handle,
+        reader,
+        ..
+    } = *from;
+    let (clock, proposals) = (
+        || Arc::clone(services.cluster.clock()),
+        || Arc::clone(&services.proposals),
+    );
+    stopping.spawn_while_running(clock_watch::run(handle.clone(), clock()));
+    stopping.spawn_while_running(Retention::new(handle.clone(), Arc::clone(reader), clock(), settings).run());
+    stopping.spawn_while_running(put_back::put_back(handle.clone(), Arc::clone(reader), clock()));
+    stopping.spawn_while_running(proposals::publish_due(proposals(), clock()));
+    stopping.spawn_while_running(proposals::clear_old(
+        proposals(),
+        clock(),
+        settings.storage.retention_interval,
+    ));
+    if let Some(plan) = settings.storage.backups.clone() {
+        stopping.spawn_while_running(backups::make(
+            Arc::clone(&services.operation.backups),
+            plan,
+            clock(),
+        ));
+    }
 }
 
 fn start_for_clients(services: &Services, stopping: &Shutdown) {

@@ -64,6 +64,16 @@ impl PeerConnections {
         })
     }
 
+    /// Reads how far the logs in `aside/` reach, for `rnacos cluster status`.
+    pub(super) async fn note_quarantined_logs(&self) {
+        let dir = self.folder.clone();
+        let logs = super::blocking(move || storage::recover::quarantined_logs(dir)).await;
+        match logs.and_then(|logs| Ok(logs?)) {
+            Ok(logs) => self.peers.set_quarantined_logs(logs),
+            Err(error) => tracing::warn!(%error, "the logs in aside/ cannot be listed"),
+        }
+    }
+
     /// Connects the registry with those of other nodes. Returns what answers other nodes on the gRPC port.
     pub(super) fn connect(&self, registry: &Arc<Discovery>) -> Arc<Door> {
         let links = Links::new(&self.transport, LinkEnd::of(registry), self.network.clone());

@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use bytes::Bytes;
 use raft::{Boot, Incarnation, Member, Message, NodeId};
 use storage::ClusterId;
+use storage::recover::QuarantinedLog;
 use tokio::sync::watch;
 
 pub(super) use self::membership::is_loopback;
@@ -20,7 +21,7 @@ use crate::service::cluster::expiry::Notice;
 use domain::state::Reader;
 use engine::cluster::{
     BoxFuture, Call, CallReply, Identity, Kind, Local, PeerIdentity, PeerService, Presence, Refused,
-    StatusReport, Target, WhyRefused, warning,
+    ReplicaState, StatusReport, Target, WhyRefused, warning,
 };
 use engine::consensus::{Handle, Inbox};
 
@@ -57,6 +58,8 @@ pub(super) struct Peers {
     old_copy: watch::Sender<Option<Boot>>,
     /// Report of a node that has left this cluster and now has a cluster of its own.
     left_behind: OnceLock<String>,
+    /// The logs in `aside/`. They only change at a start.
+    quarantined_logs: OnceLock<Vec<QuarantinedLog>>,
     /// Warnings about other nodes for the operator.
     pub(super) warnings: Warnings,
 }
@@ -81,6 +84,7 @@ impl Peers {
             conflict,
             old_copy: watch::channel(None).0,
             left_behind: OnceLock::new(),
+            quarantined_logs: OnceLock::new(),
             warnings: Warnings::default(),
         })
     }
@@ -186,6 +190,11 @@ impl Peers {
         }
     }
 
+    /// Sets the logs in `aside/`, for `rnacos cluster status`.
+    pub(super) fn set_quarantined_logs(&self, logs: Vec<storage::recover::QuarantinedLog>) {
+        self.quarantined_logs.get_or_init(|| logs);
+    }
+
     fn status(&self, handle: &Handle) -> CallReply {
         let services = self.services.get().and_then(Weak::upgrade);
         let status = handle.status();
@@ -223,6 +232,13 @@ impl Peers {
             dns: services
                 .as_ref()
                 .and_then(|services| Some(services.naming.dns.as_ref()?.summary())),
+            replica_state: Some(services.as_ref().map_or(ReplicaState::Starting, |services| {
+                services.cluster.readiness.state()
+            })),
+            quarantined_logs: match status.raft.suspicion {
+                Some(_) => self.quarantined_logs.get().cloned().unwrap_or_default(),
+                None => Vec::new(),
+            },
             divergences: services.map_or_else(Vec::new, |services| services.cluster.divergences()),
         }))
     }

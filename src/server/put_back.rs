@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::service::failure_log::FailureLog;
+use crate::service::wall_clock::WallClock;
 use domain::naming::OverridePatch;
 use domain::state::{Author, Command, NAMING_BATCH_MAX, NamingCommand, Reader};
 use engine::clock;
@@ -19,15 +20,15 @@ const WITHIN: Duration = Duration::from_secs(10);
 const AUTHOR: &str = "rnacos";
 
 /// Makes the changes when they are due. Ends with its task.
-pub(super) async fn put_back(handle: Handle, reader: Arc<Reader>) {
+pub(super) async fn put_back(handle: Handle, reader: Arc<Reader>, wall_clock: Arc<WallClock>) {
     let reading = FailureLog::new("reading the instances that are taken out");
     let writing = FailureLog::new("putting instances back");
     loop {
         tokio::time::sleep(CHECK_EVERY).await;
-        if !handle.status().leads() {
+        let Some(now_ms) = wall_clock.trusted_ms().filter(|_| handle.status().leads()) else {
             continue;
-        }
-        let (state, now_ms) = (Arc::clone(&reader), clock::wall_ms());
+        };
+        let state = Arc::clone(&reader);
         let found = reading.check_blocking(move || state.naming_overrides()).await;
         let Some(found) = found else { continue };
         let mut over = BTreeMap::<_, Vec<_>>::new();

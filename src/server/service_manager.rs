@@ -1,11 +1,15 @@
 //! Notifications for systemd services with `Type=notify`: ready, stopping, and the watchdog. Without systemd, nothing
 //! is sent.
 
-use engine::platform::{self, ServiceState};
+use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Reports that the server is ready.
+use engine::platform::{self, ServiceState};
+use engine::shutdown::Shutdown;
+
+/// Reports that the server is ready, and from then on that it is alive.
 pub(super) fn say_ready() {
     notify(ServiceState::Ready);
+    feed_watchdog();
 }
 
 /// Reports that the server is stopping.
@@ -13,17 +17,32 @@ pub(super) fn say_stopping() {
     notify(ServiceState::Stopping);
 }
 
-/// Reports regularly that the process is alive, twice as often as required. The task runs in the same runtime as the
-/// core's loop, so it stops reporting if the runtime is blocked. Ends with its task, or at once if no watchdog is
-/// configured.
-pub(super) async fn say_alive() {
+/// Reports regularly that the process is alive, twice as often as required, if a watchdog is configured.
+///
+/// The task lasts as long as the runtime, because a repair stops the server and starts it again within the process. It
+/// runs beside the core's loop, so it stops reporting if the runtime is blocked.
+fn feed_watchdog() {
+    static IS_RUNNING: AtomicBool = AtomicBool::new(false);
+    struct Running;
+    impl Drop for Running {
+        fn drop(&mut self) {
+            IS_RUNNING.store(false, Ordering::Relaxed);
+        }
+    }
     let Some(within) = platform::watchdog_within() else {
         return;
     };
-    loop {
-        notify(ServiceState::Alive);
-        tokio::time::sleep(within / 2).await;
+    if IS_RUNNING.swap(true, Ordering::Relaxed) {
+        return;
     }
+    let running = Running;
+    drop(Shutdown::new().spawn(async move {
+        let _running = running;
+        loop {
+            notify(ServiceState::Alive);
+            tokio::time::sleep(within / 2).await;
+        }
+    }));
 }
 
 fn notify(state: ServiceState) {

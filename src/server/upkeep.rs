@@ -6,7 +6,7 @@ use tokio::sync::watch;
 
 use super::peer_connections::PeerConnections;
 use super::removal::{self, Removal};
-use super::{feature_level, housekeeping, named_nodes, put_back, readdress};
+use super::{feature_level, log_compaction, named_nodes, readdress};
 use domain::state::Reader;
 use engine::consensus::Handle;
 use engine::settings::Settings;
@@ -38,13 +38,7 @@ pub(super) fn start(
         settings.cluster.clone(),
         Arc::clone(&connections.peers),
     ));
-    node.spawn_while_running(housekeeping::trim_history(
-        handle.clone(),
-        Arc::clone(reader),
-        settings.access.audit_days,
-    ));
-    node.spawn_while_running(housekeeping::cut_log(handle.clone()));
-    node.spawn_while_running(put_back::put_back(handle.clone(), Arc::clone(reader)));
+    node.spawn_while_running(log_compaction::cut_log(handle.clone()));
     node.spawn_while_running(feature_level::raise(
         handle.clone(),
         Arc::clone(reader),

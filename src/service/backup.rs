@@ -74,6 +74,11 @@ impl Backups {
         self.node.id()
     }
 
+    /// Id of the cluster that they belong to.
+    pub fn cluster_id(&self) -> &str {
+        self.node.cluster_id()
+    }
+
     /// Results of automatic backups.
     pub fn results(&self) -> BackupResults {
         self.lock().clone()

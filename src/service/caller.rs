@@ -1,9 +1,12 @@
 //! Who makes a request.
 
+mod authorization;
+
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use self::authorization::{Authorization, LoginRequirement};
 use super::routing::Routing;
 use domain::access::{ADMINISTRATOR, Account, Directory};
 use domain::state::{Author, Standing};
@@ -30,6 +33,8 @@ pub struct Caller {
     pub routing: Routing,
     /// Time for which its request has waited before it could start. It counts against the time limit of its writes.
     pub waited: Duration,
+    /// Set for a request that may write, unless its area never requires a login.
+    pub authorization: Option<Authorization>,
 }
 
 impl Caller {
@@ -37,6 +42,15 @@ impl Caller {
     pub fn follower() -> Caller {
         Caller {
             who: Identity::Follower,
+            ..Caller::default()
+        }
+    }
+
+    /// A caller whose change needs no permission, such as the first login of an external account.
+    pub(super) fn at(who: Identity, address: IpAddr) -> Caller {
+        Caller {
+            who,
+            address: Some(address),
             ..Caller::default()
         }
     }

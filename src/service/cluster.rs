@@ -6,6 +6,7 @@ pub mod expiry;
 pub mod health;
 pub mod members;
 pub mod nodes;
+mod replica;
 pub mod server_list;
 pub mod silences;
 pub mod trends;
@@ -64,7 +65,7 @@ impl Cluster {
             metrics: Arc::clone(&shared.metrics),
             readiness: Arc::clone(&shared.readiness),
             notices,
-            agreement: Agreement::default(),
+            agreement: Agreement::new(Arc::clone(&shared.clock)),
             trends: Trends::default(),
             silences: Silences::default(),
             server_list,
@@ -73,6 +74,8 @@ impl Cluster {
 
     /// See [`Readiness::run`].
     pub async fn catch_up_after_start(&self, committed: Index) {
-        self.readiness.run(&self.log, committed).await;
+        self.readiness
+            .run(self.log.consensus(), self.log.write_timeout(), committed)
+            .await;
     }
 }

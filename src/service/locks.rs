@@ -79,13 +79,9 @@ impl Locks {
     ///
     /// # Errors
     /// As for any write.
-    pub async fn edit(&self, edit: Edit) -> Result<LockAnswer> {
+    pub async fn edit(&self, edit: Edit, caller: &Caller) -> Result<LockAnswer> {
         self.log.needs_level(ACCESS_LEVEL, "locks need")?;
-        match self
-            .log
-            .propose(&Caller::default(), Command::Lock(Box::new(edit)))
-            .await?
-        {
+        match self.log.propose(caller, Command::Lock(Box::new(edit))).await? {
             Outcome::Lock(answer) => Ok(answer),
             other => Err(unexpected(other)),
         }
@@ -96,7 +92,7 @@ impl Locks {
     pub async fn leave(&self, connection: &str) {
         let ends = self.applied.of_connection(connection);
         for part in ends.chunks(domain::state::LOCK_ENDS_MAX) {
-            if let Err(error) = self.edit(Edit::End(part.to_vec())).await {
+            if let Err(error) = self.edit(Edit::End(part.to_vec()), &Caller::default()).await {
                 tracing::debug!(%error, "locks of a client that is gone end with their leases");
             }
         }

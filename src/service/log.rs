@@ -5,12 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::caller::{Caller, Identity};
+use super::readiness::Readiness;
 use super::routing::Series;
 use domain::model::NamespaceId;
 use domain::proposal::EMERGENCY;
-use domain::state::{ACCESS_LEVEL, Author, Command, LEVEL_3, Outcome, Reader, Standing};
+use domain::seeded::{self, Bug};
+use domain::state::{ACCESS_LEVEL, Author, Command, LEVEL_3, LEVEL_5, Outcome, Reader, Standing};
 use engine::clock;
-use engine::consensus::Handle;
+use engine::consensus::{Handle, ProposeError};
 use engine::error::{Error, Result};
 
 /// Writes to the replicated state, and the order between writes and local reads.
@@ -18,16 +20,23 @@ use engine::error::{Error, Result};
 pub struct ReplicatedLog {
     consensus: Handle,
     state: Arc<Reader>,
+    readiness: Arc<Readiness>,
     /// Time limit for a write or a linearizable read.
     write_timeout: Duration,
 }
 
 impl ReplicatedLog {
     /// The log of this node, whose commands are applied to `state`.
-    pub fn new(consensus: Handle, state: Arc<Reader>, write_timeout: Duration) -> ReplicatedLog {
+    pub fn new(
+        consensus: Handle,
+        state: Arc<Reader>,
+        readiness: Arc<Readiness>,
+        write_timeout: Duration,
+    ) -> ReplicatedLog {
         ReplicatedLog {
             consensus,
             state,
+            readiness,
             write_timeout,
         }
     }
@@ -71,7 +80,34 @@ impl ReplicatedLog {
         // Otherwise an SDK would repeat a delayed write that is still under way.
         let left = self.write_timeout.saturating_sub(caller.waited);
         let deadline = clock::now() + left.max(self.write_timeout / 5);
-        Ok(self.consensus.propose_by(author, command, deadline).await?)
+        loop {
+            self.readiness.check_not_lagging()?;
+            let revision = self.confirm_access(caller, &command)?;
+            match self
+                .consensus
+                .propose_checked(author.as_ref(), revision, &command, deadline)
+                .await?
+            {
+                // This node has applied the rejection, so it now has the access data that caused it.
+                Outcome::AccessOutdated if clock::now() < deadline => {}
+                Outcome::AccessOutdated => return Err(ProposeError::Overloaded.into()),
+                outcome => return Ok(outcome),
+            }
+        }
+    }
+
+    /// Checks that the caller may still write the command. Returns the revision of the access data that was checked, if
+    /// the state can verify it.
+    fn confirm_access(&self, caller: &Caller, command: &Command) -> Result<Option<u64>> {
+        let Some(authorization) = &caller.authorization else {
+            return Ok(None);
+        };
+        if self.state.feature_level() < LEVEL_5 || seeded::has(Bug::RevokedWrites) {
+            return Ok(None);
+        }
+        let directory = self.state.access();
+        authorization.confirm(&caller.who, command, &directory)?;
+        Ok(Some(directory.revision()))
     }
 
     /// The author, if the audit log or a rule for approvals needs one. What the server does by itself is not audited.
@@ -142,14 +178,9 @@ impl ReplicatedLog {
     /// # Errors
     /// No leader with a majority answered in time. The read can safely be repeated.
     pub async fn catch_up(&self) -> Result<()> {
+        self.readiness.check_not_lagging()?;
         let deadline = clock::now() + self.write_timeout;
         Ok(self.consensus.read_index(deadline).await?)
-    }
-
-    /// True if this node has applied anything. It was then a member before, as opposed to a new one that still waits
-    /// for its first snapshot.
-    pub fn has_data(&self) -> bool {
-        self.consensus.applied().0 > 0
     }
 
     /// Refuses what not all nodes of the cluster know yet. `what` ends with "need" or "needs".

@@ -21,6 +21,7 @@ impl Services {
         self.operation.metrics.grpc.render(&mut page);
         let status = self.cluster.log.consensus().status();
         cluster::raft(&mut page, &status, self.cluster.log.consensus().applied());
+        self.cluster.replica_page(&mut page);
         self.cluster.agreement_page(&mut page);
         self.cluster.notices.render(&mut page);
         cluster::peers(

@@ -42,9 +42,10 @@ pub mod routing;
 pub mod search;
 mod services;
 mod shared;
-mod status;
+pub mod status;
 pub mod syntax;
 pub mod undo;
+pub mod wall_clock;
 pub mod webhooks;
 
 pub use self::caller::Caller;

@@ -1,4 +1,5 @@
-//! Decides when this node may answer from the replicated state after a start.
+//! Decides whether this node may answer from the replicated state. Routes, gRPC, DNS, probes, `cluster status`, the
+//! console and the metrics all read the [`ReplicaState`] that is computed here.
 //!
 //! A node that starts may lack changes that were acknowledged while it was away, changes that a crash removed from its
 //! state or, as a new member, everything. That is dangerous: a client that receives "not found" deletes its own copy of
@@ -11,6 +12,10 @@
 //! can register and keep their instances alive. (The registry itself decides when readers may see them.) Requests for
 //! data of the log wait briefly in the meantime, since a leader is usually found soon, and are then answered with
 //! "starting".
+//!
+//! A running node can become stale as well, and current again. `staleness` detects both.
+
+pub(crate) mod staleness;
 
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
@@ -19,8 +24,10 @@ use raft::Index;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-use crate::service::log::ReplicatedLog;
+use self::staleness::Staleness;
 use engine::clock;
+use engine::cluster::ReplicaState;
+use engine::consensus::Handle;
 use engine::error::{Error, Result};
 
 /// Time that a node with data waits for a leader. An election takes a second.
@@ -41,11 +48,15 @@ const NAMING: u8 = 1;
 const ALONE: u8 = 2;
 const CURRENT: u8 = 3;
 
-/// Progress of this node since its start.
+/// How current the state of this node is.
 #[derive(Debug, Default)]
 pub struct Readiness {
-    /// The present stage. It never decreases.
+    /// Progress since the start. It never decreases.
     stage: AtomicU8,
+    /// A [`Staleness`].
+    staleness: AtomicU8,
+    /// Wakes long polls when this node begins to lag.
+    lagging: Notify,
     /// Wakes waiting requests when the stage changes.
     risen: Notify,
 }
@@ -65,9 +76,69 @@ impl Readiness {
         self.stage() == LOADING
     }
 
-    /// True once this node has everything that was acknowledged before its start. Until then "not found" may be wrong.
-    pub fn is_current(&self) -> bool {
+    /// The state for operators and peers.
+    pub fn state(&self) -> ReplicaState {
+        if self.is_lagging() {
+            ReplicaState::Lagging
+        } else if !self.has_caught_up() {
+            ReplicaState::Starting
+        } else if self.is(Staleness::None) {
+            ReplicaState::Current
+        } else {
+            ReplicaState::Isolated
+        }
+    }
+
+    /// True once this node has everything that was acknowledged before its start.
+    pub fn has_caught_up(&self) -> bool {
         self.stage() == CURRENT
+    }
+
+    /// Whether this node may answer "not found": it has caught up, and knows of no entry that it is missing.
+    pub fn is_current(&self) -> bool {
+        self.has_caught_up() && (self.is(Staleness::None) || self.is(Staleness::Isolated))
+    }
+
+    /// True while clients are better served by another node. A node that does not serve the log yet is only starting.
+    pub fn is_lagging(&self) -> bool {
+        self.is(Staleness::Lagging) && self.stage() >= ALONE
+    }
+
+    /// Refuses what a lagging node must leave to other nodes.
+    ///
+    /// # Errors
+    /// This node is lagging.
+    pub fn check_not_lagging(&self) -> Result<()> {
+        match self.is_lagging() {
+            true => Err(lagging()),
+            false => Ok(()),
+        }
+    }
+
+    /// Completes when this node is lagging, with the error for its clients.
+    ///
+    /// # Cancel safety
+    /// Nothing is lost if the future is dropped.
+    pub async fn until_lagging(&self) -> Error {
+        loop {
+            let notified = self.lagging.notified();
+            if self.is_lagging() {
+                return lagging();
+            }
+            notified.await;
+        }
+    }
+
+    fn is(&self, staleness: Staleness) -> bool {
+        self.staleness.load(Ordering::Acquire) == staleness as u8
+    }
+
+    /// Stores the newest result of the detector.
+    pub(crate) fn set_staleness(&self, staleness: Staleness) {
+        self.staleness.store(staleness as u8, Ordering::Release);
+        if self.is_lagging() {
+            self.lagging.notify_waiters();
+        }
     }
 
     /// Checks that data of the log may be shown.
@@ -125,25 +196,25 @@ impl Readiness {
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
-    pub async fn run(&self, log: &ReplicatedLog, committed: Index) {
+    pub async fn run(&self, consensus: &Handle, read_timeout: Duration, committed: Index) {
         let began = clock::now();
-        let (mut applied, mut moved) = (log.consensus().applied(), began);
+        let (mut applied, mut moved) = (consensus.applied(), began);
         loop {
             // A node without data may be about to join a cluster that knows more.
-            if log.has_data() {
+            if consensus.applied().0 > 0 {
                 self.set_naming();
             }
-            if log.catch_up().await.is_ok() {
+            if consensus.read_index(clock::now() + read_timeout).await.is_ok() {
                 tracing::info!(
                     ms = began.elapsed().as_millis() as u64,
                     "caught up with the leader"
                 );
                 return self.set_current();
             }
-            if log.consensus().applied() > applied {
-                (applied, moved) = (log.consensus().applied(), clock::now());
+            if consensus.applied() > applied {
+                (applied, moved) = (consensus.applied(), clock::now());
             }
-            let leader = log.consensus().status().raft.leader;
+            let leader = consensus.status().raft.leader;
             let until = match leader {
                 None => began + ALONE_AFTER,
                 Some(_) => moved + STUCK_AFTER,
@@ -155,8 +226,7 @@ impl Readiness {
                 };
                 tracing::warn!("{why}: clients are told what this node knows to be committed");
                 // An error means that the node is stopping, and then nobody is answered.
-                let _stopping = log
-                    .consensus()
+                let _stopping = consensus
                     .wait_applied(committed, clock::now() + COMMITTED_WITHIN)
                     .await;
                 self.rise(ALONE);
@@ -164,4 +234,10 @@ impl Readiness {
             sleep(RETRY).await;
         }
     }
+}
+
+fn lagging() -> Error {
+    Error::Unavailable(
+        "this node is lagging behind the cluster: nothing was done, use another node".to_owned(),
+    )
 }

@@ -45,6 +45,8 @@ const RECENT_ROWS: usize = 100_000;
 pub struct Releases {
     /// What namespaces do with syntax errors.
     pub syntax: Checks,
+    /// Memory that this node may use; 0 if it is not known.
+    memory_bytes: usize,
     log: ReplicatedLog,
     state: Arc<Reader>,
     access: Arc<Access>,
@@ -89,6 +91,7 @@ impl Releases {
             state: Arc::clone(&shared.state),
             access,
             syntax: Checks::new(shared),
+            memory_bytes: shared.memory_bytes,
             proposals,
         }
     }
@@ -145,7 +148,30 @@ impl Releases {
         keys.try_for_each(|key| self.allow(caller, Resource::config(key), action))
     }
 
+    /// Refuses a release that would let the configs outgrow the memory of this node, which holds all of them.
+    fn check_memory(&self, release: &Release) -> Result<()> {
+        let publishes = release.steps.iter().filter_map(|step| match &step.change {
+            StepChange::Publish(publish) => Some(publish),
+            StepChange::Remove(_) => None,
+        });
+        let added: usize = publishes.clone().map(|publish| publish.content.len()).sum();
+        let (stored, limit) = (self.state.config_bytes(), self.memory_bytes / 4 * 3);
+        if limit == 0 || stored + added <= limit {
+            return Ok(());
+        }
+        let replaced = publishes.filter_map(|publish| self.state.get(&publish.key));
+        let replaced: usize = replaced.map(|entry| entry.content.len()).sum();
+        if added <= replaced || (stored + added).saturating_sub(replaced) <= limit {
+            return Ok(());
+        }
+        Err(Error::Unavailable(format!(
+            "the configs would take more than {} MiB, three quarters of this node's memory: nothing was written; delete configs, or add memory (RNACOS_MEMORY)",
+            limit >> 20
+        )))
+    }
+
     async fn check(&self, caller: &Caller, release: &mut Release, warnings: &mut Vec<String>) -> Result<()> {
+        self.check_memory(release)?;
         let is_together = matches!(release.form, Form::Together);
         if is_together {
             self.log

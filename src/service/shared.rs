@@ -7,6 +7,7 @@ use super::metrics::Metrics;
 use super::node::ThisNode;
 use super::questions::OtherNodes;
 use super::readiness::Readiness;
+use super::wall_clock::WallClock;
 use domain::state::Reader;
 use engine::shutdown::Shutdown;
 
@@ -25,6 +26,10 @@ pub struct Shared {
     pub metrics: Arc<Metrics>,
     /// Whether data of the log may be shown.
     pub readiness: Arc<Readiness>,
+    /// For actions that are due by the wall clock.
+    pub clock: Arc<WallClock>,
+    /// Memory that this node may use; 0 if it is not known.
+    pub memory_bytes: usize,
     /// Signalled when clients must leave; waiting requests are then answered at once.
     pub stopping: Shutdown,
 }

@@ -6,6 +6,17 @@ use super::access::Area;
 use super::services::Services;
 use engine::discovery;
 
+/// What a readiness route is asked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Probe {
+    /// Should new clients come to this node?
+    LoadBalancer,
+    /// The same for Kubernetes. It sends clients only to pods that are ready, so this does not wait for them to register.
+    Pod,
+    /// Is this node ready, and does it need no attention?
+    Health,
+}
+
 impl Services {
     /// `host:port` of the HTTP port of the member that is responsible for an HTTP client, given as `ip:port`. All nodes
     /// that are connected to the same members give the same result.
@@ -14,17 +25,18 @@ impl Services {
         self.cluster.http_address_of(id).await
     }
 
-    /// Checks that this node can do all of its work, and that it answers all reads. After a restart of all nodes, reads of
-    /// the service registry are refused for up to 15 s longer than others, until clients have registered again.
-    ///
-    /// Kubernetes sends clients only to pods that are ready, so they could not come back there. Its probes
-    /// (`asks_for_pod`) do not wait for them.
+    /// Answers a probe. After a restart of all nodes, reads of the service registry are refused for up to 15 s longer than
+    /// others, until clients have registered again.
     ///
     /// # Errors
-    /// The reason why it cannot, as a sentence for operators.
-    pub fn ready(&self, asks_for_pod: bool) -> Result<(), String> {
-        self.cluster.health()?;
-        if asks_for_pod && self.naming.registry.discovery.readiness() == discovery::Readiness::AwaitingClients
+    /// The reason why the probe fails, as a sentence for operators.
+    pub fn ready(&self, probe: Probe) -> Result<(), String> {
+        match probe {
+            Probe::Health => self.cluster.health()?,
+            Probe::LoadBalancer | Probe::Pod => self.cluster.readiness()?,
+        }
+        if probe == Probe::Pod
+            && self.naming.registry.discovery.readiness() == discovery::Readiness::AwaitingClients
         {
             return Ok(());
         }

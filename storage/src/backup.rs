@@ -107,7 +107,9 @@ impl BackupFile {
         };
         let error = |source: io::Error| match source.kind() {
             io::ErrorKind::UnexpectedEof => wrong("it is cut off"),
-            _ => StorageError::file("cannot read", &path, source).into(),
+            io::ErrorKind::IsADirectory => wrong("it is a directory"),
+            io::ErrorKind::NotFound => OpenError::NoBackup { path: path.clone() },
+            _ => OpenError::io("cannot read", &path, source),
         };
         let mut file = File::open(&path).map_err(error)?;
         let size_bytes = file.metadata().map_err(error)?.len();

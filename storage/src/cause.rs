@@ -85,6 +85,10 @@ pub(crate) fn step_for(error: &io::Error) -> &'static str {
         (None, ErrorKind::NotADirectory | ErrorKind::AlreadyExists) => {
             "check that the folder exists or can be made, and that no file has its name"
         }
+        // A thread that cannot be started is reported as `EAGAIN`.
+        (None, ErrorKind::OutOfMemory | ErrorKind::WouldBlock) => {
+            "give the process more memory, or raise its limit of threads (TasksMax= for systemd)"
+        }
         _ => CHECK_DISK,
     }
 }
@@ -111,6 +115,8 @@ mod tests {
             (Errno::ROFS, "chown"),
             (Errno::NOTDIR, "no file has its name"),
             (Errno::EXIST, "no file has its name"),
+            (Errno::NOMEM, "more memory"),
+            (Errno::AGAIN, "more memory"),
             (Errno::IO, "check the disk"),
         ] {
             let failed = || io::Error::from(errno);

@@ -188,7 +188,8 @@ impl Survey {
         }
         for path in &self.leftovers {
             let within = path.strip_prefix(&paths.root).unwrap_or(path);
-            let name = within.to_string_lossy().replace('/', "-");
+            let parts: Vec<_> = within.iter().map(|part| part.to_string_lossy()).collect();
+            let name = parts.join("-");
             dir::rename(path, &paths.root.join(format!("{LEFTOVER}{name}")))?;
         }
         for (path, content) in &self.constants {

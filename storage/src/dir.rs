@@ -196,7 +196,7 @@ fn write_pid(file: &mut File) -> io::Result<()> {
 }
 
 /// Names of all files in a data folder of this server.
-const OWN: [&str; 11] = [
+const OWN: [&str; 12] = [
     "restoring",
     "wal",
     "state",
@@ -208,6 +208,7 @@ const OWN: [&str; 11] = [
     "aside",
     "instances",
     "naming",
+    "retention",
 ];
 
 /// Refuses a folder with files of another program, before anything is created in it. A folder of r-nacos is recognised

@@ -195,6 +195,34 @@ pub enum OpenError {
         /// The folder.
         folder: PathBuf,
     },
+    /// There is no file at the path of a backup.
+    #[error("the backup file {path} does not exist; check the path")]
+    NoBackup {
+        /// The path.
+        path: PathBuf,
+    },
+    /// The directory has no data of a node.
+    #[error("the data directory {folder} is empty; check RNACOS_DATA_DIR, and that its volume is mounted")]
+    Empty {
+        /// The directory.
+        folder: PathBuf,
+    },
+    /// No file says who the members are.
+    #[error(
+        "the log, the file `members` and the state in {folder} name no member of the cluster; restore a backup"
+    )]
+    NoMembership {
+        /// The directory.
+        folder: PathBuf,
+    },
+    /// The log of another member cannot be appended to that of this node.
+    #[error("the log {path} cannot be used: {reason}; nothing was changed")]
+    UnusableLog {
+        /// The other log.
+        path: PathBuf,
+        /// The reason.
+        reason: String,
+    },
     /// A backup file cannot be read.
     #[error("{path} is not a whole backup: {reason}")]
     Backup {

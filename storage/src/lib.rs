@@ -134,6 +134,20 @@ pub struct Options {
     /// Verify all tables of the state, and replace them if one is damaged. Without this, tables that can be opened are
     /// only replaced if the log can rebuild them.
     pub repairs_state: bool,
+    /// What a repair must know about the state tables.
+    pub layout: StateLayout,
+}
+
+/// Reads the membership from the state tables.
+pub type ReadMembership = fn(&TablesView) -> Result<Option<raft::Configuration>, StorageError>;
+
+/// What a repair must know about the content of the state tables.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct StateLayout {
+    /// The tables that may lose damaged rows if an operator accepts it, with names for the report.
+    pub dispensable: &'static [(Table, &'static str)],
+    /// Reads the membership at the applied point, for a node that has lost its other copies.
+    pub membership: Option<ReadMembership>,
 }
 
 /// An open data folder, in one part for each owner. The folder stays locked until all parts are dropped.

@@ -64,6 +64,7 @@ pub(crate) fn open(folder: Folder, options: Options, mode: Mode) -> Result<Opene
     let mut log = opening.open_log(log_survey)?;
     let state = opening.open_state(state_survey, &log)?;
     if let Ok(tables) = &state {
+        opening.membership_from_state(tables, options.layout)?;
         opening.skip_damage(&mut log, tables)?;
     }
     opening.check_chain(&log)?;
@@ -304,12 +305,7 @@ impl Opening {
 
     /// Step 7. Starts all parts.
     fn finish(mut self, log: Log, tables: Tables, hard_state: HardState) -> Result<Opened, OpenError> {
-        let memberships = self.final_memberships(&log);
-        let members = self.folder.paths.members();
-        // An unchanged file is not written again, so that a start needs no space on a full disk.
-        if membership::load(&members)?.as_ref() != Some(&memberships) {
-            membership::store(&members, &memberships, &self.folder.faults)?;
-        }
+        let memberships = self.store_memberships(&log)?;
         let last = log.last();
         let snapshot = if log.restart {
             log.base.base.id
@@ -406,12 +402,23 @@ impl Opening {
         }
     }
 
-    fn final_memberships(&self, log: &Log) -> Memberships {
+    /// Writes the memberships of the final log to their copy, and returns them.
+    fn store_memberships(&self, log: &Log) -> Result<Memberships, OpenError> {
         let mut memberships: Memberships = log.base.membership.clone().into_iter().collect();
         if !log.restart {
             memberships.extend(log.chain.memberships.iter().cloned());
         }
-        memberships
+        if memberships.is_empty() && self.reason.is_some() && log.base.base.id.index.0 > 0 {
+            return Err(OpenError::NoMembership {
+                folder: self.folder.paths.root.clone(),
+            });
+        }
+        let members = self.folder.paths.members();
+        // An unchanged file is not written again, so that a start needs no space on a full disk.
+        if membership::load(&members)?.as_ref() != Some(&memberships) {
+            membership::store(&members, &memberships, &self.folder.faults)?;
+        }
+        Ok(memberships)
     }
 
     /// Writes the FORMAT file if it is missing or damaged. Returns the cluster id of this folder.

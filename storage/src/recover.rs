@@ -3,6 +3,7 @@
 
 mod inspect;
 mod put_back;
+mod quarantine;
 mod salvage;
 
 use std::fmt;
@@ -17,18 +18,20 @@ use crate::hard_state::HardRecord;
 use crate::log::{WalChange, base_of};
 use crate::mark::{Mark, Slots};
 use crate::open::{self, Mode};
-use crate::{ClusterId, Finding, Opened, Options, Paths, Table, membership};
+use crate::{ClusterId, Finding, Opened, Options, Paths, StateLayout, membership};
 pub use inspect::{Inspection, inspect};
 pub use put_back::{PutBack, put_back};
+pub(crate) use quarantine::note_last_entry;
+pub use quarantine::{QuarantinedLog, append_log, quarantined_logs};
 
 /// Returns whether the folder can be started with all acknowledged data readable, so that there is no loss to accept. Opens
 /// the folder like a start, including its repairs.
 ///
 /// # Errors
 /// An error of the operating system, which says nothing about the data.
-pub fn is_whole(dir: impl AsRef<Path>) -> Result<bool, OpenError> {
+pub fn is_whole(dir: impl AsRef<Path>, layout: StateLayout) -> Result<bool, OpenError> {
     let opened = Folder::open(dir).and_then(|folder| match folder.stage()? {
-        crate::Stage::Formed => folder.start(Options::default()).map(Some),
+        crate::Stage::Formed => folder.start(options(layout)).map(Some),
         _ => Ok(None),
     });
     match opened {
@@ -63,24 +66,24 @@ pub struct Recovery {
 /// Accepts the loss of the missing data: truncates damaged journals and clears the suspicion. For the only node of a
 /// cluster, or for a member of a cluster in which too few nodes are without suspicion.
 ///
-/// If the only voter has a damaged state table, the readable rows become a new state. Only rows of the tables in `may_lose`
-/// are given up for this; each has a name for the report.
+/// If the only voter has a damaged state table, the readable rows become a new state. Only rows of
+/// [`StateLayout::dispensable`] tables are given up for this.
 ///
 /// # Errors
 /// The folder is in use or belongs to a newer version, or rows of another table are unreadable.
-pub fn accept_loss(dir: impl AsRef<Path>, may_lose: &[(Table, &'static str)]) -> Result<Recovery, OpenError> {
+pub fn accept_loss(dir: impl AsRef<Path>, layout: StateLayout) -> Result<Recovery, OpenError> {
     let dir = dir.as_ref();
     if let Some(report) = free_unknown_data(dir)? {
         return Ok(report);
     }
-    let (mut opened, synced_before) = repair(dir)?;
+    let (mut opened, synced_before) = repair(dir, layout)?;
     if has_lasting_damage(&opened) {
         let mut findings = std::mem::take(&mut opened.findings);
-        findings.extend(salvage::make_snapshot(&opened, may_lose)?);
+        findings.extend(salvage::make_snapshot(&opened, layout.dispensable)?);
         drop(opened);
         let options = Options {
             repairs_state: true,
-            ..Options::default()
+            ..options(layout)
         };
         opened = open::open(Folder::open(dir)?, options, Mode::AcceptLoss)?;
         opened.findings.splice(..0, findings);
@@ -130,11 +133,15 @@ fn free_unknown_data(dir: &Path) -> Result<Option<Recovery>, OpenError> {
 ///
 /// # Errors
 /// As [`accept_loss`], or the node does not know any membership.
-pub fn force_single(dir: impl AsRef<Path>, cluster_id: ClusterId) -> Result<Recovery, OpenError> {
+pub fn force_single(
+    dir: impl AsRef<Path>,
+    cluster_id: ClusterId,
+    layout: StateLayout,
+) -> Result<Recovery, OpenError> {
     let paths = Paths {
         root: dir.as_ref().to_owned(),
     };
-    let (mut opened, synced_before) = repair(dir)?;
+    let (mut opened, synced_before) = repair(dir, layout)?;
     let node = opened.identity;
     let address = opened
         .recovered
@@ -231,14 +238,21 @@ fn write_forced(
     Ok(())
 }
 
-fn repair(dir: impl AsRef<Path>) -> Result<(Opened, Option<Index>), OpenError> {
+fn options(layout: StateLayout) -> Options {
+    Options {
+        layout,
+        ..Options::default()
+    }
+}
+
+fn repair(dir: impl AsRef<Path>, layout: StateLayout) -> Result<(Opened, Option<Index>), OpenError> {
     let folder = Folder::open(dir)?;
     let synced_before = match folder.slots {
         Slots::Read { mark, .. } => Some(mark.synced.id.index),
         Slots::Missing | Slots::Lost => None,
     };
     Ok((
-        open::open(folder, Options::default(), Mode::AcceptLoss)?,
+        open::open(folder, options(layout), Mode::AcceptLoss)?,
         synced_before,
     ))
 }
@@ -276,12 +290,6 @@ impl fmt::Display for Recovery {
             .any(|finding| matches!(finding, Finding::Suspect { .. }))
         {
             write!(f, "\nchanges that were acknowledged after that may be lost")?;
-        }
-        if self.last.index == Index(0) {
-            write!(
-                f,
-                "\nthis node is EMPTY now, without configs, users and permissions; its old files are in aside/"
-            )?;
         }
         Ok(())
     }

@@ -444,7 +444,7 @@ fn a_lone_suspect_is_refused_and_accept_loss_goes_on_without_what_is_missing() {
     let seen = storage::recover::inspect(dir.path()).unwrap();
     assert!(seen.lone);
     assert!(seen.to_string().contains("SUSPECT"), "{seen}");
-    let report = storage::recover::accept_loss(dir.path(), &[]).unwrap();
+    let report = storage::recover::accept_loss(dir.path(), storage::StateLayout::default()).unwrap();
     assert_eq!(
         (report.last.index, report.synced_before),
         (Index(9), Some(Index(13)))
@@ -492,7 +492,12 @@ fn force_single_makes_a_member_the_only_voter_of_another_cluster() {
     let sample = sample(&[1, 2, 3], true);
     let dir = sample.damaged(|bytes| bytes.truncate(bytes.len() - 20));
     assert_eq!(outcome(dir.path()), Outcome::Suspect);
-    let report = storage::recover::force_single(dir.path(), storage::ClusterId(0xd2)).unwrap();
+    let report = storage::recover::force_single(
+        dir.path(),
+        storage::ClusterId(0xd2),
+        storage::StateLayout::default(),
+    )
+    .unwrap();
     let opened = open(dir.path()).unwrap();
     assert_eq!(opened.cluster_id, storage::ClusterId(0xd2));
     assert_eq!(opened.recovered.suspicion, None);
@@ -511,7 +516,12 @@ fn force_single_remembers_the_cluster_that_was_left() {
     assert_eq!(before.former_cluster_id, None);
     let left = before.cluster_id;
     drop(before);
-    storage::recover::force_single(dir.path(), storage::ClusterId(0xd2)).unwrap();
+    storage::recover::force_single(
+        dir.path(),
+        storage::ClusterId(0xd2),
+        storage::StateLayout::default(),
+    )
+    .unwrap();
     for _ in 0..2 {
         assert_eq!(open(dir.path()).unwrap().former_cluster_id, Some(left));
     }
@@ -543,11 +553,11 @@ fn a_lone_node_without_mark_and_log_goes_on_under_a_start_number_that_was_never_
     node.apply_to(2);
     node.tables.sync().unwrap();
     node.close();
-    assert!(storage::recover::is_whole(dir.path()).unwrap());
+    assert!(storage::recover::is_whole(dir.path(), storage::StateLayout::default()).unwrap());
     std::fs::remove_file(dir.path().join("mark")).unwrap();
     std::fs::remove_dir_all(dir.path().join("wal")).unwrap();
-    assert!(!storage::recover::is_whole(dir.path()).unwrap());
-    let report = storage::recover::accept_loss(dir.path(), &[]).unwrap();
+    assert!(!storage::recover::is_whole(dir.path(), storage::StateLayout::default()).unwrap());
+    let report = storage::recover::accept_loss(dir.path(), storage::StateLayout::default()).unwrap();
     assert!(report.boot > Boot(1_000_000), "{:?}", report.boot);
     let node = Node::open(dir.path());
     assert_eq!(node.recovered.applied, Index(2));
@@ -564,10 +574,15 @@ fn the_only_voter_stays_that_without_its_log() {
     node.tables.sync().unwrap();
     node.close();
     // The entry that makes it the only voter is not in the state yet.
-    storage::recover::force_single(dir.path(), storage::ClusterId(0xd2)).unwrap();
+    storage::recover::force_single(
+        dir.path(),
+        storage::ClusterId(0xd2),
+        storage::StateLayout::default(),
+    )
+    .unwrap();
     std::fs::remove_file(dir.path().join("mark")).unwrap();
     std::fs::remove_dir_all(dir.path().join("wal")).unwrap();
-    storage::recover::accept_loss(dir.path(), &[]).unwrap();
+    storage::recover::accept_loss(dir.path(), storage::StateLayout::default()).unwrap();
     let opened = open(dir.path()).unwrap();
     let (_, configuration) = opened.recovered.configurations.last().unwrap();
     assert_eq!(configuration.voters, [NodeId(1)].into());
@@ -639,7 +654,7 @@ fn without_a_mark_a_member_is_suspect_and_a_lone_node_asks_its_operator() {
             if ids.len() == 1 {
                 let error = open(sample.dir.path()).err().expect("it may have lost its end");
                 assert!(matches!(error, OpenError::MarkLost { .. }), "{error}");
-                storage::recover::accept_loss(sample.dir.path(), &[]).unwrap();
+                storage::recover::accept_loss(sample.dir.path(), storage::StateLayout::default()).unwrap();
             }
             let opened = open(sample.dir.path()).unwrap();
             assert_eq!(opened.recovered.last.index, Index(13));

@@ -226,7 +226,7 @@ fn data_without_mark_and_format_is_refused_and_untouched() {
     assert!(!dir.path().join("aside").exists());
     drop(folder);
     // Its operator may say that it is not needed: it is moved, and the folder is free.
-    let report = storage::recover::accept_loss(dir.path(), &[]).unwrap();
+    let report = storage::recover::accept_loss(dir.path(), storage::StateLayout::default()).unwrap();
     assert!(!report.findings.is_empty());
     assert_eq!(Folder::open(dir.path()).unwrap().stage().unwrap(), Stage::Empty);
     assert!(dir.path().join("aside").is_dir());

@@ -122,7 +122,12 @@ fn a_lone_node_starts_again_once_its_missing_file_is_back() {
         assert_eq!(readable_rows(&open(dir.path()).unwrap().tables), ROWS + 1);
     }
     std::fs::remove_file(dir.path().join("state/keyspaces/1/current")).unwrap();
-    assert_eq!(accept_loss(dir.path(), &[]).unwrap().applied, Index(ROWS + 1));
+    assert_eq!(
+        accept_loss(dir.path(), storage::StateLayout::default())
+            .unwrap()
+            .applied,
+        Index(ROWS + 1)
+    );
 }
 
 /// A link to itself cannot be opened by any user, which a test cannot reach with rights.
@@ -182,7 +187,7 @@ fn an_operator_is_told_before_and_after_a_loss_of_everything() {
             .contains("gives up ALL configs")
     );
     assert!(
-        accept_loss(dir.path(), &[])
+        accept_loss(dir.path(), storage::StateLayout::default())
             .unwrap()
             .to_string()
             .contains("is EMPTY now")
@@ -231,11 +236,21 @@ fn a_member_finds_a_flipped_bit_while_it_runs_and_keeps_its_files_when_it_repair
     assert_eq!(opened.recovered.last.index, Index(0));
     drop(opened);
 
-    let unknown = put_back(dir.path(), &["000009-wal".to_owned()]).unwrap_err();
+    let unknown = put_back(
+        dir.path(),
+        &["000009-wal".to_owned()],
+        storage::StateLayout::default(),
+    )
+    .unwrap_err();
     assert!(matches!(unknown, OpenError::NotAside { .. }), "{unknown}");
-    let damaged = put_back(dir.path(), &[]).unwrap_err();
+    let damaged = put_back(dir.path(), &[], storage::StateLayout::default()).unwrap_err();
     assert!(matches!(damaged, OpenError::AsideDamaged { .. }), "{damaged}");
-    let back = put_back(dir.path(), &inspect(dir.path()).unwrap().aside).unwrap();
+    let back = put_back(
+        dir.path(),
+        &inspect(dir.path()).unwrap().aside,
+        storage::StateLayout::default(),
+    )
+    .unwrap();
     assert!(back.is_suspect, "it may have acknowledged more in between");
     assert_eq!(
         (back.recovery.applied, back.recovery.last.index),
@@ -259,7 +274,7 @@ fn a_log_from_before_the_node_was_made_anew_is_put_back_with_advice() {
     for (name, aside) in [("wal", "aside/000001-wal"), ("state", "aside/000002-state")] {
         std::fs::rename(former.path().join(name), dir.path().join(aside)).unwrap();
     }
-    let back = put_back(dir.path(), &[]).unwrap();
+    let back = put_back(dir.path(), &[], storage::StateLayout::default()).unwrap();
     assert!(
         back.is_stranger && back.to_string().contains("force-single"),
         "{back}"
@@ -272,17 +287,31 @@ fn a_lone_node_goes_on_with_a_flipped_bit_and_can_give_up_just_that_block() {
     flip_middle(&largest_table(&dir.path().join("state")));
     let readable = readable_rows(&open(dir.path()).unwrap().tables);
     assert!((1..ROWS).contains(&readable));
-    assert!(!is_whole(dir.path()).unwrap());
-    let refused = accept_loss(dir.path(), &[(Table(2), "others")]).unwrap_err();
+    assert!(!is_whole(dir.path(), storage::StateLayout::default()).unwrap());
+    let refused = accept_loss(
+        dir.path(),
+        storage::StateLayout {
+            dispensable: &[(Table(2), "others")],
+            membership: None,
+        },
+    )
+    .unwrap_err();
     assert!(matches!(refused, OpenError::NoSalvage { table: 1 }), "{refused}");
     assert!(inspect(dir.path()).unwrap().aside.is_empty());
 
-    let report = accept_loss(dir.path(), &[(Table(1), "rows")]).unwrap();
+    let report = accept_loss(
+        dir.path(),
+        storage::StateLayout {
+            dispensable: &[(Table(1), "rows")],
+            membership: None,
+        },
+    )
+    .unwrap();
     assert!(
         matches!(report.findings[0], Finding::RowsLost { table: "rows", .. }),
         "{report}"
     );
-    assert!(is_whole(dir.path()).unwrap());
+    assert!(is_whole(dir.path(), storage::StateLayout::default()).unwrap());
     let opened = open(dir.path()).unwrap();
     assert_eq!(opened.recovered.applied, Index(ROWS + 1));
     // A block has 16 rows.

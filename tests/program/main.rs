@@ -9,6 +9,7 @@ mod process;
 mod proposals;
 mod released;
 mod releases;
+mod repairs;
 mod secrets;
 mod upgrades;
 mod whole_servers;

@@ -20,7 +20,7 @@ use support::process::{FIXTURES, Node, output, unpack, wait_for_port};
 use support::wait::until_blocking;
 
 /// The commits that are in use, oldest first.
-const RELEASES: [&str; 3] = ["64e7c5f", "3f045f5", "c6013ff"];
+const RELEASES: [&str; 4] = ["64e7c5f", "3f045f5", "c6013ff", "f9e5643"];
 
 /// Starts nodes with their original env files, repeats the recorded requests, compares the answers, and stops the
 /// nodes.
@@ -62,20 +62,35 @@ fn three_killed_nodes_of_each_release_open_whole() {
 
 /// Ports of its own let this test run beside those that need the recorded ones.
 #[test]
-fn the_backup_of_level_3_is_restored_whole() {
-    let unpacked = unpack("c6013ff");
+fn the_backups_of_levels_3_and_4_are_restored_whole() {
+    restores_whole("c6013ff", "level-3.backup");
+    restores_whole("f9e5643", "level-4.backup");
+}
+
+fn restores_whole(release: &str, backup: &str) {
+    let unpacked = unpack(release);
     let folder = unpacked.path().join("one");
     fs::remove_dir_all(folder.join("db1")).expect("the folder of the node");
     let (mut restore, _) = program(&folder, &[]);
-    let restored = output(restore.args(["restore", "level-3.backup"]));
+    let restored = output(restore.args(["restore", backup]));
     assert!(restored.status.success(), "{restored:?}");
     // A restored cluster does nothing by itself: its webhooks are off, and its proposals have lost their times.
     let file = folder.join("answers.json");
     let mut stored: Value = serde_json::from_slice(&fs::read(&file).expect("answers")).expect("JSON");
-    stored["level 3 webhooks"][1][0]["isOn"] = false.into();
-    let scheduled = &mut stored["level 3 proposals"][1][1];
-    assert!(scheduled["schedule"].take().is_object());
-    scheduled["error"] = "the cluster was restored from a backup: set the time again".into();
+    for webhook in stored["level 3 webhooks"][1].as_array_mut().expect("webhooks") {
+        webhook["isOn"] = false.into();
+    }
+    for list in ["level 3 proposals", "level 4 ended proposals"] {
+        let proposals = stored.get_mut(list).and_then(|answer| answer[1].as_array_mut());
+        for scheduled in proposals
+            .into_iter()
+            .flatten()
+            .filter(|it| it["schedule"].is_object())
+        {
+            scheduled["schedule"].take();
+            scheduled["error"] = "the cluster was restored from a backup: set the time again".into();
+        }
+    }
     fs::write(&file, stored.to_string()).expect("a file");
     let node = start(&folder, &[]);
     has_all(&node, &folder);

@@ -82,6 +82,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "telemetry",
             "tls",
             "open_files",
+            "seeded",
         ],
     ),
     (
@@ -335,16 +336,17 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("service::access", &[]),
     (
         "service::shared",
-        &["log", "metrics", "node", "questions", "readiness"],
+        &["log", "metrics", "node", "questions", "readiness", "wall_clock"],
     ),
     ("service::documents", &["caller", "log", "outcome"]),
     ("service::search", &[]),
-    ("service::readiness", &["log"]),
+    ("service::wall_clock", &[]),
     ("service::questions", &[]),
     ("service::outcome", &[]),
     ("service::node", &[]),
     ("service::metrics", &[]),
-    ("service::log", &["caller", "routing"]),
+    ("service::log", &["caller", "readiness", "routing"]),
+    ("service::readiness", &[]),
     ("service::freshness", &[]),
     ("service::caller", &["routing"]),
     ("service::routing", &[]),
@@ -368,6 +370,7 @@ const SERVICE_BASE: &[&str] = &[
     "routing",
     "search",
     "shared",
+    "wall_clock",
 ];
 
 /// Forbidden texts, the files in which they are allowed, and the reason.

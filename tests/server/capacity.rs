@@ -102,3 +102,27 @@ async fn operators_are_told_before_connections_are_refused() {
     );
     server.close().await;
 }
+
+#[tokio::test]
+async fn configs_beyond_the_memory_are_refused_and_can_still_be_replaced() {
+    let server = open(("RNACOS_MEMORY", "64MiB")).await;
+    let publish = async |number: usize| {
+        let form = format!(
+            "dataId=d{number}&group=g&content={number}{}",
+            "x".repeat(1_900_000)
+        );
+        server.post("/nacos/v1/cs/configs", &form).await
+    };
+    let mut count = 0;
+    let refusal = loop {
+        let answer = publish(count).await;
+        if answer.body != "true" {
+            break answer;
+        }
+        count += 1;
+        assert!(count < 100, "there is no limit");
+    };
+    assert!(refusal.body.contains("RNACOS_MEMORY"), "{}", refusal.body);
+    assert_eq!(publish(0).await.body, "true");
+    server.close().await;
+}

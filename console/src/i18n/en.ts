@@ -9,6 +9,7 @@ export const en: Record<string, string> = Object.fromEntries(
     'All {{count}} configs have the same text on both sides.': 'The config has the same text on both sides.',
     'All {{count}} nodes respond.': 'The node responds.',
     'Nodes {{nodes}} are not responding.': 'Node {{nodes}} is not responding.',
+    'Nodes {{nodes}} may have stale data.': 'Node {{nodes}} may have stale data.',
     'The disks of nodes {{nodes}} are almost full.': 'The disk of node {{nodes}} is almost full.',
     'The clients of nodes {{nodes}} are missing because the nodes did not respond.': 'The clients of node {{nodes}} are missing because it did not respond.',
     'Take {{count}} instances out?': 'Take 1 instance out?',

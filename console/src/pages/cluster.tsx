@@ -34,6 +34,11 @@ export function Cluster() {
   const [leader, setLeader] = useState<Member | null>(null);
   const roles: Record<string, string> = { leader: t('leader'), follower: t('follower'), candidate: t('electing a leader'), learner: t('catching up') };
   const space: Record<string, string> = { low: t('disk almost full'), critical: t('disk full: writes are rejected') };
+  const stale: Record<string, string> = {
+    starting: t('Starting: it has not caught up with a leader.'),
+    lagging: t('Lagging: it sends its clients to other nodes.'),
+    isolated: t('Isolated: it has no leader, and its data may be stale.'),
+  };
   const all = members.data ?? [];
   const up = all.filter(one => one.isReachable).length;
   const last = Math.max(0, ...all.map(one => one.committed));
@@ -63,6 +68,7 @@ export function Cluster() {
                       {one.isReachable ? (roles[one.role] ?? one.role) : t('not responding')}
                       {!one.isReachable && <Since member={one} />}
                       {space[one.space] && <span className="warn"> {space[one.space]}</span>}
+                      {one.replicaState && stale[one.replicaState] && <span className="under warn">{stale[one.replicaState]}</span>}
                     </td>
                     <td className="n no-phone">{one.isReachable ? short(last - one.applied) : '–'}</td>
                     <td className="n no-phone">{one.isReachable ? short(one.clients) : '–'}</td>

@@ -3,7 +3,7 @@
 import { type UseQueryResult, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type AuditRow, type ConfigHit, type Page, Refusal, type ServiceHit, get } from '../api';
+import { type AuditRow, type ConfigHit, type Member, type Page, Refusal, type ServiceHit, get } from '../api';
 import { ACTIVITY } from '../lib/happened';
 import { configPath, servicePath } from '../lib/paths';
 import { inList, punct } from '../lib/punctuation';
@@ -90,7 +90,7 @@ export function Overview() {
   const isEmpty = services.data?.totalCount === 0 && configs.data?.totalCount === 0 && lost.length === 0;
   const [isUnused, hideConnect] = useIsUnused(services.data && services.data.totalCount + lostCount, configs.data?.pageItems);
   const members = useMembers(session.isAdministrator);
-  const isFine = (services.data || !seesServices) && isReady && !members.data?.some(one => !one.isReachable || one.space !== 'ample');
+  const isFine = (services.data || !seesServices) && isReady && !members.data?.some(one => !one.isReachable || one.space !== 'ample' || isStale(one));
   // Only administrators know more than the state of the services.
   const isRestWell = session.loginsRequired && !hooks.data?.some(isFailing) && members.data;
   const fine = !isFine ? t('Overview') : isRestWell ? t('All is well') : isEmpty || !seesServices ? t('Overview') : t('No service has problems');
@@ -244,17 +244,21 @@ function Newest({ configs }: { configs: UseQueryResult<Page<ConfigHit>> }) {
 
 const NoticesOfNodes = () => <Notices members={useMembers().data ?? []} />;
 
+const isStale = (member: Member) => member.replicaState === 'lagging' || member.replicaState === 'isolated';
+
 function FailingNodes() {
   const { t } = useTranslation();
   const members = useMembers();
   const silent = members.data?.filter(one => !one.isReachable) ?? [];
   const full = members.data?.filter(one => one.isReachable && one.space !== 'ample') ?? [];
+  const stale = members.data?.filter(isStale) ?? [];
   if (members.error) return <Missing query={members}>{t('The state of the nodes is unknown.')}</Missing>;
-  if (silent.length === 0 && full.length === 0) return null;
+  if (silent.length === 0 && full.length === 0 && stale.length === 0) return null;
   return (
     <div className="note bad" role="alert">
       <p>
         {silent.length > 0 && <strong>{t('Nodes {{nodes}} are not responding.', { count: silent.length, nodes: inList(silent.map(one => one.id)) })} </strong>}
+        {stale.length > 0 && <strong>{t('Nodes {{nodes}} may have stale data.', { count: stale.length, nodes: inList(stale.map(one => one.id)) })} </strong>}
         {full.length > 0 && <strong>{t('The disks of nodes {{nodes}} are almost full.', { count: full.length, nodes: inList(full.map(one => one.id)) })}</strong>}
       </p>
       <Link className="button" to="/cluster">

@@ -83,6 +83,7 @@ test('most nodes die: the page says that it cannot publish, keeps the text, and 
   await shoot(page, 'no-majority');
   const overview = await visit(at, '');
   await overview.page.getByRole('heading', { name: 'There is no leader: writes are rejected' }).waitFor();
+  await overview.page.getByText('Node 1 may have stale data.').waitFor({ timeout: 30_000 });
   await isAccessible(overview.page);
   await shoot(overview.page, 'no-leader');
   await Promise.all([at.nodes[1].start(), at.nodes[2].start()]);

@@ -78,7 +78,7 @@ impl Kind {
 }
 
 async fn list(kind: Kind, pattern: &str, place: &Place, settings: &Settings) -> CommandResult {
-    let mut context = Context::open(&place.server, settings)?;
+    let mut context = Context::read_only(&place.server, settings)?;
     let params = [
         ("namespaceId", place.namespace.as_str()),
         ("search", "blur"),
@@ -232,7 +232,7 @@ pub(super) async fn document(kind: Kind, command: &DocumentCommand, settings: &S
     match command {
         DocumentCommand::Ls { pattern, place } => list(kind, pattern, place, settings).await,
         DocumentCommand::Get { name, release, place } => {
-            let mut context = Context::open(&place.server, settings)?;
+            let mut context = Context::read_only(&place.server, settings)?;
             let mut params = vec![
                 ("namespaceId", place.namespace.as_str()),
                 (kind.parameter(), name),
@@ -279,7 +279,7 @@ pub(super) async fn prompt(command: &PromptCommand, settings: &Settings) -> Comm
             label,
             place,
         } => {
-            let mut context = Context::open(&place.server, settings)?;
+            let mut context = Context::read_only(&place.server, settings)?;
             let mut params = vec![("namespaceId", place.namespace.as_str()), ("promptKey", name)];
             params.extend(release.as_deref().map(|version| ("version", version)));
             params.extend(label.as_deref().map(|label| ("label", label)));
@@ -425,7 +425,14 @@ pub(super) async fn skill(command: &SkillCommand, settings: &Settings) -> Comman
             let mut chosen = Vec::new();
             chosen.extend(release.as_deref().map(|version| ("version", version)));
             chosen.extend(label.as_deref().map(|label| ("label", label)));
-            skills::get(Context::open(&place.server, settings)?, name, &chosen, dir, place).await
+            skills::get(
+                Context::read_only(&place.server, settings)?,
+                name,
+                &chosen,
+                dir,
+                place,
+            )
+            .await
         }
         SkillCommand::Push(pushed) => skills::push(pushed, settings).await,
     }

@@ -175,6 +175,10 @@ pub(crate) struct HealthCommand {
     /// Wait up to this time for the server to become healthy.
     #[arg(long, value_name = "SECONDS", default_value_t = 0)]
     pub(crate) wait: u64,
+    /// Check only whether the server should get new clients, as a readiness probe of Kubernetes does. Low disk space and a
+    /// lost majority do not count then.
+    #[arg(long)]
+    pub(crate) ready: bool,
     #[command(flatten)]
     pub(crate) server: Server,
 }

@@ -51,7 +51,7 @@ pub(super) async fn run(command: &BackupCommand, settings: &Settings) -> Command
 }
 
 async fn make(command: &BackupCommand, file: &Path, settings: &Settings) -> CommandResult {
-    let mut context = Context::open(&command.server, settings)?;
+    let mut context = Context::read_only(&command.server, settings)?;
     let is_for_others = command.without_users || command.without_secrets;
     let is_included = |is_left_out: bool| if is_left_out { "false" } else { "true" };
     let params = [

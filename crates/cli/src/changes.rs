@@ -16,7 +16,7 @@ const ROWS_MAX: usize = 5_000;
 
 /// Shows who changed what.
 pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> CommandResult {
-    let mut context = Context::open(&command.server, settings)?;
+    let mut context = Context::read_only(&command.server, settings)?;
     let since_ms = i64::try_from(command.since.as_millis()).unwrap_or(i64::MAX);
     let from_ms = clock::wall_ms().saturating_sub(since_ms).to_string();
     let mut items = Vec::new();

@@ -10,7 +10,7 @@ use engine::settings::Settings;
 
 /// Shows the clients of all nodes that have caused the most work, or those that are refused for lack of a login.
 pub(super) async fn run(command: &ClientsCommand, settings: &Settings) -> CommandResult {
-    let mut context = Context::open(&command.server, settings)?;
+    let mut context = Context::read_only(&command.server, settings)?;
     let path = if command.refused {
         "/v3/console/rnacos/access/observed"
     } else {

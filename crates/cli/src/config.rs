@@ -31,9 +31,10 @@ use engine::terminal::complain;
 
 pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> CommandResult {
     let open = |server: &Server| Context::open(server, settings);
+    let read = |server: &Server| Context::read_only(server, settings);
     let text = |text: &Option<String>| text.clone().unwrap_or_default();
     match command {
-        ConfigCommand::Get { name, server } => get(open(server)?, name).await,
+        ConfigCommand::Get { name, server } => get(read(server)?, name).await,
         ConfigCommand::Put(command) => put_file(command, settings).await,
         ConfigCommand::Propose {
             name,
@@ -53,8 +54,8 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             }
         }
         ConfigCommand::Proposals { number, server } => match number {
-            Some(number) => proposals::show(open(server)?, *number).await,
-            None => proposals::list(open(server)?).await,
+            Some(number) => proposals::show(read(server)?, *number).await,
+            None => proposals::list(read(server)?).await,
         },
         ConfigCommand::Approve {
             number,
@@ -85,8 +86,8 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             file,
             with,
             server,
-        } => diff(open(server)?, name, file.as_deref(), &text(with)).await,
-        ConfigCommand::Watch { name, count, server } => watch::config(open(server)?, key(name), *count).await,
+        } => diff(read(server)?, name, file.as_deref(), &text(with)).await,
+        ConfigCommand::Watch { name, count, server } => watch::config(read(server)?, key(name), *count).await,
         ConfigCommand::Rm {
             name,
             message,
@@ -98,23 +99,23 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             namespace,
             group,
             server,
-        } => list(open(server)?, namespace, group, pattern).await,
+        } => list(read(server)?, namespace, group, pattern).await,
         ConfigCommand::Search {
             text: part,
             namespace,
             server,
-        } => search(open(server)?, part, &text(namespace)).await,
+        } => search(read(server)?, part, &text(namespace)).await,
         ConfigCommand::Stages {
             namespaces,
             name,
             all,
             server,
-        } => stages::list(open(server)?, namespaces, name, *all).await,
+        } => stages::list(read(server)?, namespaces, name, *all).await,
         ConfigCommand::History {
             name,
             version,
             server,
-        } => history(open(server)?, name, *version).await,
+        } => history(read(server)?, name, *version).await,
         ConfigCommand::Rollback {
             name,
             version,
@@ -127,7 +128,7 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
                 .unwrap_or_else(|| format!("back to version {version}"));
             rollback(open(server)?, name, *version, Way::new(&message, &route.route())).await
         }
-        ConfigCommand::Pull { dir, options } => folder::pull(open(&options.server)?, dir, options).await,
+        ConfigCommand::Pull { dir, options } => folder::pull(read(&options.server)?, dir, options).await,
         ConfigCommand::Push {
             dir,
             message,

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use crate::arguments::server::Server;
 use crate::confirm::{Confirmer, confirm};
 use crate::{Failure, profile, users};
-use client::{Client, Login, TlsFiles, Transport};
+use client::{Client, Login, Reads, TlsFiles, Transport};
 use domain::model::address;
 use engine::settings::{self, Settings};
 use engine::terminal::complain;
@@ -22,7 +22,17 @@ pub(crate) struct Context {
 }
 
 impl Context {
+    /// For a command that may write. What it compares with is current, so "nothing to do" is never decided from stale data.
     pub(crate) fn open(server: &Server, settings: &Settings) -> Result<Context, Failure> {
+        Context::with_reads(server, settings, Reads::Linearizable)
+    }
+
+    /// For a command that only reads. It works without a leader, and warns then.
+    pub(crate) fn read_only(server: &Server, settings: &Settings) -> Result<Context, Failure> {
+        Context::with_reads(server, settings, Reads::PreferLinearizable)
+    }
+
+    fn with_reads(server: &Server, settings: &Settings, reads: Reads) -> Result<Context, Failure> {
         let known = server
             .profile
             .as_deref()
@@ -64,7 +74,9 @@ impl Context {
             certificate: file(&server.cert_file, "RNACOS_CERT_FILE"),
             key: file(&server.key_file, "RNACOS_KEY_FILE"),
         };
-        let transport = Transport::new(&url, login, &files)?.with_grpc_port(grpc_port);
+        let transport = Transport::new(&url, login, &files)?
+            .with_grpc_port(grpc_port)
+            .with_reads(reads);
         Ok(Context {
             client: Client::new(transport.with_warnings(|warning| complain(warning))),
             json: server.json,

@@ -169,6 +169,7 @@ impl Dev {
 
     async fn load(&self, settings: &Settings) -> Result<(), Failure> {
         let ready = HealthCommand {
+            ready: false,
             wait: READY_WITHIN_S,
             server: Server::default(),
         };

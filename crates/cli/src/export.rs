@@ -41,7 +41,7 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
             namespace,
             server,
         } => {
-            let mut context = Context::open(&server, settings)?;
+            let mut context = Context::read_only(&server, settings)?;
             crate::namespace::must_exist(&mut context, &namespace).await?;
             let params = [("namespaceId", namespace.as_str()), ("exportV2", "true")];
             let streamed = context
@@ -115,8 +115,11 @@ async fn into_running(
     prunes: bool,
     settings: &Settings,
 ) -> CommandResult {
-    let mut context = Context::open(&how.server, settings)?;
-    let client = Client::new(Transport::by(route(remote)?, login(remote)?)?);
+    // What a stale node is missing would be deleted there.
+    let open = if prunes { Context::open } else { Context::read_only };
+    let mut context = open(&how.server, settings)?;
+    let client =
+        Client::new(Transport::by(route(remote)?, login(remote)?)?.with_reads(client::Reads::Linearizable));
     let mut target = Target::open(client, context.client.clone(), kind).await?;
     if how.policy == Policy::Abort {
         let planned = pass(&mut context.client, &mut target, how, prunes, true).await?;

@@ -42,7 +42,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
             begin(&mut context, remote, &more).await
         }
         FollowCommand::Status { dismiss, server } => {
-            let mut context = Context::open(server, settings)?;
+            let mut context = Context::read_only(server, settings)?;
             if *dismiss {
                 context.confirm_write("dismiss the conflicts")?;
                 turn(&mut context, "dismiss").await?;

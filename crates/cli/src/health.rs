@@ -15,9 +15,14 @@ pub(super) async fn run(command: &HealthCommand, settings: &Settings) -> Command
     let until = clock::now() + Duration::from_secs(command.wait);
     loop {
         // A new connection for each attempt, because the server may still be starting.
-        let mut context = Context::open(&command.server, settings)?;
-        match context.client.health().await {
-            Ok(()) => return Ok(Output::done(context.json, "well")),
+        let mut context = Context::read_only(&command.server, settings)?;
+        match context.client.health(command.ready).await {
+            Ok(()) => {
+                return Ok(Output::done(
+                    context.json,
+                    if command.ready { "ready" } else { "well" },
+                ));
+            }
             Err(error) if clock::now() >= until => return Err(Failure::from(error)),
             Err(_) => tokio::time::sleep(POLL_EVERY).await,
         }

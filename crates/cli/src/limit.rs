@@ -12,7 +12,7 @@ const PATH: &str = "/v3/console/rnacos/limits";
 
 pub(super) async fn run(command: &LimitCommand, settings: &Settings) -> CommandResult {
     match command {
-        LimitCommand::Ls { server } => list(Context::open(server, settings)?).await,
+        LimitCommand::Ls { server } => list(Context::read_only(server, settings)?).await,
         LimitCommand::Add { limit, server } => add(Context::open(server, settings)?, limit).await,
         LimitCommand::Rm { number, server } => {
             let mut context = Context::open(server, settings)?;

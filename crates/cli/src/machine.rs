@@ -10,7 +10,7 @@ use engine::settings::Settings;
 pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> CommandResult {
     match command {
         MachineCommand::Get { address, server } => {
-            let mut context = Context::open(server, settings)?;
+            let mut context = Context::read_only(server, settings)?;
             let found = context.client.instances_at(address).await?;
             let rows: Vec<_> = found.iter().map(row).collect();
             let head = ["SERVICE", "ADDRESS", "STATE", "OTHERS"];

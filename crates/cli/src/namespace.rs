@@ -13,7 +13,7 @@ use engine::settings::Settings;
 
 pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> CommandResult {
     match command {
-        NamespaceCommand::Ls { server } => list(Context::open(server, settings)?).await,
+        NamespaceCommand::Ls { server } => list(Context::read_only(server, settings)?).await,
         NamespaceCommand::Add {
             id,
             name,
@@ -31,13 +31,10 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
             mode,
             except,
             server,
-        } => {
-            let context = Context::open(server, settings)?;
-            match mode {
-                Some(mode) => set_syntax(context, id, mode, except).await,
-                None => syntax(context, id).await,
-            }
-        }
+        } => match mode {
+            Some(mode) => set_syntax(Context::open(server, settings)?, id, mode, except).await,
+            None => syntax(Context::read_only(server, settings)?, id).await,
+        },
         NamespaceCommand::Approvals {
             id,
             count,
@@ -45,13 +42,19 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
             of_name,
             more,
             server,
-        } => {
-            let context = Context::open(server, settings)?;
-            match count {
-                Some(count) => set_approvals(context, id, *count, (of_group, of_name), more).await,
-                None => approvals(context, id).await,
+        } => match count {
+            Some(count) => {
+                set_approvals(
+                    Context::open(server, settings)?,
+                    id,
+                    *count,
+                    (of_group, of_name),
+                    more,
+                )
+                .await
             }
-        }
+            None => approvals(Context::read_only(server, settings)?, id).await,
+        },
         NamespaceCommand::Rm { id, server } => remove(Context::open(server, settings)?, id).await,
     }
 }

@@ -3,48 +3,110 @@
 
 use std::path::Path;
 
+use raft::Index;
+use storage::{Folder, OpenError, Options, Stage, recover};
+
 use crate::arguments::cluster::RecoverCommand;
 use crate::confirm::{Confirmer, confirm};
 use crate::{CommandResult, Failure, Output};
+use domain::state::{LAYOUT, State};
 use engine::terminal::{complain, print};
 
 /// Prints what the folder contains and what is wrong with it. For a repair, it then asks for confirmation and carries
-/// it out.
+/// it out. A repair succeeds only if the node can start afterwards, and has data.
 pub(crate) fn run(command: RecoverCommand, dir: &Path) -> CommandResult {
-    let failed = |error: storage::OpenError| Failure::NotDone(error.to_string());
-    let inspection = storage::recover::inspect(dir).map_err(failed)?;
+    let inspection = match recover::inspect(dir) {
+        Err(empty @ OpenError::Empty { .. }) if command == RecoverCommand::Inspect => {
+            return Ok(Output::text(format!("{empty}\n")));
+        }
+        inspection => inspection.map_err(failed)?,
+    };
     let (loss, yes) = match &command {
         RecoverCommand::Inspect => return Ok(Output::text(format!("{inspection}\n"))),
-        RecoverCommand::AcceptLoss { .. } if storage::recover::is_whole(dir).map_err(failed)? => {
-            return Ok(Output::text(format!(
-                "{inspection}\nnothing is missing: there is no loss to accept. Start the node as it is\n"
-            )));
-        }
         RecoverCommand::AcceptLoss { yes } => (ACCEPT_LOSS, *yes),
-        RecoverCommand::ForceSingle { yes } => (FORCE_SINGLE, *yes),
+        RecoverCommand::ForceSingle { yes, .. } => (FORCE_SINGLE, *yes),
         RecoverCommand::PutBack { yes, .. } => (PUT_BACK, *yes),
     };
-    print(format!("{inspection}\n\n")).map_err(|error| Failure::NotDone(error.to_string()))?;
+    show(&format!("{inspection}\n"))?;
+    if !matches!(command, RecoverCommand::PutBack { .. }) && matches!(trial_start(dir), Ok(Index(0))) {
+        return Err(Failure::NotDone(format!("nothing was changed: {EMPTY}")));
+    }
+    if matches!(command, RecoverCommand::AcceptLoss { .. })
+        && recover::is_whole(dir, LAYOUT).map_err(failed)?
+    {
+        return Ok(Output::text(
+            "nothing is missing: there is no loss to accept. Start the node as it is\n".to_owned(),
+        ));
+    }
+    show("\n")?;
     if yes {
         complain(loss);
     } else {
         confirm(loss, Confirmer::Anyone)?;
     }
-    let recovery = match command {
-        RecoverCommand::ForceSingle { .. } => {
-            storage::recover::force_single(dir, new_cluster_id()).map(|it| it.to_string())
-        }
-        RecoverCommand::PutBack { names, .. } => {
-            storage::recover::put_back(dir, &names).map(|it| it.to_string())
-        }
-        _ => storage::recover::accept_loss(dir, domain::state::DISPENSABLE).map(|it| it.to_string()),
-    };
-    let recovery = recovery.map_err(failed)?;
-    Ok(Output::text(format!("{recovery}\ndone: start the node again\n")))
+    show(&format!("{}\n", repair(command, dir).map_err(failed)?))?;
+    match trial_start(dir) {
+        Ok(Index(0)) => Err(Failure::NotDone(format!("no data could be kept: {EMPTY}"))),
+        Ok(_) => Ok(Output::text("done: start the node again\n".to_owned())),
+        Err(error) => Err(Failure::NotDone(format!(
+            "the changes above were made, but the node still cannot start ({error}): run `rnacos recover inspect`, then `rnacos recover accept-loss`, or restore a backup"
+        ))),
+    }
 }
 
+/// Returns the report.
+fn repair(command: RecoverCommand, dir: &Path) -> Result<String, OpenError> {
+    match command {
+        RecoverCommand::ForceSingle { with_log, .. } => {
+            let mut report = String::new();
+            if let Some(log) = with_log {
+                let last = recover::append_log(dir, &log, LAYOUT)?.index;
+                report = format!(
+                    "with {}, the log of this node reaches entry {last}\n",
+                    log.display()
+                );
+            }
+            Ok(format!(
+                "{report}{}",
+                recover::force_single(dir, new_cluster_id(), LAYOUT)?
+            ))
+        }
+        RecoverCommand::PutBack { names, .. } => Ok(recover::put_back(dir, &names, LAYOUT)?.to_string()),
+        RecoverCommand::AcceptLoss { .. } | RecoverCommand::Inspect => {
+            Ok(recover::accept_loss(dir, LAYOUT)?.to_string())
+        }
+    }
+}
+
+/// Opens the folder and loads the state as a start does. Returns the last index of the log, which is 0 for an empty node.
+fn trial_start(dir: &Path) -> Result<Index, Box<dyn std::error::Error>> {
+    let folder = Folder::open(dir)?;
+    if folder.stage()? != Stage::Formed {
+        return Ok(Index(0));
+    }
+    let opened = folder.start(Options {
+        layout: LAYOUT,
+        ..Options::default()
+    })?;
+    State::open(opened.tables.clone())?;
+    Ok(opened.recovered.last.index)
+}
+
+fn show(text: &str) -> Result<(), Failure> {
+    print(text)
+        .map(drop)
+        .map_err(|error| Failure::NotDone(error.to_string()))
+}
+
+fn failed(error: OpenError) -> Failure {
+    Failure::NotDone(error.to_string())
+}
+
+const EMPTY: &str = "this node is EMPTY, without configs, users and permissions. Its former files are in aside/ of the data directory. \
+Recover a node that has data instead, or restore a backup (docs/operations.md, \"Most members are damaged\")";
+
 const ACCEPT_LOSS: &str = "The node will go on with what is readable. Writes that it had acknowledged and that no other member has \
-are lost for good. If its state cannot be opened at all, it begins empty; the files are kept in aside/.";
+are lost for good. If its state cannot be opened at all, nothing can be kept; the files are kept in aside/.";
 
 const PUT_BACK: &str = "The node will go on with the log and the state from aside/. Those that it has now are moved there, with \
 all writes that only they hold.";

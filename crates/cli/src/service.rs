@@ -12,18 +12,19 @@ use engine::terminal::complain;
 
 pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> CommandResult {
     let open = |server: &Server| Context::open(server, settings);
+    let read = |server: &Server| Context::read_only(server, settings);
     match command {
         ServiceCommand::Ls {
             pattern,
             namespace,
             server,
-        } => list(open(server)?, namespace, pattern).await,
-        ServiceCommand::Get { name, server } => get(open(server)?, name).await,
-        ServiceCommand::Callers { name, server } => callers::callers(open(server)?, key(name)).await,
+        } => list(read(server)?, namespace, pattern).await,
+        ServiceCommand::Get { name, server } => get(read(server)?, name).await,
+        ServiceCommand::Callers { name, server } => callers::callers(read(server)?, key(name)).await,
         ServiceCommand::Lost { drop: true, server } => drop_kept(open(server)?).await,
-        ServiceCommand::Lost { server, .. } => callers::lost(open(server)?).await,
+        ServiceCommand::Lost { server, .. } => callers::lost(read(server)?).await,
         ServiceCommand::Watch { name, count, server } => {
-            watch::service(open(server)?, key(name), *count).await
+            watch::service(read(server)?, key(name), *count).await
         }
         ServiceCommand::Register {
             name,

@@ -14,7 +14,7 @@ const PATH: &str = "/v3/console/rnacos/webhooks";
 pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> CommandResult {
     let open = |server: &Server| Context::open(server, settings);
     match command {
-        WebhookCommand::Ls { server } => list(open(server)?).await,
+        WebhookCommand::Ls { server } => list(Context::read_only(server, settings)?).await,
         WebhookCommand::Add {
             address,
             change,

@@ -58,7 +58,7 @@ pub use self::service_settings::{ClusterSettings, ServiceSettings};
 pub use self::services::{Address, Instance, Placed, Service};
 pub use self::together::ConfigChange;
 use self::transport::Asked;
-pub use self::transport::{HttpAnswer, Login, Streamed, Transport, nacos_url};
+pub use self::transport::{HttpAnswer, Login, Reads, Streamed, Transport, nacos_url};
 pub use self::uncreated::Uncreated;
 pub use self::variants::Audience;
 
@@ -264,16 +264,18 @@ impl Client {
             .map_err(|error| ClientError::Refused(format!("the answer of {path} is not JSON: {error}")))
     }
 
-    /// Checks whether the server is healthy.
+    /// Checks whether the server needs no attention or, with `only_ready`, whether new clients should come to it.
     ///
     /// # Errors
     /// The reason why it is not, or no answer.
-    pub async fn health(&mut self) -> Result<()> {
+    pub async fn health(&mut self, only_ready: bool) -> Result<()> {
+        let probe = [("probe", if only_ready { "pod" } else { "health" })];
         let well = self
-            .modern(Method::GET, "/v3/admin/core/state/readiness", &[])
+            .modern(Method::GET, "/v3/admin/core/state/readiness", &probe)
             .await?;
         if well.is_none() {
-            self.old(Method::GET, "/v1/console/health/readiness", &[]).await?;
+            self.old(Method::GET, "/v1/console/health/readiness", &probe)
+                .await?;
         }
         Ok(())
     }

@@ -33,6 +33,30 @@ pub enum Login {
     Machine(PathBuf, fn(&Path) -> Option<String>),
 }
 
+/// How current the data in answers must be. Other products ignore the parameter that asks for it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Reads {
+    /// As the server is configured.
+    #[default]
+    Default,
+    /// It includes every acknowledged write, or the request fails. For callers that compare before they write.
+    Linearizable,
+    /// The same if possible. Otherwise there is a warning, and the data may be stale from then on.
+    PreferLinearizable,
+    /// It is what the node has, even if it is lagging.
+    Local,
+}
+
+impl Reads {
+    fn parameter(self) -> Option<(&'static str, &'static str)> {
+        match self {
+            Reads::Default => None,
+            Reads::Linearizable | Reads::PreferLinearizable => Some(("consistency", "linearizable")),
+            Reads::Local => Some(("consistency", "local")),
+        }
+    }
+}
+
 /// A request.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Asked<'a> {
@@ -100,6 +124,7 @@ pub struct Transport {
     logged_in: Instant,
     /// Is given the server's warnings.
     on_warning: fn(&str),
+    reads: Reads,
 }
 
 impl Transport {
@@ -144,12 +169,19 @@ impl Transport {
             token: None,
             logged_in: clock::now(),
             on_warning: |_| {},
+            reads: Reads::Default,
         })
     }
 
     /// Calls `on_warning` with each warning of the server about a change that it has made.
     pub fn with_warnings(mut self, on_warning: fn(&str)) -> Transport {
         self.on_warning = on_warning;
+        self
+    }
+
+    /// Sets how current the data in answers must be.
+    pub fn with_reads(mut self, reads: Reads) -> Transport {
+        self.reads = reads;
         self
     }
 
@@ -319,6 +351,29 @@ impl Transport {
     }
 
     async fn send(&mut self, asked: Asked<'_>) -> Result<Response<Body>> {
+        let answer = self.send_once(asked).await?;
+        let may_be_stale = self.reads == Reads::PreferLinearizable && asked.verb == Method::GET;
+        if !may_be_stale || answer.status() != StatusCode::SERVICE_UNAVAILABLE {
+            return Ok(answer);
+        }
+        let refusal = whole(answer).await?;
+        self.reads = Reads::Local;
+        let answer = self.send_once(asked).await;
+        if answer
+            .as_ref()
+            .is_ok_and(|answer| answer.status() != StatusCode::SERVICE_UNAVAILABLE)
+        {
+            let why = refusals::of_answer(&refusal);
+            (self.on_warning)(&format!(
+                "warning: the data may be stale, because the node could not confirm it with a leader ({why})"
+            ));
+        } else {
+            self.reads = Reads::PreferLinearizable;
+        }
+        answer
+    }
+
+    async fn send_once(&mut self, asked: Asked<'_>) -> Result<Response<Body>> {
         let request = self.request(asked);
         let request = request.map_err(|error| ClientError::Unreachable(error.to_string()))?;
         Ok(self.http.stream(request).await?)
@@ -345,7 +400,8 @@ impl Transport {
         let target = if is_form {
             path.to_owned()
         } else {
-            with_query(path, params)
+            let consistency = self.reads.parameter().filter(|_| *verb == Method::GET);
+            with_query(path, &[params, consistency.as_slice()].concat())
         };
         let mut request = self.with_token(Request::builder().method(verb).uri(target));
         for (name, value) in headers {

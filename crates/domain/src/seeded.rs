@@ -77,6 +77,12 @@ pub enum Bug {
     LoginForgotten,
     /// `no-grace`: the instances of another node are dropped as soon as it cannot be reached.
     NoGrace,
+    /// `never-lagging`: a node that has caught up once considers itself current from then on.
+    NeverLagging,
+    /// `revoked-writes`: a write does not carry the revision of the access data that was checked.
+    RevokedWrites,
+    /// `clock-trusted`: a node acts on its own wall clock, whatever the other members say and however it jumps.
+    ClockTrusted,
 }
 
 /// Every bug by the value of `SEEDED_BUG`.
@@ -113,6 +119,9 @@ const NAMES: &[(&str, Bug)] = &[
     ("empty-at-once", Bug::EmptyAtOnce),
     ("login-forgotten", Bug::LoginForgotten),
     ("no-grace", Bug::NoGrace),
+    ("never-lagging", Bug::NeverLagging),
+    ("revoked-writes", Bug::RevokedWrites),
+    ("clock-trusted", Bug::ClockTrusted),
 ];
 
 /// Returns whether this bug is enabled.

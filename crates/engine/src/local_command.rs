@@ -90,6 +90,13 @@ pub enum LocalCommand {
     Ticket,
 }
 
+impl LocalCommand {
+    /// True if the command writes nothing to the log.
+    pub fn only_reads(&self) -> bool {
+        matches!(self, Self::Ticket | Self::Users | Self::Roles | Self::Permissions)
+    }
+}
+
 /// The node's answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -131,11 +131,16 @@ pub struct Storage {
     /// Free space in bytes below which writes are refused. `None` for the default: 512 MiB, or a tenth of a volume
     /// smaller than 5 GiB.
     pub disk_reserve_bytes: Option<u64>,
+    /// Interval at which expired history and audit rows are removed.
+    pub retention_interval: Duration,
     /// Automatic backups.
     pub backups: Option<Backups>,
     /// Token with which the scripts of r-nacos can request a backup.
     pub backup_token: Option<Secret>,
 }
+
+/// Default of `RNACOS_AUDIT_DAYS`.
+pub const AUDIT_DAYS_DEFAULT: u32 = 90;
 
 /// Automatic backups.
 #[derive(Clone, Debug, PartialEq, Eq)]

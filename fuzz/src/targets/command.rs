@@ -15,6 +15,7 @@ use domain::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use domain::namespace::NamespaceData;
 use domain::state::{
     BATCH_STEPS_MAX, Command, CommandError, ENVELOPE_VERSION, Envelope, NamingCommand, REMOVE_BATCH_MAX,
+    RetainedRow,
 };
 use raft::{Boot, Incarnation, NodeId};
 
@@ -172,6 +173,10 @@ fn command(input: &mut Input<'_>) -> Command {
         7 => Command::TrimHistory {
             before_ms: input.u64() as i64,
             rows_max: input.u32(),
+            retained: input.flag().then(|| RetainedRow {
+                id: input.u64(),
+                day: input.u64(),
+            }),
         },
         8 => Command::RaiseFeatureLevel(input.u32()),
         9 => Command::TrimAudit {

@@ -114,7 +114,7 @@ spec:
           {{- $liveness := "httpGet: { path: /nacos/v2/console/health/liveness, port: http }" }}
           {{- /* The kubelet has no client certificate, and clear text is then accepted only from inside the pod. */}}
           {{- if eq (toString $env.RNACOS_HTTP_TLS_REQUIRED) "true" }}
-            {{- $readiness = "exec: { command: [rnacos, health] }\ntimeoutSeconds: 5" }}
+            {{- $readiness = "exec: { command: [rnacos, health, --ready] }\ntimeoutSeconds: 5" }}
             {{- $liveness = "tcpSocket: { port: http }" }}
           {{- end }}
           # A node waits for the others before it serves, and a new one takes the data over first.

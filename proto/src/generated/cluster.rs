@@ -530,6 +530,25 @@ pub struct Status {
     /// Where the node answers DNS, and for what, in words; empty: it has no DNS port.
     #[prost(string, tag = "23")]
     pub dns: ::prost::alloc::string::String,
+    /// "starting", "current", "lagging" or "isolated". Versions before 0.5 send none.
+    #[prost(string, tag = "24")]
+    pub replica_state: ::prost::alloc::string::String,
+    /// The logs that the node has moved to aside/. Only a suspect node reports them.
+    #[prost(message, repeated, tag = "25")]
+    pub quarantined_logs: ::prost::alloc::vec::Vec<QuarantinedLog>,
+}
+/// A log in aside/ of a data directory.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct QuarantinedLog {
+    /// Path of the log on the node's machine.
+    #[prost(string, tag = "1")]
+    pub path: ::prost::alloc::string::String,
+    /// Index of its last entry.
+    #[prost(uint64, tag = "2")]
+    pub last_index: u64,
+    /// Term of its last entry; 0 if it is not known.
+    #[prost(uint64, tag = "3")]
+    pub last_term: u64,
 }
 /// The use of one limit.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -14,6 +14,10 @@ pub struct Envelope {
     /// Author of the command, with time and address. From level 2 on; commands of level 1 carry an Origin of their own.
     #[prost(message, optional, tag = "4")]
     pub author: ::core::option::Option<Author>,
+    /// Revision of the access data against which the proposer checked the author's permissions. The command is rejected
+    /// if the state has another revision. From level 5 on.
+    #[prost(uint64, optional, tag = "5")]
+    pub access_revision: ::core::option::Option<u64>,
     /// The command. A kind that a node does not know makes it stop applying.
     #[prost(
         oneof = "envelope::Command",
@@ -957,6 +961,19 @@ pub struct TrimHistory {
     /// Maximum number of rows to remove.
     #[prost(uint32, tag = "2")]
     pub rows_max: u32,
+    /// The first row in log order that has not expired. Later rows are kept, whatever their time. From level 5 on.
+    #[prost(message, optional, tag = "3")]
+    pub retained: ::core::option::Option<RetainedRow>,
+}
+/// See TrimHistory.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RetainedRow {
+    /// Id of the row.
+    #[prost(uint64, tag = "1")]
+    pub nid: u64,
+    /// Day of the row, counted from the epoch.
+    #[prost(uint64, tag = "2")]
+    pub day: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RaiseFeatureLevel {

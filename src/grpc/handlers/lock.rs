@@ -40,7 +40,7 @@ async fn operate<'a>(
         tasks: call.tasks().clone(),
     });
     kept.ok_or(Failure::unregistered())?;
-    let answer = call.services().locks.edit(edit).await?;
+    let answer = call.services().locks.edit(edit, &call.caller()).await?;
     let lock_result = lock_result_of(answer);
     Ok(LockOperationResponse {
         result: lock_result.success,

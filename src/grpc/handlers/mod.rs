@@ -35,6 +35,13 @@ pub(super) fn registered(client: &Arc<Client>, gateway: &Gateway) {
     naming::connected(client, gateway);
 }
 
+/// Called when a client was asked to move to another node.
+pub(super) fn moving(client: &Client) {
+    if let Some(connected) = client.find_extension::<naming::Connected>() {
+        connected.client.expect_move();
+    }
+}
+
 /// Called before the stream of a client ends.
 pub(super) fn parting(client: &Client) {
     config::part(client);

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use crate::http::answer::Answer;
-use crate::http::guard;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::access::Area;
 use domain::access::{Kind, Resource};
@@ -19,10 +18,10 @@ pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/rnacos/access/observed"  Users Nothing V3 observed;
     Get    "/v3/console/rnacos/access/logins"    Users Nothing V3 logins;
     Get    "/v3/console/rnacos/access/required"  Users Nothing V3 is_required;
-    Put    "/v3/console/rnacos/access/required"  Users Nothing V3 require;
+    Put    "/v3/console/rnacos/access/required"  Users Leader  V3 require;
     Get    "/v3/console/rnacos/access/tokens"    Users Nothing V3 tokens;
-    Post   "/v3/console/rnacos/access/tokens"    Users Nothing V3 create_token;
-    Delete "/v3/console/rnacos/access/tokens"    Users Nothing V3 revoke_token;
+    Post   "/v3/console/rnacos/access/tokens"    Users Leader  V3 create_token;
+    Delete "/v3/console/rnacos/access/tokens"    Users Leader  V3 revoke_token;
     Get    "/v3/console/rnacos/access/effective" Users Nothing V3 effective;
 };
 
@@ -77,8 +76,7 @@ fn require(call: Call<'_>) -> Result<Answer> {
                 .to_owned(),
         ));
     }
-    let (services, from) = (Arc::clone(call.services), guard::address(call.request));
-    let who = call.who.clone();
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_later(async move {
         if wanted && !force {
             let observed = services
@@ -99,11 +97,7 @@ fn require(call: Call<'_>) -> Result<Answer> {
                 )));
             }
         }
-        services
-            .access
-            .accounts
-            .require_logins(wanted, &who, from)
-            .await?;
+        services.access.accounts.require_logins(wanted, &caller).await?;
         Ok(json!({"required": wanted}))
     })
 }
@@ -119,13 +113,12 @@ fn create_token(call: Call<'_>) -> Result<Answer> {
         call.params.required("role")?.to_owned(),
     );
     let days = call.params.number("days", "int")?.unwrap_or(TOKEN_DAYS);
-    let (services, from) = (Arc::clone(call.services), guard::address(call.request));
-    let who = call.who.clone();
+    let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_later(async move {
         let token = services
             .access
             .accounts
-            .create_api_token(&name, &role, days, &who, from)
+            .create_api_token(&name, &role, days, &caller)
             .await?;
         Ok(json!({"name": name, "role": role, "token": token}))
     })
@@ -133,8 +126,8 @@ fn create_token(call: Call<'_>) -> Result<Answer> {
 
 fn revoke_token(call: Call<'_>) -> Result<Answer> {
     let name = call.params.required("name")?.to_owned();
-    super::changed(call, "delete token ok!", move |services, who, from| async move {
-        services.access.accounts.revoke_api_token(&name, &who, from).await
+    super::changed(call, "delete token ok!", move |services, caller| async move {
+        services.access.accounts.revoke_api_token(&name, &caller).await
     })
 }
 

@@ -12,9 +12,9 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/rnacos/access/users"           Users Nothing V3 users;
-    Put    "/v3/console/rnacos/access/users/lock"      Users Nothing V3 lock;
+    Put    "/v3/console/rnacos/access/users/lock"      Users Leader  V3 lock;
     Get    "/v3/console/rnacos/access/users/strangers" Users Nothing V3 strangers;
-    Put    "/v3/console/rnacos/access/users/link"      Users Nothing V3 link;
+    Put    "/v3/console/rnacos/access/users/link"      Users Leader  V3 link;
 };
 
 /// A page of users: where each one logs in, the roles, the last login. `username` is a part of the name.
@@ -48,8 +48,8 @@ fn lock(call: Call<'_>) -> Result<Answer> {
     } else {
         "unlock user ok!"
     };
-    super::changed(call, done, move |services, who, from| async move {
-        services.access.lock(&user, locked, &who, from).await
+    super::changed(call, done, move |services, caller| async move {
+        services.access.lock(&user, locked, &caller).await
     })
 }
 
@@ -73,7 +73,7 @@ fn link(call: Call<'_>) -> Result<Answer> {
         id: call.params.required("id")?.into(),
         name: call.params.get("name").unwrap_or_default().into(),
     };
-    super::changed(call, "link user ok!", move |services, who, from| async move {
-        services.access.link(&user, account, &who, from).await
+    super::changed(call, "link user ok!", move |services, caller| async move {
+        services.access.link(&user, account, &caller).await
     })
 }

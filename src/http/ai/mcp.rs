@@ -28,7 +28,7 @@ pub(super) static ROWS: &[Route] = twins! {
 #[rustfmt::skip]
 pub(super) static CLIENT_ROWS: &[Route] = rows! {
     Get  "/v3/client/ai/mcp" Checked Log V3 get;
-    Post "/v3/client/ai/mcp" Checked Log V3 release;
+    Post "/v3/client/ai/mcp" Checked Leader V3 release;
 };
 
 /// Namespace and name of the server in the request. A server can be named by its id.

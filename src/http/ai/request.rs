@@ -23,7 +23,10 @@ macro_rules! twins {
             verb: $crate::http::routes::Verb::$verb,
             path: $path,
             access: $crate::http::routes::Access::Checked,
-            needs: $crate::http::routes::Needs::Log,
+            needs: match $crate::http::routes::Verb::$verb {
+                $crate::http::routes::Verb::Get => $crate::http::routes::Needs::Log,
+                _ => $crate::http::routes::Needs::Leader,
+            },
             dialect: $crate::http::dialect::Dialect::V3,
             handler: $handler,
         }

@@ -6,6 +6,7 @@ use http::header::USER_AGENT;
 use crate::http::answer::Answer;
 use crate::http::reply::coded;
 use crate::http::routes::{Call, Route, rows};
+use crate::service::status::Probe;
 use engine::error::Result;
 
 #[rustfmt::skip]
@@ -19,7 +20,7 @@ pub(super) fn liveness(call: Call<'_>) -> Result<Answer> {
     call.reply("ok")
 }
 
-/// Succeeds if the node can do its work and answers all reads.
+/// Succeeds if new clients should come to this node.
 pub(super) fn readiness(call: Call<'_>) -> Result<Answer> {
     match is_ready(&call) {
         Ok(()) => call.reply("ok"),
@@ -31,11 +32,13 @@ pub(super) fn readiness(call: Call<'_>) -> Result<Answer> {
 }
 
 /// For all routes named `readiness`. The error is the reason, for operators.
-pub(super) fn is_ready(
-    Call {
-        services, request, ..
-    }: &Call<'_>,
-) -> std::result::Result<(), String> {
-    let program = request.headers.get(USER_AGENT);
-    services.ready(program.is_some_and(|program| program.as_bytes().starts_with(b"kube-probe/")))
+pub(super) fn is_ready(call: &Call<'_>) -> std::result::Result<(), String> {
+    let agent = call.request.headers.get(USER_AGENT);
+    let is_kubelet = agent.is_some_and(|agent| agent.as_bytes().starts_with(b"kube-probe/"));
+    call.services.ready(match call.params.get("probe") {
+        Some("health") => Probe::Health,
+        Some("pod") => Probe::Pod,
+        _ if is_kubelet => Probe::Pod,
+        _ => Probe::LoadBalancer,
+    })
 }

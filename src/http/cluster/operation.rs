@@ -55,7 +55,7 @@ fn liveness(_call: Call<'_>) -> Result<Answer> {
     Ok(Answer::Ready(reply::text("OK")))
 }
 
-/// `/v1/console/health/readiness`: succeeds if the node can do its work and answers all reads.
+/// `/v1/console/health/readiness`: succeeds if new clients should come to this node.
 fn readiness(call: Call<'_>) -> Result<Answer> {
     Ok(Answer::Ready(match is_ready(&call) {
         Ok(()) => reply::text("OK"),

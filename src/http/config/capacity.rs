@@ -15,9 +15,9 @@ use engine::error::Result;
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get  "/v1/cs/capacity"       Open          Log     V1Config get_v1;
-    Post "/v1/cs/capacity"       OperatorWrite Nothing V1Config set_v1;
+    Post "/v1/cs/capacity"       OperatorWrite Leader  V1Config set_v1;
     Get  "/v3/admin/cs/capacity" Operator      Log     V3       get_v3;
-    Post "/v3/admin/cs/capacity" OperatorWrite Nothing V3       set_v3;
+    Post "/v3/admin/cs/capacity" OperatorWrite Leader  V3       set_v3;
 };
 
 /// A result of v1. The code is also the HTTP status.

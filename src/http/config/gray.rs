@@ -14,10 +14,10 @@ use engine::error::{Error, Result};
 pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/admin/cs/config/gray"   ConfigRead  Log     V3 get;
     Post   "/v3/admin/cs/config/gray"   ConfigWrite Nothing V3 publish;
-    Delete "/v3/admin/cs/config/gray"   ConfigWrite Nothing V3 remove;
+    Delete "/v3/admin/cs/config/gray"   ConfigWrite Leader  V3 remove;
     Get    "/v3/console/cs/config/gray" ConfigRead  Log     V3 get;
     Post   "/v3/console/cs/config/gray" ConfigWrite Nothing V3 publish;
-    Delete "/v3/console/cs/config/gray" ConfigWrite Nothing V3 remove;
+    Delete "/v3/console/cs/config/gray" ConfigWrite Leader  V3 remove;
 };
 
 /// The variant with the name in `grayName`, or all in the order in which they are matched.

@@ -91,7 +91,11 @@ fn poll(mut call: Call<'_>) -> Result<Answer> {
     Ok(Answer::later(async move {
         // Asked again for each change: the client may have got or lost permissions in the meantime.
         let may_read = |key: &ConfigKey| rights.permit(&Resource::config(key), Action::Read).is_ok();
-        let changed = services.configs.poll(listen, hold, &may_read).await?;
+        let changed = tokio::select! {
+            biased;
+            changed = services.configs.poll(listen, hold, &may_read) => changed?,
+            lagging = services.cluster.readiness.until_lagging() => return Err(lagging),
+        };
         Ok(result(&changed, is_short))
     }))
 }

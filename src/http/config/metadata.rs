@@ -9,7 +9,7 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Put "/v3/admin/cs/config/metadata" ConfigWrite Log V3 describe;
+    Put "/v3/admin/cs/config/metadata" ConfigWrite Leader V3 describe;
 };
 
 /// Changes `desc` and `configTags`. A missing parameter keeps the stored value.

@@ -18,11 +18,11 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get  "/v3/console/rnacos/proposals"       Checked        Log V3 list;
-    Post "/v3/console/rnacos/proposals"       Checked        Log V3 save;
-    Put  "/v3/console/rnacos/proposals"       Checked        Log V3 decide;
+    Post "/v3/console/rnacos/proposals"       Checked        Leader V3 save;
+    Put  "/v3/console/rnacos/proposals"       Checked        Leader V3 decide;
     Get  "/v3/console/rnacos/proposals/texts" Checked        Log V3 texts;
     Get  "/v3/console/rnacos/approvals"       NamespaceRead  Log V3 rules;
-    Put  "/v3/console/rnacos/approvals"       NamespaceWrite Log V3 set_rules;
+    Put  "/v3/console/rnacos/approvals"       NamespaceWrite Leader V3 set_rules;
 };
 
 #[derive(Debug, Deserialize)]

@@ -111,7 +111,7 @@ fn reading(
     match services.configs.read(key, tag, &client) {
         // A client that receives "not found" deletes its own copy of the config, so the answer must be certain.
         None if !services.cluster.readiness.is_current() => Err(Error::Unavailable(
-            "server is STARTING now: it finds no leader and may not know this config, please try again later!"
+            "server is STARTING now: it has not caught up with a leader and may not know this config, please try again later!"
                 .to_owned(),
         )),
         read => Ok(read),

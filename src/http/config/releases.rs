@@ -16,8 +16,8 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Post "/v3/admin/rnacos/releases"   Checked Log V3 release;
-    Post "/v3/console/rnacos/releases" Checked Log V3 release;
+    Post "/v3/admin/rnacos/releases"   Checked Leader V3 release;
+    Post "/v3/console/rnacos/releases" Checked Leader V3 release;
 };
 
 /// A request. It has either `changes` or `undo`. A misspelled field is refused: without its `dryRun`, a request would

@@ -19,10 +19,10 @@ pub(super) static ROWS: &[Route] = rows! {
     Delete "/v2/cs/config"                     ConfigWrite Nothing V2       remove;
     Delete "/v3/admin/cs/config"               ConfigWrite Nothing V3       remove;
     Delete "/v3/console/cs/config"             ConfigWrite Nothing V3       remove;
-    Delete "/v3/admin/cs/config/beta"          ConfigWrite Nothing V3       stop_beta;
-    Delete "/v3/console/cs/config/beta"        ConfigWrite Nothing V3       stop_beta;
-    Delete "/v3/admin/cs/config/batch"         Checked     Nothing V3       remove_all;
-    Delete "/v3/console/cs/config/batchDelete" Checked     Nothing V3       remove_all;
+    Delete "/v3/admin/cs/config/beta"          ConfigWrite Leader  V3       stop_beta;
+    Delete "/v3/console/cs/config/beta"        ConfigWrite Leader  V3       stop_beta;
+    Delete "/v3/admin/cs/config/batch"         Checked     Leader  V3       remove_all;
+    Delete "/v3/console/cs/config/batchDelete" Checked     Leader  V3       remove_all;
 };
 
 /// DELETE: removes a config, a variant of it, or several configs by id.

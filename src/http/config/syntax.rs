@@ -12,7 +12,7 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/rnacos/syntax" NamespaceRead  Log     V3 get;
-    Put "/v3/console/rnacos/syntax" NamespaceWrite Nothing V3 set;
+    Put "/v3/console/rnacos/syntax" NamespaceWrite Leader  V3 set;
 };
 
 fn namespace(call: &Call<'_>) -> Result<NamespaceId> {

@@ -20,8 +20,8 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Post "/v3/admin/cs/config/batch"   Checked Nothing V3 change_together;
-    Post "/v3/console/cs/config/batch" Checked Nothing V3 change_together;
+    Post "/v3/admin/cs/config/batch"   Checked Leader  V3 change_together;
+    Post "/v3/console/cs/config/batch" Checked Leader  V3 change_together;
 };
 
 /// One change, by the names that a publish has too.

@@ -28,12 +28,12 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get  "/v3/admin/cs/config/export"    Checked Log     V3 export;
-    Post "/v3/admin/cs/config/import"    Checked Nothing V3 import;
-    Post "/v3/admin/cs/config/clone"     Checked Log     V3 clone;
+    Post "/v3/admin/cs/config/import"    Checked Leader  V3 import;
+    Post "/v3/admin/cs/config/clone"     Checked Leader  V3 clone;
     Get  "/v3/console/cs/config/export2" Checked Log     V3 export;
     Post "/v3/console/cs/config/export2" Checked Log     V3 export_chosen;
-    Post "/v3/console/cs/config/import"  Checked Nothing V3 import;
-    Post "/v3/console/cs/config/clone"   Checked Log     V3 clone;
+    Post "/v3/console/cs/config/import"  Checked Leader  V3 import;
+    Post "/v3/console/cs/config/clone"   Checked Leader  V3 clone;
 };
 
 fn export(call: Call<'_>) -> Result<Answer> {

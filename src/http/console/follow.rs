@@ -13,9 +13,9 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/rnacos/follow"           Operator      Log V3 status;
-    Post   "/v3/console/rnacos/follow"           OperatorWrite Log V3 begin;
-    Put    "/v3/console/rnacos/follow"           OperatorWrite Log V3 turn;
-    Delete "/v3/console/rnacos/follow"           OperatorWrite Log V3 finish;
+    Post   "/v3/console/rnacos/follow"           OperatorWrite Leader V3 begin;
+    Put    "/v3/console/rnacos/follow"           OperatorWrite Leader V3 turn;
+    Delete "/v3/console/rnacos/follow"           OperatorWrite Leader V3 finish;
     Get    "/v3/console/rnacos/follow/remaining" Operator      Log V3 remaining;
     Get    "/v3/console/rnacos/follow/site"      Operator      Log V3 site;
 };

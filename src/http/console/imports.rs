@@ -16,9 +16,9 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Post   "/v3/console/rnacos/import"     Users Log V3 import;
+    Post   "/v3/console/rnacos/import"     Users Leader V3 import;
     Get    "/v3/console/rnacos/import/job" Users Log V3 job;
-    Post   "/v3/console/rnacos/import/job" Users Log V3 begin;
+    Post   "/v3/console/rnacos/import/job" Users Leader V3 begin;
     Delete "/v3/console/rnacos/import/job" Users Log V3 cancel;
 };
 

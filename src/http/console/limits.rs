@@ -16,8 +16,8 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/rnacos/limits" Operator      Log V3 list;
-    Post   "/v3/console/rnacos/limits" OperatorWrite Log V3 add;
-    Delete "/v3/console/rnacos/limits" OperatorWrite Log V3 remove;
+    Post   "/v3/console/rnacos/limits" OperatorWrite Leader V3 add;
+    Delete "/v3/console/rnacos/limits" OperatorWrite Leader V3 remove;
 };
 
 #[derive(Serialize)]

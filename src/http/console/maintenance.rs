@@ -14,7 +14,7 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Put "/v3/console/rnacos/instances" Checked Registry V3 enable;
+    Put "/v3/console/rnacos/instances" Checked Leader   V3 enable;
 };
 
 /// Maximum number of instances in a request. A search for a machine returns as many.

@@ -15,7 +15,7 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/rnacos/namespaces" Checked Log V3 list;
-    Put "/v3/console/rnacos/namespaces" Checked Log V3 change;
+    Put "/v3/console/rnacos/namespaces" Checked Leader V3 change;
 };
 
 fn list(call: Call<'_>) -> Result<Answer> {

@@ -13,11 +13,11 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/rnacos/webhooks"        Operator      Log V3 list;
-    Post   "/v3/console/rnacos/webhooks"        OperatorWrite Log V3 add;
-    Put    "/v3/console/rnacos/webhooks"        OperatorWrite Log V3 change;
-    Delete "/v3/console/rnacos/webhooks"        OperatorWrite Log V3 remove;
+    Post   "/v3/console/rnacos/webhooks"        OperatorWrite Leader V3 add;
+    Put    "/v3/console/rnacos/webhooks"        OperatorWrite Leader V3 change;
+    Delete "/v3/console/rnacos/webhooks"        OperatorWrite Leader V3 remove;
     Get    "/v3/console/rnacos/webhooks/deliveries" Operator  Log V3 deliveries;
-    Post   "/v3/console/rnacos/webhooks/resume" OperatorWrite Log V3 resume;
+    Post   "/v3/console/rnacos/webhooks/resume" OperatorWrite Leader V3 resume;
     Post   "/v3/console/rnacos/webhooks/test"   OperatorWrite Log V3 test;
 };
 

@@ -27,6 +27,7 @@ use super::wire::{Exchange, LongQuery, Wire};
 use super::{turn, upload};
 use crate::api_code::quoted;
 use crate::http::answer::Answer;
+use crate::http::consistency;
 use crate::http::dialect::{Dialect, failure};
 use crate::http::expensive;
 use crate::http::file::Upload;
@@ -43,7 +44,6 @@ use crate::service::clients::admission::Seat;
 use crate::service::clients::busiest::{Counted, Tally};
 use engine::clock;
 use engine::error::{Error, Result};
-use engine::settings::Consistency;
 use engine::shutdown::Shutdown;
 
 /// Serves a connection until it ends. After `shutdown`, it ends with the present request.
@@ -239,14 +239,6 @@ fn failed(route: &Route, path: &str, rights: Option<&Rights>, error: &Error) -> 
     guard::refusal(route, path, denied)
 }
 
-/// True for a read of the log's data that must include every acknowledged write.
-fn is_linearizable(call: &Call<'_>) -> bool {
-    let asked = || call.params.get("consistency").and_then(Consistency::parse);
-    call.route.needs == Needs::Log
-        && call.route.verb == Verb::Get
-        && asked() == Some(Consistency::Linearizable)
-}
-
 /// Calls the handler of a route, unless the registry refuses such requests now.
 fn handle(call: Call<'_>) -> Result<Answer> {
     let route = call.route;
@@ -266,7 +258,7 @@ async fn answer(services: &Arc<Services>, seat: &Seat, found: RouteMatch, reques
         RouteMatch::Nothing => return nothing(&request),
     };
     let (tally, client) = (count(services, route, &request), turn::client(&request));
-    if route.needs == Needs::Log
+    if matches!(route.needs, Needs::Log | Needs::Leader)
         && let Err(not_yet) = services.cluster.readiness.wait_until_log_readable().await
     {
         return failure(route.dialect, &not_yet);
@@ -275,9 +267,9 @@ async fn answer(services: &Arc<Services>, seat: &Seat, found: RouteMatch, reques
         Ok(params) => params,
         Err(error) => return failure(route.dialect, &error),
     };
-    let (who, mut refusal) = match guard::admit(services, route, &request, &params).await {
-        Ok(who) => (who, None),
-        Err(refusal) => (Identity::Nobody, Some(refusal)),
+    let ((who, authorization), mut refusal) = match guard::admit(services, route, &request, &params).await {
+        Ok(admitted) => (admitted, None),
+        Err(refusal) => ((Identity::Nobody, None), Some(refusal)),
     };
     let mut call = Call {
         services,
@@ -286,6 +278,7 @@ async fn answer(services: &Arc<Services>, seat: &Seat, found: RouteMatch, reques
         params,
         who,
         waited: Duration::ZERO,
+        authorization,
     };
     // A flood without permission is slowed down like any other. Boxed, because few requests need it.
     let admission = &services.clients.admission;
@@ -296,7 +289,10 @@ async fn answer(services: &Arc<Services>, seat: &Seat, found: RouteMatch, reques
     if let Some(refusal) = refusal {
         return *refusal;
     }
-    if is_linearizable(&call)
+    if let Err(lagging) = consistency::check_not_lagging(&call) {
+        return failure(route.dialect, &lagging);
+    }
+    if consistency::must_catch_up(&call)
         && let Err(error) = Box::pin(services.configs.catch_up()).await
     {
         return failure(route.dialect, &error);

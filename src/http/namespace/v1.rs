@@ -15,9 +15,9 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get    "/v1/console/namespaces" NamespaceRead  Log     V1Core get;
-    Post   "/v1/console/namespaces" NamespaceWrite Nothing V1Core create;
-    Put    "/v1/console/namespaces" NamespaceWrite Nothing V1Core update;
-    Delete "/v1/console/namespaces" NamespaceWrite Nothing V1Core delete;
+    Post   "/v1/console/namespaces" NamespaceWrite Leader  V1Core create;
+    Put    "/v1/console/namespaces" NamespaceWrite Leader  V1Core update;
+    Delete "/v1/console/namespaces" NamespaceWrite Leader  V1Core delete;
 };
 
 /// A namespace in the format of v1 and v2.

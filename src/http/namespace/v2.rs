@@ -11,9 +11,9 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get    "/v2/console/namespace"      NamespaceRead  Log     V2 get;
-    Post   "/v2/console/namespace"      NamespaceWrite Nothing V2 create;
-    Put    "/v2/console/namespace"      NamespaceWrite Nothing V2 update;
-    Delete "/v2/console/namespace"      NamespaceWrite Nothing V2 delete;
+    Post   "/v2/console/namespace"      NamespaceWrite Leader  V2 create;
+    Put    "/v2/console/namespace"      NamespaceWrite Leader  V2 update;
+    Delete "/v2/console/namespace"      NamespaceWrite Leader  V2 delete;
     Get    "/v2/console/namespace/list" NamespaceRead  Log     V2 list;
 };
 

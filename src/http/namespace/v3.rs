@@ -11,15 +11,15 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/admin/core/namespace"         NamespaceRead  Log     V3 get;
-    Post   "/v3/admin/core/namespace"         NamespaceWrite Nothing V3 create;
-    Put    "/v3/admin/core/namespace"         NamespaceWrite Nothing V3 update;
-    Delete "/v3/admin/core/namespace"         NamespaceWrite Nothing V3 delete;
+    Post   "/v3/admin/core/namespace"         NamespaceWrite Leader  V3 create;
+    Put    "/v3/admin/core/namespace"         NamespaceWrite Leader  V3 update;
+    Delete "/v3/admin/core/namespace"         NamespaceWrite Leader  V3 delete;
     Get    "/v3/admin/core/namespace/list"    NamespaceRead  Log     V3 list;
     Get    "/v3/admin/core/namespace/check"   NamespaceRead  Log     V3 exists;
     Get    "/v3/console/core/namespace"       NamespaceRead  Log     V3 get;
-    Post   "/v3/console/core/namespace"       NamespaceWrite Nothing V3 create;
-    Put    "/v3/console/core/namespace"       NamespaceWrite Nothing V3 update;
-    Delete "/v3/console/core/namespace"       NamespaceWrite Nothing V3 delete;
+    Post   "/v3/console/core/namespace"       NamespaceWrite Leader  V3 create;
+    Put    "/v3/console/core/namespace"       NamespaceWrite Leader  V3 update;
+    Delete "/v3/console/core/namespace"       NamespaceWrite Leader  V3 delete;
     Get    "/v3/console/core/namespace/list"  NamespaceRead  Log     V3 list;
     Get    "/v3/console/core/namespace/exist" NamespaceRead  Log     V3 exists;
 };

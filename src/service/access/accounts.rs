@@ -77,14 +77,6 @@ impl<'a> RolePermission<'a> {
     }
 }
 
-fn caller(who: &Identity, address: IpAddr) -> Caller {
-    Caller {
-        who: who.clone(),
-        address: Some(address),
-        ..Caller::default()
-    }
-}
-
 impl Accounts {
     pub(super) fn new(shared: &Shared, settings: &settings::Access) -> Accounts {
         Accounts {
@@ -109,7 +101,7 @@ impl Accounts {
             user: FIRST.into(),
             password: self.new_hash(&password).await?,
         };
-        self.edit(edit, &Identity::Nobody, from).await?;
+        self.edit(edit, &Caller::at(Identity::Nobody, from)).await?;
         Ok((FIRST, password))
     }
 
@@ -117,10 +109,10 @@ impl Accounts {
     ///
     /// # Errors
     /// The name is taken or invalid, or the password is invalid; otherwise as for any write.
-    pub async fn create_user(&self, user: &str, password: &str, who: &Identity, from: IpAddr) -> Result<()> {
+    pub async fn create_user(&self, user: &str, password: &str, caller: &Caller) -> Result<()> {
         self.check_new_user(user)?;
         let password = self.new_hash(password).await?;
-        self.add_user(user, password, who, from).await
+        self.add_user(user, password, caller).await
     }
 
     fn check_new_user(&self, user: &str) -> Result<()> {
@@ -132,21 +124,14 @@ impl Accounts {
     }
 
     /// As [`Accounts::create_user`], with a password that is already hashed.
-    pub(super) async fn add_user(
-        &self,
-        user: &str,
-        password: PasswordHash,
-        who: &Identity,
-        from: IpAddr,
-    ) -> Result<()> {
+    pub(super) async fn add_user(&self, user: &str, password: PasswordHash, caller: &Caller) -> Result<()> {
         self.check_new_user(user)?;
         self.edit(
             Edit::CreateUser {
                 user: user.into(),
                 password,
             },
-            who,
-            from,
+            caller,
         )
         .await
     }
@@ -160,13 +145,12 @@ impl Accounts {
         user: &str,
         password: &str,
         keep_tokens: bool,
-        who: &Identity,
-        from: IpAddr,
+        caller: &Caller,
     ) -> Result<()> {
         let directory = self.state.access();
         let known = directory.user(user);
         let known = known.ok_or_else(|| Error::Invalid(format!("user {user} not exist!")))?;
-        let is_own = matches!(who, Identity::User(name) if **name == *user);
+        let is_own = matches!(&caller.who, Identity::User(name) if **name == *user);
         if is_own && known.company.is_some() {
             // A password here would still count after the account of the company has ended.
             let why = "you log in with an account of the company: change the password there";
@@ -178,14 +162,14 @@ impl Accounts {
             password,
             keep_tokens,
         };
-        self.edit(edit, who, from).await
+        self.edit(edit, caller).await
     }
 
     /// Deletes a user. It is not an error if the user does not exist, as in Nacos.
     ///
     /// # Errors
     /// The user is an administrator; otherwise as for any write.
-    pub async fn delete_user(&self, user: &str, who: &Identity, from: IpAddr) -> Result<()> {
+    pub async fn delete_user(&self, user: &str, caller: &Caller) -> Result<()> {
         let directory = self.state.access();
         if directory.is_given(user, ADMINISTRATOR) {
             return Err(Error::Invalid(format!("cannot delete admin: {user}")));
@@ -193,7 +177,7 @@ impl Accounts {
         if directory.user(user).is_none() {
             return Ok(());
         }
-        self.edit(Edit::DeleteUser(user.into()), who, from).await
+        self.edit(Edit::DeleteUser(user.into()), caller).await
     }
 
     /// Gives a role to a user.
@@ -201,7 +185,7 @@ impl Accounts {
     /// # Errors
     /// The user does not exist or has the role already, or it is the role of administrators; otherwise as for any
     /// write.
-    pub async fn bind(&self, role: &str, user: &str, who: &Identity, from: IpAddr) -> Result<()> {
+    pub async fn bind(&self, role: &str, user: &str, caller: &Caller) -> Result<()> {
         check_name("role", role)?;
         if role == ADMINISTRATOR {
             return Err(Error::Invalid(format!(
@@ -222,8 +206,7 @@ impl Accounts {
                 role: role.into(),
                 user: user.into(),
             },
-            who,
-            from,
+            caller,
         )
         .await
     }
@@ -232,7 +215,7 @@ impl Accounts {
     ///
     /// # Errors
     /// It is the last administrator; otherwise as for any write.
-    pub async fn unbind(&self, role: &str, user: Option<&str>, who: &Identity, from: IpAddr) -> Result<()> {
+    pub async fn unbind(&self, role: &str, user: Option<&str>, caller: &Caller) -> Result<()> {
         let edit = match user.filter(|user| !user.is_empty()) {
             Some(user) => Edit::Unbind {
                 role: role.into(),
@@ -240,7 +223,7 @@ impl Accounts {
             },
             None => Edit::DeleteRole(role.into()),
         };
-        self.edit(edit, who, from).await
+        self.edit(edit, caller).await
     }
 
     /// Adds or removes a permission.
@@ -251,8 +234,7 @@ impl Accounts {
         &self,
         permission: RolePermission<'_>,
         there: bool,
-        who: &Identity,
-        from: IpAddr,
+        caller: &Caller,
     ) -> Result<()> {
         let RolePermission {
             role,
@@ -283,7 +265,7 @@ impl Accounts {
                 actions,
             },
         };
-        self.edit(edit, who, from).await
+        self.edit(edit, caller).await
     }
 
     /// A page of user names.
@@ -336,8 +318,8 @@ impl Accounts {
     ///
     /// # Errors
     /// As for any write.
-    pub async fn require_logins(&self, required: bool, who: &Identity, from: IpAddr) -> Result<()> {
-        self.edit(Edit::RequireLogins(required), who, from).await
+    pub async fn require_logins(&self, required: bool, caller: &Caller) -> Result<()> {
+        self.edit(Edit::RequireLogins(required), caller).await
     }
 
     async fn new_hash(&self, password: &str) -> Result<PasswordHash> {
@@ -350,12 +332,8 @@ impl Accounts {
         hash.map_err(|error| Error::Invalid(error.to_string()))
     }
 
-    pub(in crate::service) async fn edit(&self, edit: Edit, who: &Identity, from: IpAddr) -> Result<()> {
-        self.edit_by(&caller(who, from), edit).await
-    }
-
-    pub(in crate::service) async fn edit_by(&self, caller: &Caller, edit: Edit) -> Result<()> {
-        match self.propose_by(caller, edit).await? {
+    pub(in crate::service) async fn edit(&self, edit: Edit, caller: &Caller) -> Result<()> {
+        match self.propose(edit, caller).await? {
             Outcome::AccessDone => Ok(()),
             Outcome::AccessRefused(DirectoryRefusal::Begun) => {
                 Err(Error::Invalid("have admin user cannot use it".to_owned()))
@@ -365,11 +343,7 @@ impl Accounts {
         }
     }
 
-    pub(super) async fn propose(&self, edit: Edit, who: &Identity, address: IpAddr) -> Result<Outcome> {
-        self.propose_by(&caller(who, address), edit).await
-    }
-
-    async fn propose_by(&self, caller: &Caller, edit: Edit) -> Result<Outcome> {
+    pub(super) async fn propose(&self, edit: Edit, caller: &Caller) -> Result<Outcome> {
         self.log.needs_level(ACCESS_LEVEL, "users need")?;
         self.log.propose(caller, Command::Access(Box::new(edit))).await
     }

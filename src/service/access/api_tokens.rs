@@ -1,12 +1,12 @@
 //! API tokens for scripts and tools, which cannot log in again every few hours.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use serde::Serialize;
 
 use super::accounts::{Accounts, check_name};
 use super::{Access, Denied, Identity};
+use crate::service::caller::Caller;
 use domain::access::{ApiToken, Edit, TokenError, TokenHash, new_token};
 use domain::model::date_time;
 use engine::clock::{self, Validity};
@@ -69,8 +69,7 @@ impl Accounts {
         name: &str,
         role: &str,
         days: u32,
-        who: &Identity,
-        from: IpAddr,
+        caller: &Caller,
     ) -> Result<String> {
         check_name("name", name)?;
         if !(1..=DAYS_MAX).contains(&days) {
@@ -87,13 +86,13 @@ impl Accounts {
             role: role.into(),
             expires_ms: now_ms + i64::from(days) * DAY_MS,
             created_ms: now_ms,
-            creator: who.name().into(),
+            creator: caller.user().into(),
         };
         let edit = Edit::CreateToken {
             name: name.into(),
             token,
         };
-        self.edit(edit, who, from).await?;
+        self.edit(edit, caller).await?;
         Ok(text)
     }
 
@@ -101,11 +100,11 @@ impl Accounts {
     ///
     /// # Errors
     /// There is no token with this name; otherwise as for any write.
-    pub async fn revoke_api_token(&self, name: &str, who: &Identity, from: IpAddr) -> Result<()> {
+    pub async fn revoke_api_token(&self, name: &str, caller: &Caller) -> Result<()> {
         if self.state.access().token(name).is_none() {
             return Err(Error::Invalid(format!("there is no token {name}")));
         }
-        self.edit(Edit::RevokeToken(name.into()), who, from).await
+        self.edit(Edit::RevokeToken(name.into()), caller).await
     }
 
     /// All tokens, sorted by name.

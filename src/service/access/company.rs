@@ -18,6 +18,7 @@ use super::accounts::check_name;
 use super::logins::LoginResult;
 use super::users::password_of;
 use super::{Access, Denied, Identity};
+use crate::service::caller::Caller;
 use domain::access::{Account, CompanyLogin, DirectoryRefusal, Edit, LDAP};
 use domain::state::Outcome;
 use engine::clock;
@@ -231,7 +232,7 @@ impl Access {
         }
         let stored = self
             .accounts
-            .propose(Edit::CompanyLogin(login.clone()), &who, from)
+            .propose(Edit::CompanyLogin(login.clone()), &Caller::at(who, from))
             .await;
         match stored {
             Ok(Outcome::AccessDone) => {
@@ -262,7 +263,7 @@ impl Access {
     ///
     /// # Errors
     /// The user does not exist, is the last administrator, or the account has a user; otherwise as for any write.
-    pub async fn link(&self, user: &str, account: Account, who: &Identity, from: IpAddr) -> Result<()> {
+    pub async fn link(&self, user: &str, account: Account, caller: &Caller) -> Result<()> {
         check_name("source", &account.source)?;
         check_name("id", &account.id)?;
         let directory = self.directory();
@@ -273,19 +274,17 @@ impl Access {
         }
         self.accounts.needs_company_level()?;
         let user = user.into();
-        self.accounts.edit(Edit::Link { user, account }, who, from).await
+        self.accounts.edit(Edit::Link { user, account }, caller).await
     }
 
     /// Locks a user, which ends all tokens, or unlocks it.
     ///
     /// # Errors
     /// The user does not exist, or is the last administrator; otherwise as for any write.
-    pub async fn lock(&self, user: &str, locked: bool, who: &Identity, from: IpAddr) -> Result<()> {
+    pub async fn lock(&self, user: &str, locked: bool, caller: &Caller) -> Result<()> {
         self.accounts.needs_company_level()?;
         let user = user.into();
-        self.accounts
-            .edit(Edit::LockUser { user, locked }, who, from)
-            .await
+        self.accounts.edit(Edit::LockUser { user, locked }, caller).await
     }
 }
 

@@ -4,6 +4,7 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use super::accounts::{AccessFilter, RolePermission};
 use super::{Access, Identity};
+use crate::service::caller::Caller;
 use domain::access::{ADMINISTRATOR, Edit, PasswordHash};
 use domain::model::PageRequest;
 use engine::error::{Error, Result};
@@ -23,7 +24,11 @@ impl Access {
     /// # Errors
     /// [`Error::Invalid`]: it is impossible. Any other error: trying again may help.
     pub async fn run(&self, command: LocalCommand) -> Result<Vec<String>> {
-        let who = Identity::Machine;
+        if !command.only_reads() {
+            // Each change first compares with the stored users, which must not be stale.
+            self.log.catch_up().await?;
+        }
+        let caller = Caller::at(Identity::Machine, HERE);
         let done = match command {
             LocalCommand::ResetPassword { user, hash } => {
                 self.replace_hash(&user, &hash, false).await?;
@@ -35,25 +40,23 @@ impl Access {
             }
             LocalCommand::AddUser { user, hash } => {
                 self.accounts
-                    .add_user(&user, PasswordHash::stored(&hash), &who, HERE)
+                    .add_user(&user, PasswordHash::stored(&hash), &caller)
                     .await?;
                 format!("the user {user} was made")
             }
             LocalCommand::DeleteUser { user } => {
                 self.must_be_there(&user)?;
-                self.accounts.delete_user(&user, &who, HERE).await?;
+                self.accounts.delete_user(&user, &caller).await?;
                 format!("the user {user} was deleted")
             }
             LocalCommand::Bind { role, user } => {
-                self.accounts.bind(&role, &user, &who, HERE).await?;
+                self.accounts.bind(&role, &user, &caller).await?;
                 format!("the role {role} was given to {user}")
             }
             LocalCommand::Unbind { role, user } => {
-                let unbind = self.accounts.unbind(&role, user.as_deref(), &who, HERE);
-                let missing = format!(
-                    "`rnacos role list` has no line {role} {}",
-                    user.as_deref().unwrap_or("USER")
-                );
+                let unbind = self.accounts.unbind(&role, user.as_deref(), &caller);
+                let named = user.as_deref().unwrap_or("USER");
+                let missing = format!("`rnacos role list` has no line {role} {named}");
                 self.must_change(unbind, missing).await?;
                 format!(
                     "the role {role} was taken from {}",
@@ -66,7 +69,7 @@ impl Access {
                 actions,
             } => {
                 let permission = RolePermission::new(&role, &resource, &actions);
-                self.accounts.set_permission(permission, true, &who, HERE).await?;
+                self.accounts.set_permission(permission, true, &caller).await?;
                 format!("{role} may {actions} {resource}")
             }
             LocalCommand::Revoke {
@@ -75,20 +78,22 @@ impl Access {
                 actions,
             } => {
                 let permission = RolePermission::new(&role, &resource, &actions);
-                let revoke = self.accounts.set_permission(permission, false, &who, HERE);
+                let revoke = self.accounts.set_permission(permission, false, &caller);
                 let missing = format!("`rnacos permission list` has no line {role} {resource} {actions}");
                 self.must_change(revoke, missing).await?;
                 format!("{role} may not {actions} {resource} any more")
             }
             LocalCommand::Ticket => return Ok(vec![self.tickets.give()]),
-            LocalCommand::Users => {
-                return Ok(self.accounts.users(&AccessFilter::default(), EVERYTHING).items);
-            }
+            LocalCommand::Users => return Ok(self.user_lines()),
             LocalCommand::Roles => return Ok(self.binding_lines()),
             LocalCommand::Permissions => return Ok(self.permission_lines()),
         };
         tracing::warn!(target: "rnacos::audit", "on this machine: {done}");
         Ok(vec![done])
+    }
+
+    fn user_lines(&self) -> Vec<String> {
+        self.accounts.users(&AccessFilter::default(), EVERYTHING).items
     }
 
     async fn replace_hash(&self, user: &str, hash: &str, keep_tokens: bool) -> Result<()> {
@@ -98,7 +103,9 @@ impl Access {
             password: PasswordHash::stored(hash),
             keep_tokens,
         };
-        self.accounts.edit(edit, &Identity::Machine, HERE).await
+        self.accounts
+            .edit(edit, &Caller::at(Identity::Machine, HERE))
+            .await
     }
 
     fn binding_lines(&self) -> Vec<String> {
@@ -124,7 +131,6 @@ impl Access {
     /// mistake would leave the right in place.
     async fn must_change(&self, removal: impl Future<Output = Result<()>>, missing: String) -> Result<()> {
         let rights = || (self.binding_lines(), self.permission_lines());
-        self.catch_up().await;
         let before = rights();
         removal.await?;
         if rights() == before {

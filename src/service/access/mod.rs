@@ -31,6 +31,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use crate::service::caller::{Area, Identity};
+use crate::service::caller::{Authorization, LoginRequirement};
 use crate::service::freshness::Freshness;
 use crate::service::log::ReplicatedLog;
 use crate::service::shared::Shared;
@@ -121,17 +122,63 @@ impl Access {
 
     /// True if requests of this area are checked.
     pub fn guards(&self, area: Area) -> bool {
+        match self.requirement(area) {
+            LoginRequirement::Never => false,
+            LoginRequirement::Always => true,
+            requirement => requirement.applies(&self.state.access()),
+        }
+    }
+
+    fn requirement(&self, area: Area) -> LoginRequirement {
         match area {
-            Area::Applications => self.applications() == Guarded::Always,
-            Area::Administration => match self.settings.administration {
-                Guarded::Always => true,
-                Guarded::Never => false,
-                // A password in the settings asks for logins, also before the administrator is created.
-                Guarded::FromFirstAdministrator => {
-                    self.settings.first_administrator.is_some() || self.state.access().has_begun()
-                }
+            Area::Applications => match self.settings.applications {
+                Some(Guarded::Always) => LoginRequirement::Always,
+                Some(_) => LoginRequirement::Never,
+                None => LoginRequirement::BySwitch,
             },
-            Area::Access => self.settings.access,
+            Area::Administration => match self.settings.administration {
+                Guarded::Never => LoginRequirement::Never,
+                // A password in the settings asks for logins, also before the administrator is created.
+                Guarded::FromFirstAdministrator if self.settings.first_administrator.is_none() => {
+                    LoginRequirement::WithAdministrator
+                }
+                Guarded::Always | Guarded::FromFirstAdministrator => LoginRequirement::Always,
+            },
+            Area::Access if self.settings.access => LoginRequirement::Always,
+            Area::Access => LoginRequirement::Never,
+        }
+    }
+
+    /// Runs the access check of a request that may write. `check` also returns whether the request has a password
+    /// instead of a token. The result names the access data that the check has used, for [`Caller::authorization`].
+    ///
+    /// [`Caller::authorization`]: crate::service::Caller::authorization
+    pub(crate) async fn authorize<Refusal, Check>(
+        &self,
+        area: Area,
+        check: impl Fn() -> Check,
+    ) -> Result<(Identity, Option<Authorization>), Refusal>
+    where
+        Check: Future<Output = Result<(Identity, bool), Refusal>>,
+    {
+        let requirement = self.requirement(area);
+        loop {
+            let directory = self.state.access();
+            let (who, by_password) = check().await?;
+            if requirement == LoginRequirement::Never {
+                return Ok((who, None));
+            }
+            // The check reads the access data several times. If they changed meanwhile, it may have mixed revisions.
+            if directory.revision() == self.state.access_revision() {
+                return Ok((
+                    who,
+                    Some(Authorization {
+                        directory,
+                        requirement,
+                        by_password,
+                    }),
+                ));
+            }
         }
     }
 
@@ -200,6 +247,15 @@ impl Access {
     /// # Errors
     /// The client is not logged in, or has no permission.
     pub fn permit(&self, who: &Identity, needs: &Needs<'_>) -> Result<(), Denied> {
+        self.permit_by(|| self.state.access(), who, needs)
+    }
+
+    fn permit_by(
+        &self,
+        directory: impl FnOnce() -> Arc<Directory>,
+        who: &Identity,
+        needs: &Needs<'_>,
+    ) -> Result<(), Denied> {
         match (needs, who) {
             (Needs::Nothing, _) | (_, Identity::Server | Identity::Machine | Identity::Follower) => {
                 return Ok(());
@@ -208,7 +264,7 @@ impl Access {
             (Needs::Login, _) => return Ok(()),
             (_, Identity::User(_) | Identity::Token(_) | Identity::Program(_)) => {}
         }
-        let directory = self.state.access();
+        let directory = directory();
         let mut roles = who.roles(&directory);
         let allowed = match needs {
             Needs::Resource(resource, action) => directory.permits(roles, resource, *action),

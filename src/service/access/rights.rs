@@ -17,6 +17,12 @@ impl Access {
     pub fn allow(&self, caller: &Caller, needs: &Needs<'_>) -> Result<()> {
         if self.guards(caller.area) {
             self.permit(&caller.who, needs)?;
+            // Writes are confirmed against the revision at which the request was admitted. So that must allow them too.
+            if let Some(admitted) = &caller.authorization
+                && admitted.directory.revision() != self.state.access_revision()
+            {
+                self.permit_by(|| Arc::clone(&admitted.directory), &caller.who, needs)?;
+            }
         } else if caller.asked.is_some() {
             self.note_served(caller, self.permit(&caller.who, needs).err());
         }

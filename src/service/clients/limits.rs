@@ -1,5 +1,6 @@
 //! The limits that operators set for clients. They are documents, so every node has all of them, and enforces them by itself.
 
+use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use super::admission::Admission;
@@ -21,8 +22,9 @@ pub struct Limits {
     state: Arc<Reader>,
     documents: Documents,
     admission: Arc<Admission>,
-    /// The documents from which the enforced limits were read, and when the first of those ends, ms since 1970.
-    enforced: Mutex<(Arc<document::Documents>, i64)>,
+    /// The documents from which the enforced limits were read, and the time in which no limit ends, ms since 1970. A
+    /// clock that is set back leaves that time too, so a limit that a wrong clock has ended applies again.
+    enforced: Mutex<(Arc<document::Documents>, Range<i64>)>,
 }
 
 impl Limits {
@@ -93,12 +95,12 @@ impl Limits {
     pub(super) fn enforce(&self) {
         let mut enforced = self.enforced.lock().unwrap_or_else(PoisonError::into_inner);
         let documents = self.state.documents();
-        if Arc::ptr_eq(&enforced.0, &documents) && clock::wall_ms() < enforced.1 {
+        if Arc::ptr_eq(&enforced.0, &documents) && enforced.1.contains(&clock::wall_ms()) {
             return;
         }
-        let all = self.all();
+        let (now_ms, all) = (clock::wall_ms(), self.all());
         let first_end_ms = all.iter().filter_map(|(_, limit)| limit.until_ms).min();
-        *enforced = (documents, first_end_ms.unwrap_or(i64::MAX));
+        *enforced = (documents, now_ms..first_end_ms.unwrap_or(i64::MAX));
         self.admission.set_limits(all);
     }
 }

@@ -4,7 +4,8 @@
 //! those that the others had reached a second ago, and marks further back, so that nodes that are far apart have an
 //! entry in common. The answers are evaluated by a plain value ([`comparison`]). A difference is reported to operators,
 //! and a node that differs from a majority reports itself as unhealthy to load balancers. Nothing else depends on it:
-//! raft and the membership stay as they are.
+//! raft and the membership stay as they are. The answers also tell this node whether it lags, and whether its clock is
+//! right.
 //!
 //! A node without a state (because it has just joined, or a snapshot is being installed) returns no digests. Nodes of
 //! versions that do not know the question are left out.
@@ -25,10 +26,12 @@ use tokio::task::JoinSet;
 use self::clocks::{Clocks, Offset};
 use self::comparison::{Comparison, MemberDigests, add_conflict};
 use super::Cluster;
+use super::replica::ReplicaMonitor;
 use crate::service::questions::Question;
+use crate::service::wall_clock::{Reading, WallClock};
 use domain::state::{DIGEST_DEFINITION, Digest, MARK_EVERY, Point};
 use engine::clock;
-use engine::cluster::{Call, CallReply, Credentials, Divergence, PeerClient, Target};
+use engine::cluster::{Call, CallReply, Credentials, Divergence, PeerClient, ReplicaState, Target};
 use engine::metrics::{Page, names};
 
 /// Interval between two rounds.
@@ -44,8 +47,20 @@ const PLACES_MAX: usize = 128;
 const MARKS: u32 = 10;
 
 /// Result of the last round.
-#[derive(Debug, Default)]
-pub(in crate::service) struct Agreement(ArcSwap<ComparisonResult>);
+#[derive(Debug)]
+pub(in crate::service) struct Agreement {
+    result: ArcSwap<ComparisonResult>,
+    clock: Arc<WallClock>,
+}
+
+impl Agreement {
+    pub(super) fn new(clock: Arc<WallClock>) -> Agreement {
+        Agreement {
+            result: ArcSwap::default(),
+            clock,
+        }
+    }
+}
 
 #[derive(Clone, Debug, Default)]
 struct ComparisonResult {
@@ -71,6 +86,9 @@ pub(in crate::service) struct Points {
     /// Fingerprint of the settings that give roles to accounts of the company. `None` from older versions.
     #[serde(default)]
     company: Option<u64>,
+    /// Name of its [`ReplicaState`]. `None` from versions before 0.5.
+    #[serde(default)]
+    state: Option<String>,
 }
 
 /// Answer of a member.
@@ -78,7 +96,10 @@ struct MemberAnswer {
     digests: MemberDigests,
     /// The member's clock compared with that of this node.
     clock: Option<Offset>,
+    /// The member's clock, and when it was read. `None` from versions before 0.4.
+    reading: Option<Reading>,
     company: Option<u64>,
+    state: Option<String>,
 }
 
 /// Connections to members, reused in each round.
@@ -90,7 +111,7 @@ impl Cluster {
         let mut comparison = Comparison::default();
         let mut lines = Lines::new();
         let mut stood = BTreeSet::new();
-        let mut clocks = Clocks::default();
+        let (mut clocks, mut replica) = (Clocks::default(), ReplicaMonitor::default());
         loop {
             tokio::time::sleep(EVERY).await;
             let status = self.log.consensus().status();
@@ -102,6 +123,12 @@ impl Cluster {
                 answers
                     .iter()
                     .filter_map(|(node, answer)| Some((*node, answer.clock?))),
+            );
+            self.update_replica_state(&mut replica, best_peer(&answers, status.raft.leader));
+            self.clock().record(
+                answers
+                    .iter()
+                    .filter_map(|(node, answer)| Some((*node, answer.reading?))),
             );
             let settings = self.other_settings(&answers);
             let digests = answers.into_iter().map(|(node, answer)| (node, answer.digests));
@@ -135,7 +162,7 @@ impl Cluster {
                 differing: differing.len(),
                 compared_ms: match compared {
                     true => clock::wall_ms(),
-                    false => self.agreement.0.load().compared_ms,
+                    false => self.agreement.result.load().compared_ms,
                 },
                 warnings: if status.leads() {
                     [clocks.warnings(here.id), settings].concat()
@@ -143,25 +170,34 @@ impl Cluster {
                     Vec::new()
                 },
             };
-            let before = self.agreement.0.swap(Arc::new(found.clone()));
-            log_changes(&before.divergences, &found.divergences);
-            if before.warnings.is_empty() {
-                for warning in &found.warnings {
-                    tracing::warn!("{warning}");
-                }
+            self.store_comparison(&found);
+        }
+    }
+
+    fn store_comparison(&self, found: &ComparisonResult) {
+        let before = self.agreement.result.swap(Arc::new(found.clone()));
+        log_changes(&before.divergences, &found.divergences);
+        if before.warnings.is_empty() {
+            for warning in &found.warnings {
+                tracing::warn!("{warning}");
             }
         }
     }
 
+    /// The wall clock of this node, as checked against those of the members.
+    pub fn clock(&self) -> &Arc<WallClock> {
+        &self.agreement.clock
+    }
+
     /// Members whose state differs from that of others.
     pub fn divergences(&self) -> Vec<Divergence> {
-        self.agreement.0.load().divergences.clone()
+        self.agreement.result.load().divergences.clone()
     }
 
     /// Clocks and settings of members that differ from those of this node, if it leads, and damage of this node, as
     /// sentences for operators.
     pub fn member_warnings(&self) -> Vec<String> {
-        let warnings = self.agreement.0.load().warnings.clone();
+        let warnings = self.agreement.result.load().warnings.clone();
         warnings.into_iter().chain(self.damage_warning()).collect()
     }
 
@@ -185,7 +221,7 @@ impl Cluster {
     /// Set if this node is the one that differs from a majority.
     pub(in crate::service) fn differs_from_majority(&self) -> Option<Divergence> {
         let here = self.log.consensus().status().identity.id;
-        let found = self.agreement.0.load();
+        let found = self.agreement.result.load();
         found
             .divergences
             .iter()
@@ -207,11 +243,12 @@ impl Cluster {
                 .collect(),
             wall_ms: clock::wall_ms(),
             company: Some(self.node.company()),
+            state: Some(self.readiness.state().as_str().to_owned()),
         }
     }
 
     pub(in crate::service) fn agreement_page(&self, page: &mut Page) {
-        let found = self.agreement.0.load();
+        let found = self.agreement.result.load();
         page.count(&names::STATE_DIFFERS, &[], found.differing as u64);
         page.number(&names::STATE_COMPARED, &[], found.compared_ms as f64 / 1e3);
     }
@@ -230,6 +267,16 @@ impl Cluster {
             .chain(stood)
             .collect()
     }
+}
+
+/// The current peer with the highest applied index. A peer of an older version counts as current if it is the leader.
+fn best_peer(answers: &BTreeMap<NodeId, MemberAnswer>, leader: Option<NodeId>) -> Option<(NodeId, Index)> {
+    let current = answers.iter().filter(|(id, answer)| match &answer.state {
+        Some(state) => state == ReplicaState::Current.as_str(),
+        None => leader == Some(**id),
+    });
+    let applied = current.filter_map(|(id, answer)| Some((*id, *answer.digests.points.keys().next_back()?)));
+    applied.max_by_key(|(_, index)| *index)
 }
 
 async fn ask_all(
@@ -301,7 +348,12 @@ async fn ask(line: Option<PeerClient>, question: Bytes) -> Option<(PeerClient, O
         MemberAnswer {
             digests,
             clock: Offset::of(answer.wall_ms, asked, answered),
+            reading: (answer.wall_ms > 0).then(|| Reading {
+                wall_ms: answer.wall_ms,
+                at: clock::now(),
+            }),
             company: answer.company,
+            state: answer.state,
         }
     });
     Some((line, answer))
@@ -347,6 +399,7 @@ mod tests {
             points: vec![sent],
             wall_ms: 1,
             company: Some(2),
+            state: None,
         };
         let bytes = serde_json::to_vec(&answer).expect("JSON");
         let back: Points = serde_json::from_slice(&bytes).expect("reads");

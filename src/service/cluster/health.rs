@@ -34,11 +34,43 @@ pub struct MembershipConfig {
 }
 
 impl Cluster {
-    /// Checks that this node can do all of its work.
+    /// Checks that this node needs no attention from an operator.
     ///
     /// # Errors
-    /// The reason why it cannot, as a sentence for operators.
+    /// The reason why it does, as a sentence for operators.
     pub fn health(&self) -> Result<(), String> {
+        self.check_data()?;
+        let status = self.log.consensus().status();
+        if status.space != Space::Ample {
+            return Err("disk space is low: writes are refused; free space on the data volume".to_owned());
+        }
+        if status.raft.leader.is_none() {
+            return Err("no leader is known: writes are refused, reads may be old".to_owned());
+        }
+        self.check_caught_up()
+    }
+
+    /// Checks that new clients should come to this node. Low disk space and a lost majority affect all nodes at once, so
+    /// they do not count.
+    ///
+    /// # Errors
+    /// As [`Cluster::health`].
+    pub fn readiness(&self) -> Result<(), String> {
+        self.check_data()?;
+        // A rollout must stop at a node that cannot reach its peers. Otherwise it would destroy the majority.
+        self.check_caught_up()
+    }
+
+    fn check_caught_up(&self) -> Result<(), String> {
+        match self.log.consensus().status().raft.leader {
+            _ if self.readiness.has_caught_up() => Ok(()),
+            Some(_) => Err("this node is catching up with its leader".to_owned()),
+            None => Err("no leader is known since the start of this node: start the other nodes, or check the network".to_owned()),
+        }
+    }
+
+    /// Checks that the data of this node is not known to be wrong or stale.
+    fn check_data(&self) -> Result<(), String> {
         let status = self.log.consensus().status();
         if let Some(reason) = &status.failure {
             return Err(format!(
@@ -55,14 +87,11 @@ impl Cluster {
         if let Some(found) = self.differs_from_majority() {
             return Err(found.to_string());
         }
-        if status.space != Space::Ample {
-            return Err("disk space is low: writes are refused; free space on the data volume".to_owned());
-        }
-        if status.raft.leader.is_none() {
-            return Err("no leader is known: writes are refused, reads may be old".to_owned());
-        }
-        if !self.readiness.is_current() {
-            return Err("this node is catching up with its leader".to_owned());
+        if self.readiness.is_lagging() {
+            return Err(format!(
+                "this node is lagging behind the cluster: {}",
+                self.lag_cause()
+            ));
         }
         Ok(())
     }

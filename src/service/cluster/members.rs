@@ -38,6 +38,8 @@ pub struct MemberState {
     pub version: String,
     /// Its role.
     pub role: MemberRole,
+    /// Whether its state is up to date: `starting`, `current`, `lagging` or `isolated`. Versions before 0.5 do not report it.
+    pub replica_state: Option<String>,
     /// Term of the member.
     pub term: u64,
     /// Last index that it knows to be committed.
@@ -160,6 +162,7 @@ impl Cluster {
             is_reachable: true,
             version: env!("CARGO_PKG_VERSION").to_owned(),
             role,
+            replica_state: Some(self.readiness.state().as_str().to_owned()),
             term: status.raft.term.0,
             committed: status.raft.committed.0,
             applied: self.log.consensus().applied().0,
@@ -182,7 +185,9 @@ impl Cluster {
         let status = self.log.consensus().status();
         let raft = &status.raft;
         let is_sound = raft.suspicion.is_none() && raft.conflict.is_none() && status.failure.is_none();
-        let is_current = raft.leader.is_some() && raft.committed.0 <= raft.applied.0 + BEHIND_MAX;
+        let is_current = raft.leader.is_some()
+            && raft.committed.0 <= raft.applied.0 + BEHIND_MAX
+            && !self.readiness.is_lagging();
         FolderState {
             counts: is_sound && is_current && status.space == Space::Ample,
             damage: self.state.verifier().verdict().damage(),

@@ -27,7 +27,9 @@ pub(super) fn client(task: &Task, url: &str) -> Result<Client> {
         limits: LIMITS,
         ..Route::to(client::nacos_url(url).map_err(ClientError::from)?)
     };
-    Ok(Client::new(Transport::by(route, login)?))
+    Ok(Client::new(
+        Transport::by(route, login)?.with_reads(client::Reads::Linearizable),
+    ))
 }
 
 /// Clients for the node of the followed registry that answers.

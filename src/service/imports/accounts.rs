@@ -64,7 +64,7 @@ impl Access {
         };
         let name = it.user.clone();
         let is_guessable = tokio::task::spawn_blocking(move || hash.verify(&name)).await;
-        let write = self.accounts.edit_by(&options.caller, edit);
+        let write = self.accounts.edit(edit, &options.caller);
         let mut done = options.write(outcome, write).await?;
         if options.caller.routing.is_dry_run {
             lock(&options.foreseen.users).insert(it.user.clone());
@@ -93,7 +93,7 @@ impl Access {
             role: it.role.as_str().into(),
             user: it.user.as_str().into(),
         };
-        let write = self.accounts.edit_by(&options.caller, edit);
+        let write = self.accounts.edit(edit, &options.caller);
         options.write(Outcome::Created, write).await
     }
 
@@ -127,7 +127,7 @@ impl Access {
             actions,
             is_mapped: false,
         };
-        let write = self.accounts.edit_by(&options.caller, edit);
+        let write = self.accounts.edit(edit, &options.caller);
         options.write(Outcome::Created, write).await
     }
 }

@@ -37,6 +37,8 @@ pub const BATCH_MAX: usize = 10_000;
 const LEAVE_COUNT: usize = 1_000;
 /// Pause between two such steps, in which others get the lock.
 const LEAVE_PAUSE: Duration = Duration::from_millis(1);
+/// Time for which the instances of a client that has moved stay listed. SDKs register them again within 3 s.
+const MOVE_GRACE: Duration = Duration::from_secs(10);
 /// Maximum number of services that a connection subscribes to. Gateways subscribe to all services.
 pub const SUBSCRIBED_MAX: usize = 100_000;
 
@@ -56,6 +58,8 @@ pub struct NamingClient {
     watch: NamingWatch,
     /// Whether the client has ever deregistered an instance, as it does when it ends in order.
     has_deregistered: AtomicBool,
+    /// Whether the client was asked to move to another node.
+    is_moving: AtomicBool,
     subscriptions: Mutex<HashMap<ServiceKey, Subscription>>,
     /// Subscriptions for which the client has no permission. Never locked together with `subscriptions`.
     withheld: Mutex<HashMap<ServiceKey, Filter>>,
@@ -116,6 +120,7 @@ impl NamingClient {
             opened: clock::now(),
             watch: push.open(who),
             has_deregistered: AtomicBool::new(false),
+            is_moving: AtomicBool::new(false),
             subscriptions: Mutex::default(),
             withheld: Mutex::default(),
         }
@@ -303,9 +308,29 @@ impl NamingClient {
     /// while peers keep their copies for the grace period. Subscribers therefore always see the instances.
     pub fn leave(&self) {
         self.end_subscriptions();
-        if !self.stopping.has_begun() && !bugs::keeps_instances() {
-            self.take_away();
+        if self.stopping.has_begun() || bugs::keeps_instances() {
+            return;
         }
+        match self.is_moving.load(Relaxed) {
+            true => self.hold_during_move(),
+            false => self.take_away(),
+        }
+    }
+
+    /// The client was asked to move. So the end of its connection does not mean that its instances are gone.
+    pub fn expect_move(&self) {
+        self.is_moving.store(true, Relaxed);
+    }
+
+    fn hold_during_move(&self) {
+        let (discovery, id) = (Arc::clone(&self.discovery), Arc::clone(&self.id));
+        discovery.update(|registry, now_ms| registry.hold(now_ms, &id));
+        self.stopping.spawn_while_running(async move {
+            tokio::time::sleep(MOVE_GRACE).await;
+            while discovery.update(|registry, now_ms| registry.release_some(now_ms, &id)) {
+                tokio::time::sleep(LEAVE_PAUSE).await;
+            }
+        });
     }
 
     /// As [`NamingClient::leave`], for a connection from a named proxy. Its instances are held for a while.
@@ -313,7 +338,9 @@ impl NamingClient {
         let keeps_some = self
             .discovery
             .with_registry(|registry, _| registry.kept(&self.id) > 0);
-        if self.stopping.has_begun() || (!keeps_some && self.has_deregistered.load(Relaxed)) {
+        let is_expected =
+            self.is_moving.load(Relaxed) || (!keeps_some && self.has_deregistered.load(Relaxed));
+        if self.stopping.has_begun() || is_expected {
             proxied.ended(proxy, None);
             return self.leave();
         }

@@ -11,6 +11,7 @@ use tokio::time::{sleep, timeout};
 use super::Proposals;
 use crate::service::caller::Caller;
 use crate::service::failure_log::FailureLog;
+use crate::service::wall_clock::WallClock;
 use domain::proposal::{Edit, Proposal};
 use domain::state::{Event, LEVEL_4};
 use domain::syntax::without_quotes;
@@ -23,8 +24,6 @@ const CHECK_EVERY: Duration = Duration::from_secs(10);
 const AGAIN_AFTER: Duration = Duration::from_millis(500);
 /// A time that was missed by more than this is not made up for.
 const LATE_MAX_MS: i64 = 3_600_000;
-/// Interval of the checks for old proposals, ms.
-const CLEAR_EVERY_MS: u64 = 600_000;
 
 /// Wakes [`publish_due`] when a given time may have changed.
 #[derive(Debug, Default)]
@@ -44,13 +43,13 @@ impl Schedules {
 }
 
 /// Publishes proposals when their time has come and this node leads. Ends with the node.
-pub async fn publish_due(proposals: Arc<Proposals>) {
+pub async fn publish_due(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>) {
     let reading = FailureLog::new("reading the proposals whose time has come");
     let publishing = FailureLog::new("publishing a proposal at its time");
     while proposals.leads_at_due_time().await {
         let state = Arc::clone(&proposals.state);
         if let Some(all) = reading.check_blocking(move || state.timed_proposals()).await {
-            publishing.check(proposals.publish_all_due(all).await);
+            publishing.check(proposals.publish_all_due(all, &wall_clock).await);
         }
         if remaining(proposals.state.next_due_ms(), clock::wall_ms()) == Some(Duration::ZERO) {
             sleep(AGAIN_AFTER).await;
@@ -59,15 +58,13 @@ pub async fn publish_due(proposals: Arc<Proposals>) {
 }
 
 /// Closes proposals that have stayed outdated, and removes the texts of those that ended long ago. Ends with its task.
-pub async fn clear_old(proposals: Arc<Proposals>) {
-    let (clearing, mut last_ms) = (FailureLog::new("clearing away old proposals"), 0);
+pub async fn clear_old(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>, interval: Duration) {
+    let clearing = FailureLog::new("clearing away old proposals");
     loop {
-        sleep(CHECK_EVERY).await;
-        let now_ms = clock::wall_ms();
+        sleep(interval).await;
         let may_clear =
             proposals.log.consensus().status().leads() && proposals.state.feature_level() >= LEVEL_4;
-        if may_clear && now_ms.abs_diff(last_ms) >= CLEAR_EVERY_MS {
-            last_ms = now_ms;
+        if may_clear && let Some(now_ms) = wall_clock.stable_ms(interval) {
             clearing.check(proposals.clear_old_at(now_ms).await);
         }
     }
@@ -103,13 +100,18 @@ impl Proposals {
     }
 
     /// The error is that of the last proposal that must be tried again. Later times for its configs wait for it.
-    async fn publish_all_due(&self, timed: Vec<Proposal>) -> Result<()> {
-        let (now_ms, mut result, mut waiting) = (clock::wall_ms(), Ok(()), Vec::new());
+    async fn publish_all_due(&self, timed: Vec<Proposal>, wall_clock: &WallClock) -> Result<()> {
+        let Some(now_ms) = wall_clock.trusted_ms() else {
+            return Ok(());
+        };
+        let (mut result, mut waiting) = (Ok(()), Vec::new());
         for proposal in timed {
             let Some(due_ms) = proposal.due_ms().filter(|due_ms| *due_ms <= now_ms) else {
                 break;
             };
-            if !proposal.changes_any_of(&waiting) {
+            // After a jump of the clock, a time may only seem to be missed. Giving it up could not be undone.
+            let is_in_doubt = now_ms - due_ms > LATE_MAX_MS && wall_clock.settled_ms().is_none();
+            if !is_in_doubt && !proposal.changes_any_of(&waiting) {
                 match self.publish_now(&proposal, now_ms - due_ms).await {
                     Ok(()) => continue,
                     Err(error) => result = Err(error),

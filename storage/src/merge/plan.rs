@@ -56,7 +56,8 @@ impl Levels {
     pub(super) fn plan(&self, quiet_garbage: Option<u64>, is_tight: bool, now: SystemTime) -> Option<Plan> {
         let (all, waited) = (self.all_bytes(), now.duration_since(self.unmerged_since?));
         let patience = UNMERGED_MAX.saturating_mul(u32::try_from(all >> 30).unwrap_or(u32::MAX).max(1));
-        let is_old = waited.is_ok_and(|waited| waited >= patience);
+        // A time far in the future comes from a wrong clock, which must not postpone the merge.
+        let is_old = waited.unwrap_or_else(|ahead| ahead.duration()) >= patience;
         if quiet_garbage.is_some_and(|garbage| is_old || garbage >= GARBAGE_BYTES_MIN.max(all / 3)) {
             return Some(Plan::All);
         }

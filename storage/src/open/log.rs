@@ -289,10 +289,12 @@ impl Opening {
         copy.commit(records)?;
         drop((reader, copy));
         dir::sync_folder(&paths.root)?;
-        if let Some(moved) = dir::move_aside(&paths, &paths.wal())? {
+        let moved = dir::move_aside(&paths, &paths.wal())?;
+        finish_rewrite(&paths)?;
+        if let Some(moved) = moved {
+            crate::recover::note_last_entry(&moved, log.chain.last.id)?;
             self.findings.push(Finding::LogMoved { reason, moved });
         }
-        finish_rewrite(&paths)?;
         log.wal = self.open_wal(&paths.wal())?;
         Ok(log)
     }

@@ -10,7 +10,7 @@ use crate::finding::Finding;
 use crate::journal::{self, Database};
 use crate::snapshot::SnapshotFile;
 use crate::table::Tables;
-use crate::{dir, membership};
+use crate::{StateLayout, dir, membership};
 
 /// The open tables, or the damage for which they cannot be used.
 pub(super) type Found = Result<Tables, String>;
@@ -46,6 +46,26 @@ impl Opening {
                 damage => Ok(Err(damage)),
             },
         }
+    }
+
+    /// Takes the membership from the tables if the file `members` is lost. That of a readable log replaces it later.
+    pub(super) fn membership_from_state(
+        &mut self,
+        tables: &Tables,
+        layout: StateLayout,
+    ) -> Result<(), OpenError> {
+        let Some(read) = layout.membership.filter(|_| self.memberships.is_empty()) else {
+            return Ok(());
+        };
+        match read(&tables.view()) {
+            Ok(found) => self
+                .memberships
+                .extend(found.map(|members| (tables.applied().id.index, members))),
+            Err(error) if error.is_of_system() => return Err(error.into()),
+            // The start finds the damage again when it loads the state.
+            Err(_damaged) => {}
+        }
+        Ok(())
     }
 
     /// Replaces unusable tables, and brings the tables to a point on the log.

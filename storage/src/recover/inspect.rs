@@ -33,6 +33,8 @@ pub struct Inspection {
     pub verified: usize,
     /// The names in `aside/`, oldest first.
     pub aside: Vec<String>,
+    /// How far the logs among them reach.
+    pub quarantined_logs: Vec<super::QuarantinedLog>,
     /// Highest index in the readable journals of the log. Table files are not considered.
     pub journal_last: Option<Index>,
     /// The members according to the copy beside the log.
@@ -44,10 +46,15 @@ pub struct Inspection {
 /// Inspects a folder, and compares every file that has a checksum with it. Changes nothing except its lock.
 ///
 /// # Errors
-/// The folder is in use, unreadable, or belongs to a newer version.
+/// The folder is empty, in use, unreadable, or belongs to a newer version.
 pub fn inspect(dir: impl AsRef<Path>) -> Result<Inspection, OpenError> {
     let folder = Folder::open_read_only(dir)?;
     let paths = &folder.paths;
+    if matches!(folder.stage(), Ok(crate::Stage::Empty)) && !dir::exists(&paths.aside())? {
+        return Err(OpenError::Empty {
+            folder: paths.root.clone(),
+        });
+    }
     let log = journal::scan_folder(&paths.wal(), Database::Wal)?;
     let state = journal::scan_folder(&paths.state(), Database::State)?;
     let log_survey = Survey::with_ends(&paths.wal(), Database::Wal)?;
@@ -64,7 +71,8 @@ pub fn inspect(dir: impl AsRef<Path>) -> Result<Inspection, OpenError> {
         is_state_unreadable: state_survey.damage.len() > state_survey.without_manifest.len(),
         verified,
         aside: super::put_back::names(paths)?,
-        journal_last: last_in_journals(paths)?,
+        journal_last: last_in_journals(&paths.wal())?,
+        quarantined_logs: super::quarantined_logs(&paths.root)?,
         members: newest(&memberships)
             .map(|it| it.members.values().cloned().collect())
             .unwrap_or_default(),
@@ -96,9 +104,9 @@ fn verify(paths: &Paths, surveys: [&Survey; 2]) -> Result<(Vec<String>, usize), 
     Ok((damage, verified))
 }
 
-fn last_in_journals(paths: &Paths) -> Result<Option<Index>, StorageError> {
+pub(super) fn last_in_journals(log: &Path) -> Result<Option<Index>, StorageError> {
     let mut last = None;
-    for (_, path) in journal::journals(&paths.wal())? {
+    for (_, path) in journal::journals(log)? {
         let content = journal::read_content(&path)?;
         journal::scan_items(&content, &mut |item| {
             if let (Ok(key), false) = (<[u8; 8]>::try_from(item.key), item.removed) {
@@ -134,16 +142,12 @@ impl fmt::Display for Inspection {
             .iter()
             .map(|member| format!("{} ({})", member.id, member.address))
             .collect();
-        writeln!(
-            f,
-            "members: {}{}",
-            members.join(", "),
-            if self.lone {
-                "; this node is the only voter"
-            } else {
-                ""
-            }
-        )?;
+        let alone = if self.lone {
+            "; this node is the only voter"
+        } else {
+            ""
+        };
+        writeln!(f, "members: {}{alone}", members.join(", "))?;
         if let Some(last) = self.journal_last {
             writeln!(f, "log: its journals hold entries up to {last}")?;
             // After a snapshot, the journals may have only older entries.
@@ -176,6 +180,9 @@ impl fmt::Display for Inspection {
         }
         if !self.aside.is_empty() {
             writeln!(f, "aside: {}", self.aside.join(", "))?;
+        }
+        for log in &self.quarantined_logs {
+            writeln!(f, "aside: {log}")?;
         }
         Ok(())
     }

@@ -13,7 +13,7 @@ use crate::folder::Folder;
 use crate::journal::Database;
 use crate::mark::{Mark, MarkFile, Slots};
 use crate::open::{self, Mode};
-use crate::{Options, membership};
+use crate::{StateLayout, membership};
 
 /// The folders that can be put back, by their names in the data folder.
 const KINDS: [&str; 2] = ["wal", "state"];
@@ -36,7 +36,7 @@ pub struct PutBack {
 ///
 /// # Errors
 /// The folder is in use or has no readable mark, or `aside/` has no such log or state, or a damaged one. Nothing is changed then.
-pub fn put_back(dir: impl AsRef<Path>, wanted: &[String]) -> Result<PutBack, OpenError> {
+pub fn put_back(dir: impl AsRef<Path>, wanted: &[String], layout: StateLayout) -> Result<PutBack, OpenError> {
     let folder = Folder::open(dir)?;
     let paths = folder.paths.clone();
     let chosen = choose(&paths, wanted)?;
@@ -64,6 +64,10 @@ pub fn put_back(dir: impl AsRef<Path>, wanted: &[String]) -> Result<PutBack, Ope
         moves.extend(dir::move_aside(&paths, &path)?.map(|moved| (path, moved)));
     }
     for (source, place) in chosen {
+        let note = source.join(super::quarantine::LAST_ENTRY);
+        if dir::exists(&note)? {
+            dir::remove(&note)?;
+        }
         dir::rename(&source, &place)?;
         moves.push((source, place));
     }
@@ -73,7 +77,7 @@ pub fn put_back(dir: impl AsRef<Path>, wanted: &[String]) -> Result<PutBack, Ope
     let memberships = membership::load(&paths.members())?.unwrap_or_default();
     let is_lone = membership::is_lone(&memberships, mark.node_id);
     let mode = if is_lone { Mode::AcceptLoss } else { Mode::Normal };
-    let opened = open::open(Folder::open(&paths.root)?, Options::default(), mode)?;
+    let opened = open::open(Folder::open(&paths.root)?, super::options(layout), mode)?;
     let (node, newest) = (opened.identity, opened.recovered.configurations.last());
     let listed = newest.and_then(|(_, configuration)| configuration.members.get(&node.id));
     Ok(PutBack {

@@ -1,6 +1,6 @@
 //! The requests that were recorded with the released versions, and how answers are compared.
 
-mod level_3;
+mod levels;
 mod rights;
 
 use serde_json::{Map, Value, json};
@@ -27,9 +27,7 @@ pub(crate) fn different(node: &Node, stored: &Map<String, Value>) -> Vec<String>
         answers = rights::answers(node, &token, &administrator[1]);
         answers.insert("administrator".into(), administrator.clone());
     }
-    if stored.contains_key(level_3::MARK) {
-        answers.extend(level_3::answers(node, &token));
-    }
+    answers.extend(levels::answers(node, &token, stored));
     for Question { name, target, keep } in questions() {
         let answer = node.ask_as(&token, "GET", &target);
         answers.insert(name, kept(&answer, keep, "content-md5"));

@@ -67,7 +67,7 @@ const NAMES: &str = "\
 | configs in one long poll | {src/service/config/listen LISTENED_MAX} |
 | patterns of a connection; names that match one | {src/service/fuzzy PATTERNS_MAX}; {crates/engine/src/push/patterns MATCHES_MAX} |
 | gRPC message | {proto/src/grpc MESSAGE_BYTES_MAX}, so the largest contents need HTTP |
-| history | {src/server/housekeeping HISTORY_KEPT_MS}, and `RNACOS_CONFIG_HISTORY_MAX` entries of a config |
+| history | {src/server/retention HISTORY_KEPT_MS}, and `RNACOS_CONFIG_HISTORY_MAX` entries of a config |
 ";
 
 const INTERNAL: &str = "\

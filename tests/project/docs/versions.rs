@@ -8,7 +8,12 @@ use serde_json::Value;
 use super::pages::{headings, read, text_files};
 
 /// The released versions and their commits, oldest first.
-const RELEASES: [(&str, &str); 3] = [("0.1", "64e7c5f"), ("0.2", "3f045f5"), ("0.3", "c6013ff")];
+const RELEASES: [(&str, &str); 4] = [
+    ("0.1", "64e7c5f"),
+    ("0.2", "3f045f5"),
+    ("0.3", "c6013ff"),
+    ("0.4", "f9e5643"),
+];
 
 const CURRENT: &str = env!("CARGO_PKG_VERSION");
 

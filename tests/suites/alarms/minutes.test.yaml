@@ -51,6 +51,25 @@ tests:
       - {eval_time: 4m, expr: *firing}
       - {eval_time: 5m, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosNodeSuspect", instance="ill"}'}]}
 
+  - name: NodeLagging
+    interval: 30s
+    input_series:
+      - {series: 'rnacos_replica_state{instance="ill", state="lagging"}', values: 1 1 1}
+      - {series: 'rnacos_replica_state{instance="recovered", state="lagging"}', values: 1 1 0}
+      - {series: 'rnacos_replica_state{instance="healthy", state="current"}', values: 1 1 1}
+    promql_expr_test:
+      - {eval_time: 50s, expr: *firing}
+      - {eval_time: 1m, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosNodeLagging", instance="ill"}'}]}
+
+  - name: ClockMismatch
+    interval: 30s
+    input_series:
+      - {series: 'rnacos_clock_mismatch{instance="ill"}', values: 2 2 2}
+      - {series: 'rnacos_clock_mismatch{instance="corrected"}', values: 2 2 0}
+    promql_expr_test:
+      - {eval_time: 50s, expr: *firing}
+      - {eval_time: 1m, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosClockMismatch", instance="ill"}'}]}
+
   - name: NodeWithoutLeader
     interval: 10s
     input_series:

@@ -71,6 +71,9 @@ pub(crate) enum RecoverCommand {
     /// Make this node the only member of a new cluster. Use this only if a majority of the nodes is lost for good.
     /// The other nodes then need empty data folders to join.
     ForceSingle {
+        /// First append the newer entries of this log: a copy of aside/NNNNNN-wal from a member whose state was damaged.
+        #[arg(long, value_name = "DIR")]
+        with_log: Option<std::path::PathBuf>,
         /// Do not ask for confirmation.
         #[arg(long)]
         yes: bool,

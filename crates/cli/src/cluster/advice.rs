@@ -1,11 +1,11 @@
 //! The next step for each problem of a cluster. Where several nodes together are the problem, the advice is about all of
 //! them, since advice for each one alone would lead nowhere.
 
-use raft::{NodeId, Space};
+use raft::{Index, NodeId, Space};
 
 use super::obstacle::{Obstacle, ObstacleKind};
 use super::report::{MemberView, Reports};
-use engine::cluster::StatusReport;
+use engine::cluster::{ReplicaState, StatusReport};
 
 /// Tells whose membership the table shows, if no leader has answered.
 pub(super) fn of_table(base: &StatusReport, is_explained: bool) -> String {
@@ -53,6 +53,9 @@ pub(super) fn without_leader(base: &StatusReport, reports: &Reports) -> Vec<Stri
         return refused(base, reports, are_majority);
     }
     let silent: Vec<NodeId> = missing.iter().map(|(id, _)| *id).collect();
+    if heard().any(is_emptied) {
+        return of_damaged(reports, &silent);
+    }
     if configuration.has_quorum(|id| report_of(id).is_some()) {
         let doubtful = configuration.voters.iter().copied();
         let doubtful: Vec<NodeId> = doubtful
@@ -77,6 +80,45 @@ pub(super) fn without_leader(base: &StatusReport, reports: &Reports) -> Vec<Stri
              (docs/operations.md, \"A majority is lost for good\")"
         ),
     ]
+}
+
+/// Whether a node has given up its state and its log for a repair.
+fn is_emptied(report: &StatusReport) -> bool {
+    report.status.suspicion.is_some() && report.status.last == Index(0)
+}
+
+/// Members have emptied themselves for a repair, and the others are no majority.
+fn of_damaged(reports: &Reports, silent: &[NodeId]) -> Vec<String> {
+    let heard = || reports.iter().filter_map(|(_, report)| report.as_ref().ok());
+    let emptied = list(
+        heard()
+            .filter(|report| is_emptied(report))
+            .map(|report| report.identity.node_id),
+    );
+    let mut sentences = vec![format!(
+        "node {emptied} had damaged data, moved it to aside/ and is empty now; the other nodes are no majority"
+    )];
+    for report in heard() {
+        let id = report.identity.node_id;
+        if !is_emptied(report) {
+            sentences.push(format!(
+                "node {id} has its state, and its log reaches entry {}",
+                report.status.last
+            ));
+        }
+        sentences.extend(
+            report
+                .quarantined_logs
+                .iter()
+                .map(|log| format!("on node {id}, {log}")),
+        );
+    }
+    let runbook = "follow \"Most members are damaged\" in docs/operations.md";
+    sentences.push(match silent {
+        [] => format!("this does not heal by itself, and a log in aside/ may have writes that no running node has: {runbook}"),
+        _ => format!("start node {} with the data it had. If this is not possible or does not help, {runbook}", list(silent.iter().copied())),
+    });
+    sentences
 }
 
 /// A node hears a leader that does not answer this command, so nothing is lost.
@@ -192,6 +234,17 @@ pub(super) fn for_member(
                  that does not happen, `rnacos recover inspect` on it"
             )
         });
+    }
+    if report.replica_state == Some(ReplicaState::Lagging) {
+        let step = match report.space {
+            Space::Ample => {
+                "its log names the cause; check its disk, and the network between it and the leader"
+            }
+            Space::Low | Space::Critical => "it is low on disk space; free some on its data volume",
+        };
+        return Some(format!(
+            "node {id} is lagging, and sends its clients to other nodes: {step}"
+        ));
     }
     if report.space != Space::Ample {
         return Some(format!(

@@ -17,7 +17,7 @@ use super::obstacle::Obstacle;
 use crate::output::table_of;
 use engine::capacity::{Share, lost_node_notice};
 use engine::clock;
-use engine::cluster::{Divergence, StatusReport};
+use engine::cluster::{Divergence, ReplicaState, StatusReport};
 
 /// Time for a lagging member to apply everything that was committed at the first query.
 const CATCH_UP_WITHIN: Duration = Duration::from_secs(2);
@@ -83,6 +83,10 @@ pub struct MemberView {
     pub feature_level: Option<u32>,
     /// Short description of its state.
     pub state: String,
+    /// Whether its data is up to date; `None` if it does not report that.
+    pub replica_state: Option<ReplicaState>,
+    /// The logs that a suspect member has moved to `aside/`: their paths, and the indexes of their last entries.
+    pub quarantined_logs: BTreeMap<String, u64>,
     /// How much of each limit it uses; empty if it does not report that.
     pub shares: Vec<Share>,
     /// Where it answers DNS, and for what; `None` if it has no DNS port.
@@ -121,6 +125,7 @@ async fn whole_view(
     let behind = reports
         .iter()
         .filter_map(|(member, report)| report.as_ref().ok().map(|report| (member, report)))
+        .filter(|(_, report)| report.replica_state != Some(ReplicaState::Lagging))
         .filter(|(_, report)| view.leader.is_some() && report.status.applied < base.status.committed);
     for (member, report) in behind {
         if let Some(sentence) = falls_behind(operator, base, member, report).await {
@@ -345,6 +350,12 @@ fn member_view(
         in_snapshot,
         feature_level: heard.map(|report| report.identity.feature_level),
         state: state(report, seen, in_snapshot, differs),
+        replica_state: heard.and_then(|report| report.replica_state),
+        quarantined_logs: heard
+            .iter()
+            .flat_map(|report| &report.quarantined_logs)
+            .map(|log| (log.path.clone(), log.last.index.0))
+            .collect(),
         shares: heard.map(|report| report.shares.clone()).unwrap_or_default(),
         dns: heard.and_then(|report| report.dns.clone()),
     }
@@ -396,15 +407,19 @@ fn state(
     if differs.is_some() {
         return "differs from the majority".to_owned();
     }
-    match report.space {
-        Space::Critical => return "disk full".to_owned(),
-        Space::Low => return "low on space".to_owned(),
-        Space::Ample => {}
-    }
-    match report.status.leader {
-        _ if in_snapshot => "takes a snapshot".to_owned(),
-        None => "knows no leader".to_owned(),
-        Some(_) => "ok".to_owned(),
+    let problem = match (report.space, report.status.leader) {
+        (Space::Critical, _) => Some("disk full"),
+        (Space::Low, _) => Some("low on space"),
+        _ if in_snapshot => Some("takes a snapshot"),
+        (_, None) => Some("knows no leader"),
+        (_, Some(_)) => None,
+    };
+    let stale = report
+        .replica_state
+        .filter(|state| matches!(state, ReplicaState::Lagging | ReplicaState::Isolated));
+    match (problem, stale.map(ReplicaState::as_str)) {
+        (Some(problem), Some(stale)) => format!("{problem}, {stale}"),
+        (problem, stale) => problem.or(stale).unwrap_or("ok").to_owned(),
     }
 }
 

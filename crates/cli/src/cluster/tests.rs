@@ -384,6 +384,8 @@ fn report(id: u64, role: RoleKind) -> StatusReport {
         warnings: Vec::new(),
         notices: Vec::new(),
         dns: None,
+        replica_state: None,
+        quarantined_logs: Vec::new(),
         shares: Vec::new(),
         left_behind: None,
         divergences: Vec::new(),

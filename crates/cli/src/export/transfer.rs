@@ -30,7 +30,7 @@ pub(super) async fn into_file(file: &Path, how: &How, settings: &Settings) -> Co
         let why = format!("{} exists: use `--policy overwrite`", file.display());
         return Err(Failure::NotDone(why));
     }
-    let mut context = Context::open(&how.server, settings)?;
+    let mut context = Context::read_only(&how.server, settings)?;
     let folder = file
         .parent()
         .filter(|folder| !folder.as_os_str().is_empty())

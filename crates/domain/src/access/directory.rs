@@ -227,6 +227,8 @@ pub enum DirectoryChange {
     Token(Arc<str>, Option<ApiToken>),
     /// The secrets besides the one of the cluster.
     Secrets(Arc<TokenSecrets>),
+    /// See [`Directory::revision`].
+    Revision(u64),
 }
 
 /// A pattern of resources and the allowed actions.
@@ -246,6 +248,7 @@ pub struct Directory {
     /// Secrets besides `secret`.
     secrets: Arc<TokenSecrets>,
     logins_required: bool,
+    revision: u64,
     /// API tokens by name.
     tokens: HashMap<Arc<str>, Arc<ApiToken>>,
     /// Names of the tokens as users (see [`api_token`](super::api_token)), by the hash of the token.
@@ -450,6 +453,7 @@ impl Directory {
             DirectoryChange::Secret(secret) => self.secret = Some(secret),
             DirectoryChange::Secrets(secrets) => self.secrets = secrets,
             DirectoryChange::LoginsRequired(required) => self.logins_required = required,
+            DirectoryChange::Revision(revision) => self.revision = revision,
             DirectoryChange::Token(name, Some(token)) => {
                 self.token_names.insert(token.hash, named(&name).into());
                 self.tokens.insert(name, Arc::new(token));
@@ -481,6 +485,11 @@ impl Directory {
         if let Some(Account { source, id, .. }) = after {
             Arc::make_mut(self.accounts.entry(source).or_default()).insert(id, name);
         }
+    }
+
+    /// Log index of the last change. 0 until the first change at feature level 5.
+    pub fn revision(&self) -> u64 {
+        self.revision
     }
 
     /// Returns whether the cluster has ever had an administrator.
@@ -682,7 +691,8 @@ impl Directory {
         all.map(|(user, _)| user.as_ref())
     }
 
-    fn permissions_of(&self, role: &str) -> impl Iterator<Item = (&str, Actions)> {
+    /// The permissions of a role: resource pattern and actions.
+    pub fn permissions_of(&self, role: &str) -> impl Iterator<Item = (&str, Actions)> {
         let rules = self
             .permissions
             .get(role)

@@ -31,6 +31,19 @@ pub enum Kind {
     NonReentrant,
 }
 
+impl Edit {
+    /// The lock that a client's edit concerns; `None` for the end of leases, which concerns several.
+    pub fn lock(&self) -> Option<&LockKey> {
+        match self {
+            Edit::Acquire { lock, .. }
+            | Edit::Renew { lock, .. }
+            | Edit::Release { lock, .. }
+            | Edit::Leave { lock, .. } => Some(lock),
+            Edit::End(_) => None,
+        }
+    }
+}
+
 impl Kind {
     /// The name in the protocol of Nacos.
     pub fn as_str(self) -> &'static str {

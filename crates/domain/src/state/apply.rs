@@ -19,7 +19,7 @@ use storage::{SecretHash, StorageError, Tables, TablesBatch};
 pub(super) use trim::TrimCursor;
 
 use super::audit;
-use super::command::{Author, Command, CommandError, Envelope, LEVEL_3, LEVEL_4};
+use super::command::{Author, Command, CommandError, Envelope, LEVEL_3, LEVEL_4, LEVEL_5};
 use super::dedup::DedupResult;
 use super::digest::Digest;
 use super::event::Event;
@@ -28,7 +28,7 @@ use super::outcome::{InvalidCommand, Outcome};
 use super::rows::{self, HistoryHead, RowError};
 use super::trail::Point;
 use super::{HISTORY_SURPLUS_MAX, OpenError, State};
-use crate::access::{Directory, Edit as AccessEdit};
+use crate::access::{Directory, DirectoryChange, Edit as AccessEdit};
 use crate::config::batch::Stored;
 use crate::config::change::{self, After, Before, Numbers};
 use crate::config::{
@@ -307,6 +307,13 @@ impl State {
             // Checked before anything else: a node that knows this command must refuse it with the same outcome as a
             // node that does not.
             _ if envelope.level > self.level => Outcome::Refused(InvalidCommand::FeatureLevel),
+            Ok(_)
+                if envelope
+                    .access_revision
+                    .is_some_and(|checked| checked != self.access_revision(pending)) =>
+            {
+                Outcome::AccessOutdated
+            }
             Ok(mut command) => {
                 let author = envelope.author;
                 let first = author.as_ref().and_then(|author| author.release);
@@ -407,7 +414,11 @@ impl State {
             Command::NamespaceDelete(id) => {
                 Ok(self.change_namespace(pending, &id, index, |all| all.delete(&id)))
             }
-            Command::TrimHistory { before_ms, rows_max } => self.trim_history(pending, before_ms, rows_max),
+            Command::TrimHistory {
+                before_ms,
+                rows_max,
+                retained,
+            } => self.trim_history(pending, before_ms, rows_max, retained),
             Command::RaiseFeatureLevel(level) => self.raise_level(pending, level, index),
             Command::Naming(command) => self.execute_naming(pending, command, index),
             Command::Access(edit) => self.edit_access(pending, &edit, index),
@@ -642,6 +653,13 @@ impl State {
         Ok(HeadChange::new(head, formal.is_some()))
     }
 
+    fn access_revision(&self, pending: &Pending) -> u64 {
+        pending
+            .access
+            .as_ref()
+            .map_or_else(|| self.reader.access_revision(), Directory::revision)
+    }
+
     fn edit_access(
         &self,
         pending: &mut Pending,
@@ -651,7 +669,10 @@ impl State {
         let known = pending.access.take();
         let mut access = known.unwrap_or_else(|| self.reader.access().as_ref().clone());
         let outcome = match access.decide(edit, index.0) {
-            Ok(changes) => {
+            Ok(mut changes) => {
+                if self.level >= LEVEL_5 && !changes.is_empty() {
+                    changes.push(DirectoryChange::Revision(index.0));
+                }
                 for change in changes {
                     let (table, key, row) = rows::access::row(&change);
                     pending.write(table, key, row)?;

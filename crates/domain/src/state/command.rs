@@ -51,6 +51,9 @@ pub const LEVEL_3: u32 = 3;
 /// Feature level of all commands, fields, rows and decisions that version 0.3 does not know.
 pub const LEVEL_4: u32 = 4;
 
+/// Feature level of all commands, fields, rows and decisions that version 0.4 does not know.
+pub const LEVEL_5: u32 = 5;
+
 // The limits below are part of the log format, see the note in `state/mod.rs`.
 
 /// Maximum number of configs that one command removes.
@@ -107,6 +110,8 @@ pub enum Command {
         before_ms: i64,
         /// Maximum number of rows to remove, itself limited by [`super::TRIM_ROWS_MAX`].
         rows_max: u32,
+        /// Rows from this one on are kept, whatever their time. Needs feature level 5.
+        retained: Option<RetainedRow>,
     },
     /// Raises the feature level. Proposed only when every member supports the new one.
     RaiseFeatureLevel(u32),
@@ -125,6 +130,16 @@ pub enum Command {
         /// Maximum number of rows to remove, itself limited by [`super::TRIM_ROWS_MAX`].
         rows_max: u32,
     },
+}
+
+/// The first history row in log order that has not expired. A later row with an older time was written by a node with a
+/// wrong clock, or was imported.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RetainedRow {
+    /// Id of the row.
+    pub id: u64,
+    /// Day of the row, counted from the epoch.
+    pub day: u64,
 }
 
 /// What the author of a command is, as far as approvals depend on it.
@@ -170,6 +185,9 @@ pub struct Envelope {
     pub level: u32,
     /// Who requested the command. Present from feature level 2 on.
     pub author: Option<Author>,
+    /// The [revision](crate::access::Directory::revision) against which the proposer checked the author's permissions.
+    /// Present from feature level 5 on.
+    pub access_revision: Option<u64>,
     /// The command, or the reason why it cannot be carried out.
     pub command: Result<Command, CommandError>,
 }
@@ -197,6 +215,17 @@ impl Command {
 
     /// Like [`Command::encode`], with an author. Needs [`ACCESS_LEVEL`].
     pub fn encode_by(&self, author: Option<&Author>, operation: OperationId, low_watermark: u64) -> Bytes {
+        self.encode_checked(author, None, operation, low_watermark)
+    }
+
+    /// Like [`Command::encode_by`], with an [`Envelope::access_revision`].
+    pub fn encode_checked(
+        &self,
+        author: Option<&Author>,
+        access_revision: Option<u64>,
+        operation: OperationId,
+        low_watermark: u64,
+    ) -> Bytes {
         let envelope = wire::Envelope {
             operation: Some(wire::OperationId {
                 node: operation.node.0,
@@ -205,51 +234,8 @@ impl Command {
                 counter: operation.counter,
             }),
             low_watermark,
-            level: match (author, self) {
-                (_, Command::Proposal(edit)) if edit.is_of_level_4() => LEVEL_4,
-                (_, Command::Follow(edit)) if edit.is_of_level_4() => LEVEL_4,
-                (_, Command::Access(edit)) if matches!(**edit, Edit::CompanyAnswer { .. }) => LEVEL_4,
-                (
-                    _,
-                    Command::Naming(NamingCommand::SwitchPut {
-                        expected: Some(_), ..
-                    }),
-                ) => LEVEL_4,
-                (
-                    _,
-                    Command::Naming(
-                        NamingCommand::ServiceCreate { set, .. } | NamingCommand::ServicePut { set, .. },
-                    ),
-                ) if set.awaits_instances => LEVEL_4,
-                (Some(author), _) if author.release.is_some() => LEVEL_4,
-                (
-                    _,
-                    Command::Follow(_)
-                    | Command::ConfigBatch(_)
-                    | Command::Resource(_)
-                    | Command::Proposal(_),
-                ) => LEVEL_3,
-                (Some(author), _) if author.standing != Standing::Program || !author.emergency.is_empty() => {
-                    LEVEL_3
-                }
-                (_, Command::Access(edit)) if access::is_of_level_3(edit) => LEVEL_3,
-                (_, Command::ConfigPut(publish))
-                    if publish.has_empty_text()
-                        || has_label_terms(publish)
-                        || !publish.earlier.is_empty() =>
-                {
-                    LEVEL_3
-                }
-                (Some(_), _) | (_, Command::Access(_) | Command::Lock(_) | Command::TrimAudit { .. }) => {
-                    ACCESS_LEVEL
-                }
-                (None, Command::Naming(NamingCommand::OverridePut { patch, .. }))
-                    if patch.until_ms.is_some() || patch.over_ms.is_some() =>
-                {
-                    ACCESS_LEVEL
-                }
-                (None, _) => COMMAND_LEVEL,
-            },
+            level: access_revision.map_or_else(|| self.level(author), |_| LEVEL_5),
+            access_revision,
             author: author.map(|author| wire::Author {
                 now_ms: author.now_ms,
                 user: author.user.clone(),
@@ -265,6 +251,56 @@ impl Command {
         bytes.put_u8(ENVELOPE_VERSION);
         envelope.encode_raw(&mut bytes);
         bytes.freeze()
+    }
+
+    /// The lowest feature level at which this command can be applied.
+    fn level(&self, author: Option<&Author>) -> u32 {
+        match (author, self) {
+            (
+                _,
+                Command::TrimHistory {
+                    retained: Some(_), ..
+                },
+            ) => LEVEL_5,
+            (_, Command::Proposal(edit)) if edit.is_of_level_4() => LEVEL_4,
+            (_, Command::Follow(edit)) if edit.is_of_level_4() => LEVEL_4,
+            (_, Command::Access(edit)) if matches!(**edit, Edit::CompanyAnswer { .. }) => LEVEL_4,
+            (
+                _,
+                Command::Naming(NamingCommand::SwitchPut {
+                    expected: Some(_), ..
+                }),
+            ) => LEVEL_4,
+            (
+                _,
+                Command::Naming(
+                    NamingCommand::ServiceCreate { set, .. } | NamingCommand::ServicePut { set, .. },
+                ),
+            ) if set.awaits_instances => LEVEL_4,
+            (Some(author), _) if author.release.is_some() => LEVEL_4,
+            (
+                _,
+                Command::Follow(_) | Command::ConfigBatch(_) | Command::Resource(_) | Command::Proposal(_),
+            ) => LEVEL_3,
+            (Some(author), _) if author.standing != Standing::Program || !author.emergency.is_empty() => {
+                LEVEL_3
+            }
+            (_, Command::Access(edit)) if access::is_of_level_3(edit) => LEVEL_3,
+            (_, Command::ConfigPut(publish))
+                if publish.has_empty_text() || has_label_terms(publish) || !publish.earlier.is_empty() =>
+            {
+                LEVEL_3
+            }
+            (Some(_), _) | (_, Command::Access(_) | Command::Lock(_) | Command::TrimAudit { .. }) => {
+                ACCESS_LEVEL
+            }
+            (None, Command::Naming(NamingCommand::OverridePut { patch, .. }))
+                if patch.until_ms.is_some() || patch.over_ms.is_some() =>
+            {
+                ACCESS_LEVEL
+            }
+            (None, _) => COMMAND_LEVEL,
+        }
     }
 
     /// Returns whether the audit log records the author of this command: changes to namespaces, service settings,
@@ -434,9 +470,14 @@ impl Command {
             Command::NamespaceDelete(id) => Wire::NamespaceDelete(wire::NamespaceDelete {
                 id: id.as_str().into(),
             }),
-            Command::TrimHistory { before_ms, rows_max } => Wire::TrimHistory(wire::TrimHistory {
+            Command::TrimHistory {
+                before_ms,
+                rows_max,
+                retained,
+            } => Wire::TrimHistory(wire::TrimHistory {
                 before_ms: *before_ms,
                 rows_max: *rows_max,
+                retained: retained.map(|RetainedRow { id, day }| wire::RetainedRow { nid: id, day }),
             }),
             Command::TrimAudit { before_ms, rows_max } => Wire::TrimAudit(wire::TrimAudit {
                 before_ms: *before_ms,
@@ -501,6 +542,9 @@ impl Command {
             Wire::TrimHistory(trim) => Command::TrimHistory {
                 before_ms: trim.before_ms,
                 rows_max: trim.rows_max,
+                retained: trim
+                    .retained
+                    .map(|wire::RetainedRow { nid, day }| RetainedRow { id: nid, day }),
             },
             Wire::TrimAudit(trim) => Command::TrimAudit {
                 before_ms: trim.before_ms,
@@ -544,6 +588,7 @@ impl Envelope {
             operation,
             low_watermark: envelope.low_watermark,
             level: envelope.level,
+            access_revision: envelope.access_revision,
             author: envelope.author.map(|author| Author {
                 now_ms: author.now_ms,
                 user: author.user,

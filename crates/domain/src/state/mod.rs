@@ -54,15 +54,15 @@ pub use apply::{Applied, AppliedRange, ApplyFault, first_id};
 pub use audit::{ROWS_MAX as AUDIT_ROWS_MAX, Record};
 pub use command::{
     ACCESS_LEVEL, Author, BATCH_STEPS_MAX, COMMAND_LEVEL, Command, CommandError, EARLIER_MAX,
-    ENVELOPE_VERSION, Envelope, LEVEL_3, LEVEL_4, LOCK_ENDS_MAX, NAMING_BATCH_MAX, NAMING_SWITCH_BYTES_MAX,
-    NamingCommand, ProposalEdit, REMOVE_BATCH_MAX, Standing,
+    ENVELOPE_VERSION, Envelope, LEVEL_3, LEVEL_4, LEVEL_5, LOCK_ENDS_MAX, NAMING_BATCH_MAX,
+    NAMING_SWITCH_BYTES_MAX, NamingCommand, ProposalEdit, REMOVE_BATCH_MAX, RetainedRow, Standing,
 };
 pub use dedup::WINDOW as SESSION_WINDOW;
 pub use digest::{DEFINITION as DIGEST_DEFINITION, Digest};
 pub use event::Event;
 pub use outcome::{InvalidCommand, Outcome};
 pub use reader::{AuditRows, OldestHistory, ReadError, Reader};
-pub use rows::{DISPENSABLE, RowError};
+pub use rows::{LAYOUT, RowError};
 pub use trail::{MARK_EVERY, Point};
 
 use crate::model::NamespaceId;
@@ -73,7 +73,7 @@ use heads::Orphans;
 use reader::View;
 
 /// Highest feature level supported by this version. See [`Command::RaiseFeatureLevel`].
-pub const FEATURE_LEVEL_MAX: u32 = LEVEL_4;
+pub const FEATURE_LEVEL_MAX: u32 = LEVEL_5;
 
 /// Feature level of a new cluster.
 pub const FEATURE_LEVEL_MIN: u32 = 1;

@@ -71,6 +71,8 @@ pub enum Outcome {
     ConfigsChanged(u32),
     /// A release was carried out whose author wants to know its id.
     Released(u64),
+    /// Users, roles or permissions have changed since the proposer checked them. Nothing was changed.
+    AccessOutdated,
     /// A step of a batch was refused. Nothing was changed.
     BatchRefused {
         /// Position of the step in the batch.
@@ -138,6 +140,7 @@ impl Outcome {
             Outcome::ResourceRefused => (35, 0, 0),
             Outcome::ConfigsChanged(count) => (32, count.into(), 0),
             Outcome::Released(id) => (60, id, 0),
+            Outcome::AccessOutdated => (61, 0, 0),
             Outcome::ApprovalMissing => (44, 0, 0),
             Outcome::ProposalDone(id) => (45, id, 0),
             Outcome::ProposalRefused(refusal) => (46, position(&PROPOSAL_REFUSALS, &refusal), 0),
@@ -186,6 +189,7 @@ impl Outcome {
             35 => Outcome::ResourceRefused,
             32 => Outcome::ConfigsChanged(number()?),
             60 => Outcome::Released(first),
+            61 => Outcome::AccessOutdated,
             44 => Outcome::ApprovalMissing,
             45 => Outcome::ProposalDone(first),
             46 => Outcome::ProposalRefused(*at(&PROPOSAL_REFUSALS, first)?),
@@ -305,6 +309,7 @@ mod tests {
             Outcome::ApprovalMissing,
             Outcome::ProposalDone(7),
             Outcome::Released(8),
+            Outcome::AccessOutdated,
         ];
         outcomes.extend(STEP_REFUSALS.map(|reason| Outcome::BatchRefused {
             position: 999,

@@ -355,6 +355,11 @@ impl Reader {
         self.view.load().access.load_full()
     }
 
+    /// The [revision](Directory::revision) of [`Reader::access`].
+    pub fn access_revision(&self) -> u64 {
+        self.view.load().access.load().revision()
+    }
+
     /// The verification of the tables of this node.
     pub fn verifier(&self) -> &Verifier {
         self.tables.verifier()

@@ -55,7 +55,7 @@ use bytes::{BufMut, Bytes};
 use prost::Message;
 use proto::tables as wire;
 use raft::{Boot, Configuration, Incarnation, Index, NodeId};
-use storage::{Table, TablesBatch};
+use storage::{StateLayout, StorageError, Table, TablesBatch};
 
 use super::command::{
     CommandError, md5_from_wire, rule_from_wire, rule_to_wire, type_from_wire, type_to_wire,
@@ -72,9 +72,19 @@ pub(super) use crate::kinds::tables::{
     CONFIGS, GRAYS, HISTORY, HISTORY_DAYS, HISTORY_HEADS, LEVEL, MEMBERSHIP, NAMESPACES, OUTCOMES, SESSIONS,
 };
 
+/// What repairs of the storage must know about these tables.
+pub const LAYOUT: StateLayout = StateLayout {
+    dispensable: DISPENSABLE,
+    membership: Some(|tables| {
+        let row = tables.get(MEMBERSHIP, ONLY)?.map(read_membership).transpose();
+        let row = row.map_err(|_malformed| StorageError::StateRecord { what: "membership" })?;
+        Ok(row.map(|(_, configuration)| configuration))
+    }),
+};
+
 /// The tables that may lose damaged rows if an operator accepts it, with names for the report. The rest of the state is
 /// then still consistent, and no user, permission or approval rule is gone.
-pub const DISPENSABLE: &[(Table, &str)] = &[
+const DISPENSABLE: &[(Table, &str)] = &[
     (CONFIGS, "configs"),
     (GRAYS, "variants of configs"),
     (HISTORY_HEADS, "history of configs"),
@@ -513,7 +523,16 @@ pub(super) fn history(row: &History, day: u64, is_own: bool) -> wire::HistoryRow
 
 /// The day after which a row may be removed by age.
 pub(super) fn read_history_day(row: Bytes) -> Result<u64, RowError> {
-    Ok(wire::HistoryRow::decode(row).map_err(row_error("history"))?.day)
+    Ok(read_history_position(row)?.day)
+}
+
+/// Id and day of a history row.
+pub(super) fn read_history_position(row: Bytes) -> Result<super::RetainedRow, RowError> {
+    let row = wire::HistoryRow::decode(row).map_err(row_error("history"))?;
+    Ok(super::RetainedRow {
+        id: row.nid,
+        day: row.day,
+    })
 }
 
 pub(super) fn read_history(key: &ConfigKey, row: Bytes) -> Result<StoredHistory, RowError> {

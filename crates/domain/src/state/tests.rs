@@ -11,6 +11,7 @@ mod history;
 mod kinds;
 mod level_2;
 mod level_3;
+mod level_5;
 mod limits;
 mod model;
 mod naming;

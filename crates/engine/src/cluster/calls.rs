@@ -8,8 +8,11 @@ use raft::{
 };
 use storage::ClusterId;
 
+use storage::recover::QuarantinedLog;
+
 use super::divergence::Divergence;
 use super::identity::{Identity, Kind, cluster_id, cluster_id_bytes};
+use super::replica_state::ReplicaState;
 use super::wire::{
     change_from_proto, change_to_proto, configuration_from_proto, configuration_to_proto,
     entry_id_from_proto, entry_id_to_proto, member_from_proto, member_to_proto, refusal_from_proto,
@@ -106,6 +109,10 @@ pub struct StatusReport {
     pub left_behind: Option<String>,
     /// Members whose data differ from those of others, as far as the node knows.
     pub divergences: Vec<Divergence>,
+    /// Whether its state is up to date. Versions before 0.5 do not report it.
+    pub replica_state: Option<ReplicaState>,
+    /// The logs that it has moved to `aside/`. Only a suspect node reports them.
+    pub quarantined_logs: Vec<QuarantinedLog>,
 }
 
 /// Reason why a call was refused.
@@ -329,6 +336,16 @@ fn status_to_proto(report: &StatusReport) -> pb::Status {
             .map(|Share { of, used, max }| pb::Share { of, used, max })
             .collect(),
         dns: report.dns.clone().unwrap_or_default(),
+        replica_state: report.replica_state.map_or("", ReplicaState::as_str).to_owned(),
+        quarantined_logs: report
+            .quarantined_logs
+            .iter()
+            .map(|log| pb::QuarantinedLog {
+                path: log.path.clone(),
+                last_index: log.last.index.0,
+                last_term: log.last.term.0,
+            })
+            .collect(),
         left_behind: report.left_behind.clone().unwrap_or_default(),
         divergences: report.divergences.iter().map(Divergence::to_proto).collect(),
     }
@@ -374,6 +391,18 @@ fn status_from_proto(status: pb::Status) -> Result<StatusReport, CallDecodeError
             .map(|pb::Share { of, used, max }| Share { of, used, max })
             .collect(),
         dns: (!status.dns.is_empty()).then_some(status.dns),
+        replica_state: ReplicaState::parse(&status.replica_state),
+        quarantined_logs: status
+            .quarantined_logs
+            .into_iter()
+            .map(|log| QuarantinedLog {
+                path: log.path,
+                last: raft::EntryId {
+                    term: raft::Term(log.last_term),
+                    index: raft::Index(log.last_index),
+                },
+            })
+            .collect(),
         left_behind: (!status.left_behind.is_empty()).then_some(status.left_behind),
         divergences,
     })

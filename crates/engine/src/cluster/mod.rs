@@ -44,6 +44,7 @@ mod peer;
 mod peer_stream;
 mod queue;
 mod refused;
+mod replica_state;
 mod service;
 mod starts;
 mod stream;
@@ -68,6 +69,7 @@ pub use limits::{
 pub use link::{FrameRefused, Link, LinkCounts, LinkId, LinkKind, LinkService, LinkView, Links, Malformed};
 pub use peer::{LaneView, PeerView};
 pub use refused::Refused;
+pub use replica_state::ReplicaState;
 pub use service::{BoxFuture, PeerService};
 pub use starts::{Start, Starts, warning};
 pub use token::ClusterToken;

@@ -131,11 +131,31 @@ impl Handle {
         command: Command,
         deadline: Instant,
     ) -> Result<Outcome, ProposeError> {
+        self.propose_checked(author.as_ref(), None, &command, deadline)
+            .await
+    }
+
+    /// Like [`Handle::propose_by`], with an [access revision](domain::state::Envelope::access_revision).
+    ///
+    /// # Errors
+    /// The same as those of [`Handle::propose`].
+    pub async fn propose_checked(
+        &self,
+        author: Option<&Author>,
+        access_revision: Option<u64>,
+        command: &Command,
+        deadline: Instant,
+    ) -> Result<Outcome, ProposeError> {
         self.wait_for_session(deadline).await?;
         let essential = command.frees_space();
         let session = self.shared.session;
         let (ticket, outcome) = self.shared.pending.register(essential, |counter, watermark| {
-            command.encode_by(author.as_ref(), OperationId { counter, ..session }, watermark)
+            command.encode_checked(
+                author,
+                access_revision,
+                OperationId { counter, ..session },
+                watermark,
+            )
         })?;
         let cancelled = Abandon {
             pending: &self.shared.pending,

@@ -86,6 +86,8 @@ families! {
     RAFT_BASE = Gauge "rnacos_raft_base_index" "Index before the first log entry that this node still has.";
     RAFT_UNCOMMITTED = Gauge "rnacos_raft_uncommitted_bytes" "Bytes of log entries that this leader has appended but that are not committed.";
     RAFT_MEMBERS = Gauge "rnacos_raft_members" "Members of the cluster, by kind.";
+    REPLICA_STATE = Gauge "rnacos_replica_state" "1 for the state of this node: starting, current, lagging or isolated.";
+    CLOCK_MISMATCH = Gauge "rnacos_clock_mismatch" "1: the clock of this node is more than 60 s away from that of a member, and no majority agrees. 2: it is that far from a majority. Otherwise 0.";
     RAFT_SUSPECT = Gauge "rnacos_raft_suspect" "1 while this node may have lost part of its log. It then counts for no majority.";
     RAFT_CONFLICT = Gauge "rnacos_raft_conflict" "1 while this node has committed entries that its leader does not have. The log has details.";
     RAFT_ELECTIONS = Counter "rnacos_raft_elections_total" "Elections this node has started.";

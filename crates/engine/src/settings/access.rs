@@ -126,7 +126,9 @@ pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
     let token_ttl = sources.take("RNACOS_API_LOGIN_TIMEOUT", seconds, || TOKEN_TTL_S);
     let console_ttl = sources.take("RNACOS_CONSOLE_LOGIN_TIMEOUT", seconds, || token_ttl);
     let failures = sources.take("RNACOS_LOGIN_FAILURES_PER_MINUTE", value::positive, || 5);
-    let audit_days = sources.take("RNACOS_AUDIT_DAYS", value::positive, || 90);
+    let audit_days = sources.take("RNACOS_AUDIT_DAYS", value::positive, || {
+        super::AUDIT_DAYS_DEFAULT.into()
+    });
     Access {
         applications: sources.take_optional("RNACOS_ENABLE_OPEN_API_AUTH", applications),
         administration: sources.take("RNACOS_ENABLE_ADMIN_AUTH", administration, || {

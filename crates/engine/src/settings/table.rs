@@ -138,7 +138,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NETWORK,
-        "0.4.0",
+        "0.4",
         "RNACOS_COMPRESS",
         "compress",
         "BOOL",
@@ -255,6 +255,15 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         STORAGE,
+        "0.5.0",
+        "RNACOS_RETENTION_INTERVAL_MS",
+        "retention-interval-ms",
+        "MS",
+        "3600000",
+        "Interval at which the oldest day of expired history and audit rows is removed. Nothing is removed until the clock has run this long without a jump. Reduce it only for tests.",
+    ),
+    row(
+        STORAGE,
         "0.2",
         "RNACOS_BACKUP_DIR",
         "backup-dir",
@@ -312,7 +321,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         CLUSTER,
-        "0.4.0",
+        "0.4",
         "RNACOS_CLIENT_ADDR",
         "client-addr",
         "HOST:PORT",
@@ -432,7 +441,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         NAMING,
-        "0.4.0",
+        "0.4",
         "RNACOS_NAMING_KEEP_LOST",
         "naming-keep-lost",
         "LIST",
@@ -477,7 +486,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         DNS,
-        "0.4.0",
+        "0.4",
         "RNACOS_DNS_PORT",
         "dns-port",
         "PORT",
@@ -486,7 +495,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         DNS,
-        "0.4.0",
+        "0.4",
         "RNACOS_DNS_HOST",
         "dns-host",
         "IP",
@@ -495,7 +504,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         DNS,
-        "0.4.0",
+        "0.4",
         "RNACOS_DNS_NAMESPACES",
         "dns-namespaces",
         "LIST",
@@ -504,7 +513,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         DNS,
-        "0.4.0",
+        "0.4",
         "RNACOS_DNS_TTL",
         "dns-ttl",
         "SECONDS",
@@ -513,7 +522,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         DNS,
-        "0.4.0",
+        "0.4",
         "RNACOS_DNS_SUFFIX",
         "dns-suffix",
         "DOMAIN",
@@ -1044,7 +1053,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     row(
         OPERATION,
-        "0.4.0",
+        "0.4",
         "RNACOS_MEMORY",
         "memory",
         "BYTES",
@@ -1092,7 +1101,7 @@ pub const SETTINGS: &[Setting] = &[
     },
     row(
         OPERATION,
-        "0.4.0",
+        "0.4",
         "RNACOS_NO_PROXY",
         "no-proxy",
         "LIST",

@@ -1,8 +1,8 @@
 //! Differences between the clocks of members. The comparison of states asks each member once a second, so its answers carry
 //! the time.
 //!
-//! Nothing in the cluster depends on equal clocks. But operators compare the times of logs and histories, and each node
-//! decides by its own clock whether a login token has expired.
+//! Small differences are only reported: operators compare the times of logs and histories, and each node decides by its own
+//! clock whether a login token has expired. `service::wall_clock` handles large ones.
 
 use std::collections::BTreeMap;
 

@@ -3,7 +3,7 @@
 use super::{ApplyFault, Pending, day_of};
 use crate::model::ConfigKey;
 use crate::state::outcome::Outcome;
-use crate::state::{State, TRIM_ROWS_MAX, is_lone, rows};
+use crate::state::{RetainedRow, State, TRIM_ROWS_MAX, is_lone, rows};
 
 /// A key below which the table of history days has no rows. A trim that began at the start of the table would pass the
 /// tombstones of all earlier trims.
@@ -25,8 +25,9 @@ impl State {
         pending: &mut Pending,
         before_ms: i64,
         rows_max: u32,
+        retained: Option<RetainedRow>,
     ) -> Result<Outcome, ApplyFault> {
-        let removed = self.remove_history(pending, before_ms, rows_max);
+        let removed = self.remove_history(pending, before_ms, rows_max, retained);
         removed.or_else(|fault| self.end_at_damage(fault))
     }
 
@@ -59,6 +60,7 @@ impl State {
         pending: &mut Pending,
         before_ms: i64,
         rows_max: u32,
+        retained: Option<RetainedRow>,
     ) -> Result<Outcome, ApplyFault> {
         let end_day = day_of(before_ms);
         let steps_max = rows_max.min(TRIM_ROWS_MAX);
@@ -75,7 +77,19 @@ impl State {
             }
             let mut change = self.head(pending, &key, self.reader.get(&key).as_deref())?;
             let head = &mut change.now;
-            while !head.is_empty() && steps < steps_max && self.history_day(&key, head.oldest)? < end_day {
+            while !head.is_empty() && steps < steps_max {
+                let oldest = self.history_position(&key, head.oldest)?;
+                if oldest.day >= end_day {
+                    break;
+                }
+                if let Some(retained) = retained.filter(|retained| oldest.id >= retained.id) {
+                    // A later trim finds this config again when the retained row has expired.
+                    let day = retained.day.max(end_day);
+                    pending
+                        .batch
+                        .put(rows::HISTORY_DAYS, &rows::day_key(day, &key), []);
+                    break;
+                }
                 pending
                     .batch
                     .delete(rows::HISTORY, &rows::history_key(&key, head.oldest));
@@ -119,11 +133,12 @@ impl State {
         Ok(Outcome::HistoryTrimmed { rows, more: false })
     }
 
-    fn history_day(&self, key: &ConfigKey, sequence: u64) -> Result<u64, ApplyFault> {
+    fn history_position(&self, key: &ConfigKey, sequence: u64) -> Result<RetainedRow, ApplyFault> {
         let row = self
             .tables
             .get(rows::HISTORY, &rows::history_key(key, sequence))?;
         // A row that an operator has given up counts as the oldest.
-        Ok(row.map(rows::read_history_day).transpose()?.unwrap_or(0))
+        let position = row.map(rows::read_history_position).transpose()?;
+        Ok(position.unwrap_or(RetainedRow { id: 0, day: 0 }))
     }
 }

@@ -91,6 +91,7 @@ fn all() -> Vec<(&'static str, Command)> {
             Command::TrimHistory {
                 before_ms: 1_763_000_000_000,
                 rows_max: 1_000,
+                retained: None,
             },
         ),
         ("raise-feature-level", Command::RaiseFeatureLevel(1)),
@@ -244,6 +245,7 @@ fn commands_come_back() {
             low_watermark: 69_000,
             level: COMMAND_LEVEL,
             author: None,
+            access_revision: None,
             command: Ok(command),
         };
         assert_eq!(envelope, expected, "{name}");

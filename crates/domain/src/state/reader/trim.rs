@@ -6,7 +6,7 @@ use storage::{Table, TablesView};
 
 use super::{ReadError, Reader};
 use crate::state::apply::{day_end_ms, day_of};
-use crate::state::rows;
+use crate::state::{RetainedRow, rows};
 
 /// The oldest rows of the history, in the order in which a trim removes them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,17 +18,44 @@ pub struct OldestHistory {
 }
 
 impl Reader {
-    /// Returns whether trimming up to this time would remove any history rows.
+    /// End of the oldest day with history rows, in ms since the epoch; `None` without a history.
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn history_is_due(&self, before_ms: i64) -> Result<bool, ReadError> {
+    pub fn oldest_history_day_end_ms(&self) -> Result<Option<i64>, ReadError> {
         let oldest = self.tables()?.scan(rows::HISTORY_DAYS, &[]).next().transpose()?;
-        let Some((day_key, _)) = oldest else {
-            return self.whole(false);
-        };
-        let (day, _) = rows::read_day_key(&day_key)?;
-        self.whole(day < day_of(before_ms))
+        let day = oldest
+            .map(|(day_key, _)| rows::read_day_key(&day_key))
+            .transpose()?;
+        self.whole(day.map(|(day, _)| day_end_ms(day)))
+    }
+
+    /// The row that was written first among those of the first day that has not expired by `before_ms`.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub fn first_retained_row(&self, before_ms: i64) -> Result<Option<RetainedRow>, ReadError> {
+        let (tables, first_day) = (self.tables()?, day_of(before_ms));
+        let mut first: Option<RetainedRow> = None;
+        for day_row in tables.scan_range(
+            rows::HISTORY_DAYS,
+            &first_day.to_be_bytes()..&u64::MAX.to_be_bytes(),
+        ) {
+            let (day, key) = rows::read_day_key(&day_row?.0)?;
+            if first.is_some_and(|first| first.day < day) {
+                break;
+            }
+            for row in tables.scan(rows::HISTORY, &rows::history_prefix(&key)) {
+                let row = rows::read_history_position(row?.1)?;
+                if row.day == day && first.is_none_or(|first| row.id < first.id) {
+                    first = Some(row);
+                }
+                if row.day >= day {
+                    break;
+                }
+            }
+        }
+        self.whole(first)
     }
 
     /// The oldest rows that take `bytes` of the tables together. `None` if the whole history is smaller.

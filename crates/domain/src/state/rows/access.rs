@@ -24,6 +24,8 @@ const SECRET: &str = "secret";
 /// Secrets besides that of the cluster. Feature level 3.
 const SECRETS: &str = "secrets";
 const LOGINS_REQUIRED: &str = "logins";
+/// Feature level 5.
+const REVISION: &str = "revision";
 
 /// Table, key and new value of the row affected by a change; `None` to remove the row.
 pub(in crate::state) fn row(change: &DirectoryChange) -> (Table, Vec<u8>, Option<Bytes>) {
@@ -51,6 +53,7 @@ pub(in crate::state) fn row(change: &DirectoryChange) -> (Table, Vec<u8>, Option
         ),
         DirectoryChange::Begun => (SETTINGS, BEGUN.into(), setting("")),
         DirectoryChange::Secret(secret) => (SETTINGS, SECRET.into(), setting(secret)),
+        DirectoryChange::Revision(index) => (SETTINGS, REVISION.into(), setting(&index.to_string())),
         DirectoryChange::Secrets(secrets) => {
             let former = secrets.former.iter().map(|former| wire::FormerSecret {
                 secret: former.secret.to_string(),
@@ -179,6 +182,9 @@ pub(in crate::state) fn read(table: Table, key: &[u8], row: Bytes) -> Result<Dir
             match key {
                 BEGUN => DirectoryChange::Begun,
                 SECRET => DirectoryChange::Secret(row.value.into()),
+                REVISION => {
+                    DirectoryChange::Revision(row.value.parse().map_err(row_error("access settings"))?)
+                }
                 LOGINS_REQUIRED => DirectoryChange::LoginsRequired(true),
                 _ => {
                     return Err(row_error("access settings")(

@@ -36,7 +36,15 @@ fn contents(node: &Node) -> Vec<String> {
 }
 
 fn trim(node: &mut Node, log: &mut Log, before_ms: i64, rows_max: u32) -> Outcome {
-    run(node, log, Command::TrimHistory { before_ms, rows_max })
+    run(
+        node,
+        log,
+        Command::TrimHistory {
+            before_ms,
+            rows_max,
+            retained: None,
+        },
+    )
 }
 
 #[test]
@@ -165,7 +173,12 @@ fn rows_go_by_age_in_days_and_in_bounded_steps() {
         );
     }
     let cutoff = 3 * DAY_MS + 10;
-    assert!(node.reader().history_is_due(cutoff).expect("reads"));
+    assert!(
+        node.reader()
+            .oldest_history_day_end_ms()
+            .expect("reads")
+            .is_some_and(|end_ms| end_ms <= cutoff)
+    );
     assert_eq!(
         trim(&mut node, &mut log, cutoff, 0),
         Outcome::HistoryTrimmed { rows: 0, more: true }
@@ -186,7 +199,13 @@ fn rows_go_by_age_in_days_and_in_bounded_steps() {
     // Days 0 to 2 of both configs. The cutoff lies within day 3, whose rows are kept.
     assert_eq!(trimmed, 6);
     assert_eq!(contents(&node), ["4", "3", "2"]);
-    assert!(!node.reader().history_is_due(cutoff).expect("reads"));
+    assert!(
+        !node
+            .reader()
+            .oldest_history_day_end_ms()
+            .expect("reads")
+            .is_some_and(|end_ms| end_ms <= cutoff)
+    );
     let mut node = node.restart(&log);
     assert_eq!(contents(&node), ["4", "3", "2"]);
     assert_eq!(
@@ -212,11 +231,13 @@ fn a_trim_sees_what_stands_before_it_in_the_same_range() {
         log.command(Command::TrimHistory {
             before_ms: 2 * DAY_MS,
             rows_max: 1_000,
+            retained: None,
         }),
         log.command(put_keeping("three", 3, 100)),
         log.command(Command::TrimHistory {
             before_ms: 2 * DAY_MS,
             rows_max: 1_000,
+            retained: None,
         }),
     ];
     let done = node.state_mut().apply(&entries).expect("applies");

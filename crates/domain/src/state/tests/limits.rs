@@ -105,6 +105,7 @@ fn of_history() -> Vec<(Command, Expected)> {
     let trim = Command::TrimHistory {
         before_ms: 2 * DAY_MS,
         rows_max: 5_000,
+        retained: None,
     };
     let trimmed = Outcome::HistoryTrimmed {
         rows: 1_000,

@@ -297,6 +297,7 @@ fn trim(node: &mut Node, log: &mut Log, model: &mut Model, before_ms: i64, seed:
         let entry = log.command(Command::TrimHistory {
             before_ms,
             rows_max: 3,
+            retained: None,
         });
         let done = node.state_mut().apply(&[entry]).expect("applies");
         let Outcome::HistoryTrimmed { rows, more } = done.applied[0].outcome else {

@@ -23,7 +23,7 @@ use crate::config::ConfigId;
 use crate::model::ConfigKey;
 use crate::proposal::{Phase, Proposal};
 use crate::state::command::Envelope;
-use crate::state::{ACCESS_LEVEL, COMMAND_LEVEL, Command, LEVEL_3, Outcome};
+use crate::state::{ACCESS_LEVEL, COMMAND_LEVEL, Command, LEVEL_3, LEVEL_4, Outcome};
 
 /// Number of kinds of commands up to a feature level.
 fn kinds_of(level: u32) -> usize {
@@ -53,7 +53,7 @@ fn a_released_log_gives_the_tables_that_the_release_has_stored() {
         levels.insert(all.level);
     }
     assert!(
-        levels.is_superset(&(COMMAND_LEVEL..=LEVEL_3).collect()),
+        levels.is_superset(&(COMMAND_LEVEL..=LEVEL_4).collect()),
         "there are only archives of the levels {levels:?}"
     );
 }

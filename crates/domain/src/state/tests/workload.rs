@@ -110,6 +110,7 @@ impl Workload {
             _ => Command::TrimHistory {
                 before_ms: self.now_ms - 3 * DAY_MS,
                 rows_max: *self.random.pick(&[0, 1, 5, 5_000]),
+                retained: None,
             },
         }
     }

@@ -123,6 +123,14 @@ fn replies() -> Vec<CallReply> {
             notices: vec!["a certificate ends".to_owned()],
             shares: vec![Share::new(Share::CONNECTIONS, 3, 4)],
             dns: Some("*.nacos at 127.0.0.1:5353, for namespace public".to_owned()),
+            replica_state: Some(ReplicaState::Lagging),
+            quarantined_logs: vec![QuarantinedLog {
+                path: "db/aside/000002-wal".to_owned(),
+                last: raft::EntryId {
+                    term: raft::Term(3),
+                    index: raft::Index(812),
+                },
+            }],
             left_behind: Some("node 3 has left".to_owned()),
             divergences: vec![Divergence {
                 node: NodeId(2),

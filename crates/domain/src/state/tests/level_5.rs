@@ -1,0 +1,81 @@
+//! Feature level 5: commands carry the revision of the access data, and retention follows the order of writing.
+
+use raft::EntryKind;
+
+use super::support::{Log, Node, key, put};
+use super::{page, run};
+use crate::access::{Edit, PasswordHash};
+use crate::state::{Command, LEVEL_4, LEVEL_5, Outcome};
+
+const DAY_MS: i64 = 86_400_000;
+
+fn at_level(level: u32) -> (Node, Log) {
+    let (mut node, mut log) = Node::with_session();
+    let _raised = run(&mut node, &mut log, Command::RaiseFeatureLevel(level));
+    (node, log)
+}
+
+fn create_user(name: &str) -> Command {
+    Command::Access(Box::new(Edit::CreateUser {
+        user: name.into(),
+        password: PasswordHash::stored("$2a$10$one"),
+    }))
+}
+
+fn checked_put(log: &mut Log, revision: u64) -> raft::Entry {
+    log.session.counter += 1;
+    let payload = put("a", "text", 1).encode_checked(None, Some(revision), log.session, log.low_watermark);
+    log.entry(EntryKind::Command, payload)
+}
+
+#[test]
+fn a_command_with_an_outdated_access_revision_changes_nothing() {
+    let (mut node, mut log) = at_level(LEVEL_5);
+    let before = node.reader().access_revision();
+    // In one batch, so that the change of the users is not yet visible to readers.
+    let entries = [log.command(create_user("ann")), checked_put(&mut log, before)];
+    let done = node.state_mut().apply(&entries).expect("applies");
+    assert_eq!(done.applied[1].outcome, Outcome::AccessOutdated);
+    assert!(node.reader().get(&key("a")).is_none());
+
+    let mut node = node.restart(&log);
+    let after = node.reader().access_revision();
+    assert!(after > before);
+    let done = node
+        .state_mut()
+        .apply(&[checked_put(&mut log, after)])
+        .expect("applies");
+    assert!(matches!(done.applied[0].outcome, Outcome::ConfigInserted(_)));
+}
+
+#[test]
+fn the_access_revision_is_not_stored_below_level_5() {
+    let (mut node, mut log) = at_level(LEVEL_4);
+    let _created = run(&mut node, &mut log, create_user("ann"));
+    assert_eq!(node.reader().access_revision(), 0);
+}
+
+#[test]
+fn retention_keeps_a_later_row_that_has_an_old_time() {
+    let (mut node, mut log) = at_level(LEVEL_5);
+    for (name, day) in [("expired", 10), ("recent", 400), ("wrong-clock", 5)] {
+        let _published = run(&mut node, &mut log, put(name, "text", day * DAY_MS));
+    }
+    let before_ms = 370 * DAY_MS;
+    let trim = Command::TrimHistory {
+        before_ms,
+        rows_max: 100,
+        retained: node.reader().first_retained_row(before_ms).expect("reads"),
+    };
+    assert_eq!(
+        run(&mut node, &mut log, trim),
+        Outcome::HistoryTrimmed { rows: 1, more: false }
+    );
+    let rows = ["expired", "recent", "wrong-clock"].map(|name| {
+        node.reader()
+            .history(&key(name), page(1, 10))
+            .expect("reads")
+            .total
+    });
+    assert_eq!(rows, [0, 1, 1]);
+}

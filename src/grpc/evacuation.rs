@@ -1,0 +1,97 @@
+//! Asks the clients of a lagging node to move to another one.
+//!
+//! A 503 does not move an SDK, and a closed connection would cost a client that knows only this node its instances. Such a
+//! client comes back after each request, on a new connection. So the back-off belongs to its address and application.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::connection::Client;
+use super::gateway::Gateway;
+use super::moving::move_in_batches;
+use engine::clock;
+
+/// Interval of the checks for clients that are due.
+const CHECK_EVERY: Duration = Duration::from_secs(1);
+/// Time between the first and the second request to a client. It doubles with each further one.
+const BACKOFF_MIN: Duration = Duration::from_secs(5);
+const BACKOFF_MAX: Duration = Duration::from_secs(300);
+
+/// Address of the connection, reported address, and name of the application.
+type Application = (IpAddr, Box<str>, Box<str>);
+
+/// When each application is asked next, and the back-off that led there. Limited by the applications that were connected
+/// within [`BACKOFF_MAX`].
+#[derive(Debug, Default)]
+struct Backoffs(HashMap<Application, (Instant, Duration)>);
+
+impl Backoffs {
+    /// Whether the application is asked in the round that began at `now`. All its connections get the same answer.
+    fn is_due(&mut self, application: Application, now: Instant) -> bool {
+        let (next, backoff) = self.0.entry(application).or_insert((now, Duration::ZERO));
+        if *next <= now {
+            *backoff = (*backoff * 2).clamp(BACKOFF_MIN, BACKOFF_MAX);
+            *next = now + *backoff;
+        }
+        *next == now + *backoff
+    }
+
+    fn forget_departed(&mut self, now: Instant) {
+        self.0.retain(|_, (next, _)| now < *next + BACKOFF_MIN);
+    }
+}
+
+/// Never returns.
+pub(super) async fn run(gateway: Arc<Gateway>) {
+    let is_lagging = || gateway.readiness.is_lagging();
+    loop {
+        gateway.readiness.until_lagging().await;
+        let mut backoffs = Backoffs::default();
+        while is_lagging() {
+            let now = clock::now();
+            let mut clients = gateway.connections.clients();
+            clients.retain(|client| backoffs.is_due(application(client), now));
+            backoffs.forget_departed(now);
+            for client in &clients {
+                client.is_evacuated.store(true, Relaxed);
+            }
+            move_in_batches(&clients, None, &gateway.metrics, is_lagging).await;
+            sleep(CHECK_EVERY).await;
+        }
+    }
+}
+
+fn application(client: &Client) -> Application {
+    (
+        client.remote.ip(),
+        client.setup.client_ip.clone(),
+        client.setup.app_name.clone(),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn client_that_returns_is_asked_at_growing_intervals() {
+        let (mut backoffs, start) = (Backoffs::default(), clock::now());
+        let shop = || (IpAddr::from([10, 0, 0, 1]), "10.0.0.1".into(), "shop".into());
+        let mut is_due = |second: &u64| {
+            let now = start + Duration::from_secs(*second);
+            let is_due = backoffs.is_due(shop(), now);
+            assert_eq!(backoffs.is_due(shop(), now), is_due, "its second connection");
+            backoffs.forget_departed(now);
+            is_due
+        };
+        let asked: Vec<u64> = (0..1_000).filter(&mut is_due).collect();
+        assert_eq!(asked, [0, 5, 15, 35, 75, 155, 315, 615, 915]);
+        backoffs.forget_departed(start + Duration::from_secs(2_000));
+        assert!(backoffs.0.is_empty());
+    }
+}

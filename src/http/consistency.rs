@@ -1,0 +1,45 @@
+//! How current the state of this node must be for a request.
+
+use super::routes::{Access, Call, Needs, Verb};
+use engine::error::Result;
+use engine::settings::Consistency;
+
+/// Parameters with which `/v1/cs/configs` acts on the configs that this node finds, instead of on one named config.
+const BULK_PARAMETERS: [&str; 4] = ["import", "clone", "delType", "beta"];
+
+/// Refuses reads of the replicated state on a lagging node, unless the client accepts stale data.
+pub(super) fn check_not_lagging(call: &Call<'_>) -> Result<()> {
+    let readiness = &call.services.cluster.readiness;
+    if call.route.needs != Needs::Log
+        || !readiness.is_lagging()
+        || requested(call) == Some(Consistency::Local)
+    {
+        return Ok(());
+    }
+    readiness.check_not_lagging()
+}
+
+/// True if this node must catch up with the leader before the handler runs: for a linearizable read, and for a write
+/// that first compares with the state. From stale state, such a write could succeed with nothing to do.
+pub(super) fn must_catch_up(call: &Call<'_>) -> bool {
+    let route = call.route;
+    match (route.verb, route.needs) {
+        (Verb::Get, needs) => {
+            (needs != Needs::Nothing || route.access == Access::Users)
+                && requested(call) == Some(Consistency::Linearizable)
+        }
+        (_, Needs::Leader) => true,
+        _ => {
+            route.path == "/v1/cs/configs"
+                && BULK_PARAMETERS.iter().any(|name| {
+                    call.params
+                        .get(name)
+                        .is_some_and(|value| !["", "false"].contains(&value))
+                })
+        }
+    }
+}
+
+fn requested(call: &Call<'_>) -> Option<Consistency> {
+    call.params.get("consistency").and_then(Consistency::parse)
+}

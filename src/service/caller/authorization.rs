@@ -1,0 +1,315 @@
+//! The access data against which a request was checked, and whether its writes are still allowed after a change of it.
+//!
+//! A node checks permissions against its own state, which may be stale. So each write carries the revision of the
+//! access data that was checked, and the state rejects it if that is outdated. The proposer has caught up by then. It
+//! compares the two revisions for this caller, and proposes again unless the caller has lost something.
+
+use std::sync::Arc;
+
+use super::Identity;
+use domain::access::{ADMINISTRATOR, Action, Denied, Directory, Kind, Resource, TokenError};
+use domain::state::{Command, NamingCommand};
+use engine::error::{Error, Result};
+
+/// When an area of the API requires a login.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LoginRequirement {
+    /// Never.
+    Never,
+    /// Once the cluster has an administrator.
+    WithAdministrator,
+    /// While the cluster-wide switch is on.
+    BySwitch,
+    /// Always.
+    Always,
+}
+
+impl LoginRequirement {
+    /// Whether a login is required with this access data.
+    pub fn applies(self, directory: &Directory) -> bool {
+        match self {
+            LoginRequirement::Never => false,
+            LoginRequirement::WithAdministrator => directory.has_begun(),
+            LoginRequirement::BySwitch => directory.requires_logins(),
+            LoginRequirement::Always => true,
+        }
+    }
+}
+
+/// The basis on which a request that may write was admitted.
+#[derive(Clone, Debug)]
+pub struct Authorization {
+    /// The access data that the request was checked against.
+    pub(in crate::service) directory: Arc<Directory>,
+    pub(in crate::service) requirement: LoginRequirement,
+    /// Whether the request had a password instead of a token.
+    pub(in crate::service) by_password: bool,
+}
+
+impl Authorization {
+    /// Checks that `who` may still write `command` under the access data `now`.
+    ///
+    /// # Errors
+    /// `Denied` if the login or the permission was revoked. `Unavailable` if the caller has lost a permission, and only
+    /// a new request can determine whether the command needs it.
+    pub(in crate::service) fn confirm(
+        &self,
+        who: &Identity,
+        command: &Command,
+        now: &Directory,
+    ) -> Result<()> {
+        let checked = &*self.directory;
+        if now.revision() == checked.revision() || !self.requirement.applies(now) {
+            return Ok(());
+        }
+        self.confirm_login(who, now)?;
+        let (before, after) = (
+            Permissions {
+                who,
+                directory: checked,
+            },
+            Permissions { who, directory: now },
+        );
+        if after.is_administrator() || (self.requirement.applies(checked) && after.include(&before)) {
+            return Ok(());
+        }
+        match after.allow(command) {
+            Some(true) if !before.is_administrator() => Ok(()),
+            Some(false) if before.allow(command) == Some(true) => Err(Denied::NotAllowed.into()),
+            _ => Err(Error::Unavailable(
+                "your permissions changed during the request: the change was not written, try again"
+                    .to_owned(),
+            )),
+        }
+    }
+
+    fn confirm_login(&self, who: &Identity, now: &Directory) -> std::result::Result<(), Denied> {
+        match who {
+            Identity::Server | Identity::Machine | Identity::Follower => Ok(()),
+            Identity::Nobody => Err(Denied::NoUser),
+            Identity::Program(program) if program.is_locked(now) => Err(Denied::Locked),
+            Identity::Program(_) => Ok(()),
+            Identity::Token(name) => match (self.directory.token_named(name), now.token_named(name)) {
+                (Some(before), Some(after)) if before == after => Ok(()),
+                _ => Err(TokenError::Expired.into()),
+            },
+            Identity::User(name) => {
+                let (before, after) = self
+                    .directory
+                    .user(name)
+                    .zip(now.user(name))
+                    .ok_or(Denied::NoUser)?;
+                if after.created != before.created || (self.by_password && after.password != before.password)
+                {
+                    return Err(Denied::NoUser);
+                }
+                if after.locked || after.tokens_since != before.tokens_since {
+                    return Err(TokenError::Expired.into());
+                }
+                Ok(())
+            }
+        }
+    }
+}
+
+/// What a caller may do under one revision of the access data.
+struct Permissions<'a> {
+    who: &'a Identity,
+    directory: &'a Directory,
+}
+
+impl Permissions<'_> {
+    fn roles(&self) -> impl Iterator<Item = &str> {
+        self.who.roles(self.directory)
+    }
+
+    fn is_administrator(&self) -> bool {
+        self.roles().any(|role| role == ADMINISTRATOR)
+    }
+
+    /// Whether no role and no permission of `other` is missing.
+    fn include(&self, other: &Permissions<'_>) -> bool {
+        other.roles().all(|role| {
+            let is_kept = |rule| self.directory.permissions_of(role).any(|own| own == rule);
+            self.roles().any(|own| own == role) && other.directory.permissions_of(role).all(is_kept)
+        })
+    }
+
+    /// Whether the resources of a command may be written. `None` if the command alone does not determine them.
+    fn allow(&self, command: &Command) -> Option<bool> {
+        let may_write = |resource| self.directory.permits(self.roles(), &resource, Action::Write);
+        Some(match command {
+            Command::ConfigPut(publish) => may_write(Resource::config(&publish.key)),
+            Command::ConfigRemove(removal) => may_write(Resource::config(&removal.key)),
+            Command::ConfigRemoveBatch { configs, .. } => {
+                configs.iter().all(|(key, _)| may_write(Resource::config(key)))
+            }
+            Command::ConfigBatch(steps) => steps.iter().all(|step| may_write(Resource::config(step.key()))),
+            Command::Naming(
+                NamingCommand::InstancePut { service, .. }
+                | NamingCommand::InstanceRemove { service, .. }
+                | NamingCommand::OverridePut { service, .. },
+            ) => may_write(Resource::service(service)),
+            Command::Lock(edit) => may_write(Resource {
+                name: Some(&edit.lock()?.name),
+                ..Resource::all(Kind::Lock, "")
+            }),
+            _ => return None,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use domain::access::{Actions, DirectoryChange, Edit, PasswordHash};
+    use domain::config::{Authorship, Publish};
+    use domain::model::{ConfigKey, NamespaceId};
+
+    use super::*;
+
+    fn edited(directory: &Directory, edits: impl IntoIterator<Item = Edit>) -> Directory {
+        let mut directory = directory.clone();
+        for edit in edits {
+            let index = directory.revision() + 1;
+            for change in directory.decide(&edit, index).expect("a valid edit") {
+                directory.take(change);
+            }
+            directory.take(DirectoryChange::Revision(index));
+        }
+        directory
+    }
+
+    fn create(user: &str) -> Edit {
+        Edit::CreateUser {
+            user: user.into(),
+            password: PasswordHash::stored("old"),
+        }
+    }
+
+    fn bind() -> Edit {
+        Edit::Bind {
+            role: "dev".into(),
+            user: "bob".into(),
+        }
+    }
+
+    fn permission(resource: &str, is_granted: bool) -> Edit {
+        let (role, resource, actions) = (
+            "dev".into(),
+            resource.into(),
+            Actions::parse("rw").expect("actions"),
+        );
+        match is_granted {
+            true => Edit::Grant {
+                role,
+                resource,
+                actions,
+                is_mapped: false,
+            },
+            false => Edit::Revoke {
+                role,
+                resource,
+                actions,
+            },
+        }
+    }
+
+    fn set_password(keep_tokens: bool) -> Edit {
+        Edit::SetPassword {
+            user: "bob".into(),
+            password: PasswordHash::stored("new"),
+            keep_tokens,
+        }
+    }
+
+    fn publish() -> Command {
+        let key = ConfigKey::new(&NamespaceId::new("dev"), "G", "app.yaml");
+        Command::ConfigPut(Box::new(Publish::new(
+            key,
+            "a: 1".to_owned(),
+            Authorship::default(),
+        )))
+    }
+
+    /// The result for bob, who may write in `dev` and `prod`, if these edits are ordered before his command.
+    fn confirm(edits: Vec<Edit>, command: &Command, by_password: bool) -> Result<()> {
+        let setup = [
+            create("bob"),
+            bind(),
+            permission("dev:*:*", true),
+            permission("prod:*:*", true),
+        ];
+        let authorization = Authorization {
+            directory: Arc::new(edited(&Directory::default(), setup)),
+            requirement: LoginRequirement::Always,
+            by_password,
+        };
+        let now = edited(&authorization.directory, edits);
+        authorization.confirm(&Identity::User("bob".into()), command, &now)
+    }
+
+    #[test]
+    fn unrelated_changes_do_not_affect_a_write() {
+        for edit in [
+            create("ann"),
+            permission("test:*:*", true),
+            permission("prod:*:*", false),
+            set_password(true),
+        ] {
+            assert_eq!(confirm(vec![edit.clone()], &publish(), false), Ok(()), "{edit:?}");
+        }
+    }
+
+    #[test]
+    fn every_kind_of_revocation_denies_a_write() {
+        let delete = || Edit::DeleteUser("bob".into());
+        for edits in [
+            vec![delete()],
+            vec![delete(), create("bob"), bind()],
+            vec![Edit::LockUser {
+                user: "bob".into(),
+                locked: true,
+            }],
+            vec![set_password(false)],
+            vec![Edit::Unbind {
+                role: "dev".into(),
+                user: "bob".into(),
+            }],
+            vec![Edit::DeleteRole("dev".into())],
+            vec![permission("dev:*:*", false)],
+        ] {
+            let result = confirm(edits.clone(), &publish(), false);
+            assert!(matches!(result, Err(Error::Denied(_))), "{edits:?}: {result:?}");
+        }
+        assert_eq!(
+            confirm(vec![set_password(true)], &publish(), true),
+            Err(Denied::NoUser.into())
+        );
+    }
+
+    #[test]
+    fn other_commands_must_be_retried_after_any_lost_permission() {
+        let command = Command::NamespaceDelete(NamespaceId::new("dev"));
+        assert_eq!(confirm(vec![create("ann")], &command, false), Ok(()));
+        let result = confirm(vec![permission("prod:*:*", false)], &command, false);
+        assert!(matches!(result, Err(Error::Unavailable(_))), "{result:?}");
+    }
+
+    #[test]
+    fn anonymous_write_is_denied_once_logins_are_required() {
+        let authorization = Authorization {
+            directory: Arc::default(),
+            requirement: LoginRequirement::BySwitch,
+            by_password: false,
+        };
+        let confirm = |edit| {
+            authorization.confirm(
+                &Identity::Nobody,
+                &publish(),
+                &edited(&Directory::default(), [edit]),
+            )
+        };
+        assert_eq!(confirm(create("ann")), Ok(()));
+        assert_eq!(confirm(Edit::RequireLogins(true)), Err(Denied::NoUser.into()));
+    }
+}

@@ -1,0 +1,92 @@
+//! Updates the [`ReplicaState`] of this node after each round of questions to its peers, and logs each change.
+
+use raft::{Index, NodeId, Space};
+
+use super::Cluster;
+use crate::service::readiness::staleness::{Detector, Observation};
+use domain::seeded::{self, Bug};
+use engine::clock;
+use engine::cluster::ReplicaState;
+use engine::metrics::{Page, names};
+
+/// The detector, and the state that was logged last.
+#[derive(Debug, Default)]
+pub(super) struct ReplicaMonitor {
+    detector: Detector,
+    logged: Option<ReplicaState>,
+}
+
+impl Cluster {
+    /// `best_peer` is the current peer with the highest applied index.
+    pub(super) fn update_replica_state(
+        &self,
+        monitor: &mut ReplicaMonitor,
+        best_peer: Option<(NodeId, Index)>,
+    ) {
+        if seeded::has(Bug::NeverLagging) {
+            return;
+        }
+        let (status, applied) = (self.log.consensus().status(), self.log.consensus().applied());
+        let has_leader = status.raft.leader.is_some();
+        let seen = Observation {
+            applied,
+            has_leader,
+            best_peer,
+        };
+        self.readiness
+            .set_staleness(monitor.detector.observe(clock::now(), seen));
+        let state = self.readiness.state();
+        let before = monitor.logged.replace(state).unwrap_or(ReplicaState::Starting);
+        match state {
+            _ if state == before => {}
+            ReplicaState::Lagging => tracing::warn!(
+                applied = applied.0,
+                peer = best_peer.map(|(peer, _)| peer.0),
+                peer_applied = best_peer.map(|(_, index)| index.0),
+                "this node is lagging: {}. It refuses writes and HTTP reads of configs, and asks gRPC clients to move",
+                self.lag_cause()
+            ),
+            ReplicaState::Isolated => tracing::warn!(
+                applied = applied.0,
+                "this node is isolated: it has no leader, and knows of no better peer. It refuses writes, and serves data that may be stale. Start the other nodes, or check the network"
+            ),
+            // `Readiness::run` has logged the end of the start.
+            ReplicaState::Current if before != ReplicaState::Starting => {
+                tracing::info!(
+                    applied = applied.0,
+                    "this node is current again: it has caught up with a leader"
+                );
+            }
+            ReplicaState::Current | ReplicaState::Starting => {}
+        }
+    }
+
+    /// The most likely reason why this node applies nothing.
+    pub(super) fn lag_cause(&self) -> &'static str {
+        let status = self.log.consensus().status();
+        let raft = &status.raft;
+        if raft.conflict.is_some() {
+            "its log conflicts with that of the leader"
+        } else if status.space != Space::Ample {
+            "its data volume is low on space"
+        } else if raft.leader.is_none() {
+            "it cannot reach the leader"
+        } else if raft.durable < raft.last || raft.applied < raft.committed {
+            "its disk does not complete writes"
+        } else {
+            "it receives no log entries from the leader, or is receiving a snapshot"
+        }
+    }
+
+    pub(in crate::service) fn replica_page(&self, page: &mut Page) {
+        let present = self.readiness.state();
+        for state in ReplicaState::ALL {
+            page.count(
+                &names::REPLICA_STATE,
+                &[("state", state.as_str())],
+                u64::from(state == present),
+            );
+        }
+        page.count(&names::CLOCK_MISMATCH, &[], self.clock().verdict().severity());
+    }
+}

@@ -1,0 +1,188 @@
+//! Detects that a running node has become stale, and that it is current again. A plain value without a clock.
+//!
+//! A node lags only if it makes no progress at all while a current peer is ahead. A slow node stays current, and the
+//! node that is furthest ahead never lags. So load cannot take all nodes out of service.
+
+use std::time::Duration;
+
+use raft::{Index, NodeId};
+use tokio::time::Instant;
+
+/// Time for which a condition must be observed. The first observation comes up to a second after its beginning.
+const LASTING: Duration = Duration::from_secs(4);
+
+/// Minimum number of observations of it. After a pause of the whole process, two of them can be far apart.
+const OBSERVATIONS_MIN: u32 = 3;
+
+/// Why the state of a node may be stale.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Staleness {
+    /// It is not.
+    #[default]
+    None,
+    /// The node has no leader, and knows of no entry that it is missing.
+    Isolated,
+    /// The node was lagging, and now reaches neither a leader nor a current peer. Stale data is better than none then.
+    IsolatedBehind,
+    /// The node applies nothing, and a current peer is ahead.
+    Lagging,
+}
+
+/// What a node sees in one round of questions to its peers.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Observation {
+    /// Its applied index, read after the answers.
+    pub(crate) applied: Index,
+    pub(crate) has_leader: bool,
+    /// The current peer with the highest applied index.
+    pub(crate) best_peer: Option<(NodeId, Index)>,
+}
+
+/// Turns observations into a [`Staleness`].
+#[derive(Debug, Default)]
+pub(crate) struct Detector {
+    staleness: Staleness,
+    /// Applied index of the previous observation.
+    applied: Index,
+    /// Index that a peer had when this node was last stuck. The node is current again when it has applied it.
+    target: Index,
+    stuck: Streak,
+    leaderless: Streak,
+    /// Without a leader and without a current peer.
+    abandoned: Streak,
+}
+
+impl Detector {
+    /// Takes the observation of a round.
+    pub(crate) fn observe(&mut self, now: Instant, seen: Observation) -> Staleness {
+        let ahead = seen
+            .best_peer
+            .map(|(_, index)| index)
+            .filter(|index| *index > seen.applied);
+        if std::mem::replace(&mut self.applied, seen.applied) != seen.applied {
+            self.stuck = Streak::default();
+        }
+        let is_stuck = self.stuck.lasts(now, ahead.is_some());
+        let is_leaderless = self.leaderless.lasts(now, !seen.has_leader);
+        let is_abandoned = self
+            .abandoned
+            .lasts(now, !seen.has_leader && seen.best_peer.is_none());
+        if is_stuck {
+            self.target = ahead.unwrap_or_default();
+        } else if ahead.is_none() && seen.best_peer.is_some() {
+            // A cluster that was restored or forced may never reach the target.
+            self.target = Index(0);
+        }
+        self.staleness = match (seen.applied < self.target, self.staleness) {
+            (true, _) if is_abandoned => Staleness::IsolatedBehind,
+            (true, Staleness::IsolatedBehind) if ahead.is_none() => Staleness::IsolatedBehind,
+            (true, _) => Staleness::Lagging,
+            (false, _) if is_leaderless => Staleness::Isolated,
+            (false, _) => Staleness::None,
+        };
+        self.staleness
+    }
+}
+
+/// Consecutive observations of a condition: the time of the first one, and their number.
+#[derive(Debug, Default)]
+struct Streak(Option<(Instant, u32)>);
+
+impl Streak {
+    /// Records an observation. Returns whether the condition has lasted long enough.
+    fn lasts(&mut self, now: Instant, holds: bool) -> bool {
+        let (since, count) = self.0.unwrap_or((now, 0));
+        self.0 = holds.then_some((since, count.saturating_add(1)));
+        self.0
+            .is_some_and(|(since, count)| count >= OBSERVATIONS_MIN && now - since >= LASTING)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    struct Node {
+        detector: Detector,
+        now: Instant,
+    }
+
+    impl Node {
+        fn new() -> Node {
+            Node {
+                detector: Detector::default(),
+                now: engine::clock::now(),
+            }
+        }
+
+        /// The result after the same observation in each of these seconds.
+        fn after(&mut self, seconds: u32, applied: u64, has_leader: bool, peer: Option<u64>) -> Staleness {
+            let best_peer = peer.map(|index| (NodeId(2), Index(index)));
+            let seen = Observation {
+                applied: Index(applied),
+                has_leader,
+                best_peer,
+            };
+            for _ in 0..seconds {
+                self.now += Duration::from_secs(1);
+                self.detector.observe(self.now, seen);
+            }
+            self.detector.staleness
+        }
+    }
+
+    #[test]
+    fn node_without_progress_lags_until_it_has_caught_up() {
+        let mut node = Node::new();
+        assert_eq!(node.after(4, 10, true, Some(20)), Staleness::None);
+        assert_eq!(node.after(1, 10, true, Some(20)), Staleness::Lagging);
+        assert_eq!(
+            node.after(1, 15, true, Some(30)),
+            Staleness::Lagging,
+            "still missing entries"
+        );
+        assert_eq!(node.after(1, 25, true, Some(40)), Staleness::None);
+    }
+
+    #[test]
+    fn slow_node_is_current() {
+        let mut node = Node::new();
+        for step in 1..50 {
+            assert_eq!(node.after(3, step, true, Some(step * 1_000)), Staleness::None);
+        }
+    }
+
+    #[test]
+    fn first_write_after_an_idle_hour_is_no_lag() {
+        let mut node = Node::new();
+        node.after(3_600, 10, true, Some(10));
+        assert_eq!(node.after(1, 10, true, Some(11)), Staleness::None);
+    }
+
+    #[test]
+    fn pause_of_the_process_is_no_lag() {
+        let mut node = Node::new();
+        node.after(1, 10, true, Some(11));
+        node.now += Duration::from_secs(60);
+        assert_eq!(node.after(1, 10, true, Some(500)), Staleness::None);
+    }
+
+    #[test]
+    fn node_without_a_leader_is_isolated_unless_a_peer_is_ahead() {
+        let mut node = Node::new();
+        assert_eq!(node.after(4, 10, false, None), Staleness::None);
+        assert_eq!(node.after(1, 10, false, None), Staleness::Isolated);
+        assert_eq!(node.after(5, 10, false, Some(10)), Staleness::Isolated);
+        assert_eq!(node.after(5, 10, false, Some(11)), Staleness::Lagging);
+        assert_eq!(node.after(1, 11, true, Some(11)), Staleness::None);
+    }
+
+    #[test]
+    fn lagging_node_serves_again_when_no_better_node_is_left() {
+        let mut node = Node::new();
+        node.after(5, 10, true, Some(20));
+        assert_eq!(node.after(2, 10, false, None), Staleness::Lagging);
+        assert_eq!(node.after(3, 10, false, None), Staleness::IsolatedBehind);
+        assert_eq!(node.after(1, 10, true, Some(20)), Staleness::Lagging);
+    }
+}

@@ -1,0 +1,161 @@
+//! The logs in `aside/`: how far they reach, and how a log of another member is appended to that of this node.
+//!
+//! A member whose state is lost cannot apply its log, and moves it to `aside/`. If that happens to a majority, these logs
+//! may be the only copies of acknowledged writes. Together with the state of an intact member they are all the data.
+
+use std::path::Path;
+
+use raft::{EntryId, Index, LogBase, Term};
+
+use crate::database::Survey;
+use crate::dir::{self, Paths};
+use crate::error::{OpenError, StorageError};
+use crate::folder::Folder;
+use crate::journal::{self, Database};
+use crate::log::{Wal, WalChange, base_of};
+use crate::{Options, StateLayout};
+
+/// File in a quarantined log with the index and the term of its last intact entry. Opening the database would change it.
+pub(super) const LAST_ENTRY: &str = "LAST";
+
+/// A log in `aside/`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct QuarantinedLog {
+    /// Its path.
+    pub path: String,
+    /// Its last entry. The term is 0 if only the journals tell the index.
+    pub last: EntryId,
+}
+
+impl std::fmt::Display for QuarantinedLog {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "the log {} reaches entry {}", self.path, self.last.index)?;
+        match self.last.term {
+            Term(0) => Ok(()),
+            term => write!(f, " of term {term}"),
+        }
+    }
+}
+
+/// Records the last intact entry of a log that was moved aside.
+pub(crate) fn note_last_entry(log: &Path, last: EntryId) -> Result<(), StorageError> {
+    let text = format!("{} {}\n", last.index, last.term);
+    match dir::write_whole_file(&log.join(LAST_ENTRY), text.as_bytes()) {
+        // The journals tell nearly as much.
+        Err(error) if error.is_full() => Ok(()),
+        written => written,
+    }
+}
+
+/// The logs in `aside/` of a data directory that have entries, oldest first. Changes nothing.
+///
+/// # Errors
+/// A file cannot be read.
+pub fn quarantined_logs(dir: impl AsRef<Path>) -> Result<Vec<QuarantinedLog>, StorageError> {
+    let paths = Paths {
+        root: dir.as_ref().to_owned(),
+    };
+    let mut logs = Vec::new();
+    for name in super::put_back::names(&paths)? {
+        let path = paths.aside().join(&name);
+        if !name.ends_with("-wal") || !path.is_dir() {
+            continue;
+        }
+        let last = match dir::read(&path.join(LAST_ENTRY))?.and_then(|note| parse_note(&note)) {
+            Some(last) => last,
+            None => EntryId {
+                term: Term(0),
+                index: super::inspect::last_in_journals(&path)?.unwrap_or_default(),
+            },
+        };
+        if last.index > Index(0) {
+            logs.push(QuarantinedLog {
+                path: path.display().to_string(),
+                last,
+            });
+        }
+    }
+    Ok(logs)
+}
+
+fn parse_note(note: &[u8]) -> Option<EntryId> {
+    let (index, term) = std::str::from_utf8(note).ok()?.trim().split_once(' ')?;
+    Some(EntryId {
+        term: Term(term.parse().ok()?),
+        index: Index(index.parse().ok()?),
+    })
+}
+
+/// Continues the log of this node with the newer entries of `source`, the log of another member of its cluster. The
+/// checksums of the entries prove that both logs have the same history. Returns the last entry afterwards.
+///
+/// # Errors
+/// The directory cannot be opened, or the other log is damaged, has another history, or begins after the end of this one.
+pub fn append_log(dir: impl AsRef<Path>, source: &Path, layout: StateLayout) -> Result<EntryId, OpenError> {
+    let unusable = |reason: String| OpenError::UnusableLog {
+        path: source.to_owned(),
+        reason,
+    };
+    let folder = Folder::open(dir)?;
+    let other = open_other(&folder, source).map_err(unusable)?;
+    let Some((_, base)) = other.records()? else {
+        return Err(unusable("its first record is missing or damaged".to_owned()));
+    };
+    let opened = folder.start(Options {
+        layout,
+        ..Options::default()
+    })?;
+    let (own, last) = (&opened.writer.state, opened.recovered.last);
+    // Entries above the commit index of this node may be replaced, as a leader would replace them.
+    let joint = opened.recovered.hard_state.commit.max(base.base.id.index);
+    let chain = other.walk(base.base, joint);
+    if !is_newer(chain.last.id, last) {
+        return Ok(last);
+    }
+    if joint > last.index {
+        return Err(unusable(format!(
+            "it begins after entry {joint}, and the log of this node ends at entry {}",
+            last.index
+        )));
+    }
+    let own_point: Option<LogBase> = match joint == own.base.id.index {
+        true => Some(own.base),
+        false => own.wal.entry(joint)?.as_ref().map(base_of),
+    };
+    let first = chain.above.first();
+    if own_point
+        .zip(first)
+        .is_none_or(|(point, first)| first.previous != point.checksum)
+    {
+        return Err(unusable(format!(
+            "its entry {joint} is not that of this node, so it has another history"
+        )));
+    }
+    own.wal.commit(&WalChange {
+        removed: own.wal.indices_above(chain.last.id.index)?,
+        entries: chain.above,
+        ..WalChange::default()
+    })?;
+    Ok(chain.last.id)
+}
+
+fn is_newer(one: EntryId, other: EntryId) -> bool {
+    (one.term, one.index) > (other.term, other.index)
+}
+
+fn open_other(folder: &Folder, source: &Path) -> Result<Wal, String> {
+    let text = |error: StorageError| error.to_string();
+    // Opening would create an empty database.
+    if !source.join("keyspaces").is_dir() {
+        return Err("there is no log at this path".to_owned());
+    }
+    let damage = Survey::with_ends(source, Database::Wal).map_err(text)?.damage;
+    let scan = journal::scan_folder(source, Database::Wal).map_err(text)?;
+    if !damage.is_empty() {
+        return Err(damage.join("; "));
+    }
+    if scan.is_damaged() {
+        return Err(scan.describe());
+    }
+    Wal::open(source, &folder.lock, false).map_err(text)
+}

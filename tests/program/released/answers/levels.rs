@@ -1,0 +1,53 @@
+//! Requests for the features of level 3 and later.
+
+use serde_json::{Map, Value, json};
+use support::process::Node;
+
+use super::parsed;
+
+const LEVEL_3: [(&str, &str); 9] = [
+    ("syntax", "/v3/console/rnacos/syntax?namespaceId=team-a"),
+    ("approvals", "/v3/console/rnacos/approvals?namespaceId=team-a"),
+    ("proposals", "/v3/console/rnacos/proposals"),
+    ("webhooks", "/v3/console/rnacos/webhooks"),
+    ("mcp", "/v3/admin/ai/mcp?mcpName=weather"),
+    ("agent", "/v3/admin/ai/a2a?agentName=travel"),
+    ("prompt", "/v3/client/ai/prompt?promptKey=summary"),
+    (
+        "prompt versions",
+        "/v3/admin/ai/prompt/versions?promptKey=summary",
+    ),
+    ("skill", "/v3/admin/ai/skills?skillName=tidy-up"),
+];
+
+const LEVEL_4: [(&str, &str); 4] = [
+    ("limits", "/v3/console/rnacos/limits"),
+    ("namespaces", "/v3/console/rnacos/namespaces"),
+    ("ended proposals", "/v3/console/rnacos/proposals?ended=true"),
+    (
+        "history",
+        "/v3/admin/cs/history/list?namespaceId=team-b&groupName=R&dataId=a.yaml&pageNo=1&pageSize=20",
+    ),
+];
+
+/// Answers to the administrator with `token`, for the requests that are among the recorded ones.
+pub(super) fn answers(node: &Node, token: &str, stored: &Map<String, Value>) -> Map<String, Value> {
+    let ask = |(name, target): (String, &str)| {
+        let answer = node.ask_as(token, "GET", &format!("/nacos{target}"));
+        let body = match answer.status {
+            200 => parsed(&answer.body)["data"].take(),
+            _ => answer.body.into(),
+        };
+        (name, json!([answer.status, body]))
+    };
+    let levels = [(3, &LEVEL_3[..]), (4, &LEVEL_4[..])].into_iter();
+    let questions = levels.flat_map(|(level, questions)| {
+        questions
+            .iter()
+            .map(move |(name, target)| (format!("level {level} {name}"), *target))
+    });
+    questions
+        .filter(|(name, _)| stored.contains_key(name))
+        .map(ask)
+        .collect()
+}

@@ -1,0 +1,105 @@
+//! A node that has lost a part of its data directory, or all of it: what it keeps, and what `rnacos recover` reports.
+
+use std::fs::{self, OpenOptions};
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+
+use support::process::{Node, output, program};
+use support::wait::until_blocking;
+
+const CONFIG: &str = "/nacos/v1/cs/configs?dataId=a&group=DEFAULT_GROUP";
+
+/// Leaves a stopped node with one config. Returns its HTTP port.
+fn with_config(directory: &Path) -> u16 {
+    let node = Node::fresh(directory);
+    node.wait_until_ready();
+    assert_eq!(
+        node.ask("POST", &format!("{CONFIG}&content=precious")).body,
+        "true"
+    );
+    let port = node.http().port();
+    node.stop();
+    port
+}
+
+fn start(directory: &Path, port: u16) -> Node {
+    let node = Node::start(directory, "env", port);
+    node.wait_until_ready();
+    node
+}
+
+fn run(directory: &Path, arguments: &[&str]) -> Output {
+    output(
+        Command::new(program())
+            .env_clear()
+            .current_dir(directory)
+            .args(["-e", "env"])
+            .args(arguments),
+    )
+}
+
+fn backups(directory: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(directory.join("backups")).into_iter().flatten();
+    let paths = entries.map(|entry| entry.expect("an entry").path());
+    paths
+        .filter(|path| path.extension().is_some_and(|extension| extension == "backup"))
+        .collect()
+}
+
+#[test]
+fn a_node_without_its_log_and_members_keeps_its_state() {
+    let directory = tempfile::tempdir().unwrap();
+    let (directory, port) = (directory.path(), with_config(directory.path()));
+    fs::remove_dir_all(directory.join("db/wal")).unwrap();
+    fs::remove_file(directory.join("db/members")).unwrap();
+    let accepted = run(directory, &["recover", "accept-loss", "--yes"]);
+    assert!(accepted.status.success(), "{accepted:?}");
+    assert_eq!(start(directory, port).ask("GET", CONFIG).body, "precious");
+}
+
+#[test]
+fn recover_fails_if_the_node_would_be_empty() {
+    for repair in ["accept-loss", "force-single"] {
+        let directory = tempfile::tempdir().unwrap();
+        with_config(directory.path());
+        for name in ["db/wal", "db/state", "db/snapshots"] {
+            fs::remove_dir_all(directory.path().join(name)).unwrap();
+        }
+        let repaired = run(directory.path(), &["recover", repair, "--yes"]);
+        assert_eq!(repaired.status.code(), Some(1), "{repaired:?}");
+        assert!(
+            String::from_utf8_lossy(&repaired.stderr).contains("EMPTY"),
+            "{repaired:?}"
+        );
+    }
+}
+
+#[test]
+fn a_new_cluster_keeps_the_backups_of_the_lost_one() {
+    let directory = tempfile::tempdir().unwrap();
+    let (directory, port) = (directory.path(), with_config(directory.path()));
+    let mut settings = OpenOptions::new()
+        .append(true)
+        .open(directory.join("env"))
+        .unwrap();
+    writeln!(settings, "RNACOS_BACKUP_DIR=backups\nRNACOS_BACKUP_KEEP=1").unwrap();
+    let back_up = || {
+        let node = start(directory, port);
+        until_blocking("a backup is complete", || {
+            let metrics = node.ask("GET", "/metrics").body;
+            let time = metrics
+                .lines()
+                .find_map(|line| line.strip_prefix("rnacos_backup_last_success_timestamp_seconds "));
+            time.is_some_and(|time| time != "0")
+        });
+        node.stop();
+    };
+    back_up();
+    let good = backups(directory).pop().unwrap();
+    fs::remove_dir_all(directory.join("db")).unwrap();
+    back_up();
+    assert_eq!(backups(directory).len(), 2);
+    let printed = run(directory, &["backup", "cat", good.to_str().unwrap(), "a"]);
+    assert_eq!(String::from_utf8_lossy(&printed.stdout).trim(), "precious");
+}
