@@ -317,7 +317,7 @@ fn told(body: &str) -> Vec<String> {
 
 /// Classifies the answer to a write: 200 with `true` is done; 4xx and 503 mean not written; everything else is
 /// unknown.
-fn acknowledged(outcome: Outcome<Reply>) -> Outcome<()> {
+pub(crate) fn acknowledged(outcome: Outcome<Reply>) -> Outcome<()> {
     match outcome {
         Outcome::Done(Reply { status: 200, body }) if body.trim() == "true" => Outcome::Done(()),
         Outcome::Done(Reply {

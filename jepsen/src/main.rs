@@ -12,8 +12,8 @@ use jepsen::chaos::faults::Group;
 use jepsen::chaos::network::{self, Kind};
 use jepsen::verdict::{Report, Verdict, tell};
 use jepsen::{
-    announcement, chaos, errors, first_starts, folder, given_time, hostile, kill_all, leader_kill, logins,
-    naming, old_crash, old_folders, pause_leader, power_cut, put_back, quiet_year, scale, seeded,
+    announcement, chaos, degraded, errors, first_starts, folder, given_time, hostile, kill_all, leader_kill,
+    logins, naming, old_crash, old_folders, pause_leader, power_cut, put_back, quiet_year, scale, seeded,
     small_volume, syncs, upgrade,
 };
 
@@ -53,6 +53,8 @@ enum Scenario {
     },
     /// Faults from a seed while instances are registered, kept, moved and ended; who is alive is listed, who is not is not.
     Naming(Naming),
+    /// A partly broken cluster: low or stalled disks, broken links, wrong clocks, damaged members (needs root).
+    Degraded(degraded::Plan),
     /// First starts on fresh folders while the machine is busy: N of N serve what they acknowledge.
     FirstStarts {
         /// Number of starts.
@@ -354,6 +356,7 @@ fn carry_out() -> anyhow::Result<u8> {
         Scenario::Chaos(chaos) => chaos.network = network::enter(chaos.network)?,
         Scenario::Seeded(seeded) => seeded.network = network::enter(seeded.network)?,
         Scenario::Naming(naming) => naming.network = network::enter(naming.network)?,
+        Scenario::Degraded(plan) => plan.network = network::enter(Kind::Auto)?,
         _ => {}
     }
     let server = std::fs::canonicalize(&arguments.server).with_context(|| {
@@ -391,6 +394,7 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &Scratch) ->
             naming::announcement::run(server, scratch, own_ports).await
         }
         Scenario::Naming(naming) => naming_runs(server, scratch, naming).await,
+        Scenario::Degraded(plan) => degraded::run(server, scratch, &plan).await,
         Scenario::FirstStarts {
             count,
             load,

@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep};
 use crate::agreement;
 use crate::api::Outcome;
 use crate::cluster::{Cluster, HEAL_PATIENCE, START_PATIENCE};
+use crate::image::copy_directory;
 use crate::node::{Node, POLL};
 use crate::verdict::{Report, tell};
 
@@ -32,7 +33,7 @@ pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
     tell("node 2 is copied, and goes on; node 3 is stopped");
     cluster.nodes[1].terminate(ENDS).await?;
     let (folder, copy) = (cluster.nodes[1].spec.data.clone(), scratch.path().join("copy"));
-    copy_folder(&folder, &copy)?;
+    copy_directory(&folder, &copy)?;
     cluster.nodes[1].start()?;
     cluster.nodes[1].wait_until_it_writes(START_PATIENCE).await?;
     cluster.nodes[2].terminate(ENDS).await?;
@@ -50,7 +51,7 @@ pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
         cluster.nodes[place].terminate(ENDS).await?;
     }
     fs::remove_dir_all(&folder)?;
-    copy_folder(&copy, &folder)?;
+    copy_directory(&copy, &folder)?;
     for place in [1, 2] {
         cluster.nodes[place].start()?;
     }
@@ -128,18 +129,4 @@ async fn status(server: &Path, node: &Node) -> Option<String> {
         .ok()?
         .ok()?;
     (!output.status.success()).then(|| String::from_utf8_lossy(&output.stdout).into_owned())
-}
-
-fn copy_folder(from: &Path, to: &Path) -> std::io::Result<()> {
-    fs::create_dir_all(to)?;
-    for entry in fs::read_dir(from)? {
-        let entry = entry?;
-        let target = to.join(entry.file_name());
-        if entry.file_type()?.is_dir() {
-            copy_folder(&entry.path(), &target)?;
-        } else {
-            fs::copy(entry.path(), target)?;
-        }
-    }
-    Ok(())
 }

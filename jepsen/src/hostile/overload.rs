@@ -21,9 +21,10 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::crowd;
 use super::honest::PATIENCE;
-use super::judges::{Judge, SDKS, Seen};
+use super::judges::{Judge, Seen};
 use crate::api::{Client, GROUP, Outcome};
 use crate::cluster::{Cluster, HEAL_PATIENCE, START_PATIENCE};
+use crate::sdk::{self, SDKS};
 use crate::verdict::Report;
 
 /// Names of the cases.
@@ -77,13 +78,19 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     };
     let mut judges = Vec::new();
     for name in SDKS {
-        let mut judge = Judge::start(name, &plan.sdks, &scene.folder.join(name))?;
-        judge.connect("judge", scene.leader, login.clone()).await?;
+        let judge = Judge::start(
+            name,
+            &plan.sdks,
+            &scene.folder.join(name),
+            scene.leader,
+            login.clone(),
+        )
+        .await?;
         // The first requests load classes.
         judge.work(|round| round < 20).await;
         judges.push(judge);
     }
-    let quiet = join_all(judges.iter_mut().map(|judge| judge.work(|round| round < 100))).await;
+    let quiet = join_all(judges.iter().map(|judge| judge.work(|round| round < 100))).await;
     if let Some(error) = quiet.iter().flat_map(|seen| &seen.errors).next() {
         scene.report.void(format!("an SDK fails without load: {error}"));
     }
@@ -91,7 +98,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     let has_ended = AtomicBool::new(false);
     let judging = join_all(
         judges
-            .iter_mut()
+            .iter()
             .map(|judge| judge.work(|_| !has_ended.load(Relaxed))),
     );
     let (played, loaded) = tokio::join!(
@@ -228,14 +235,14 @@ impl<'a> Scene<'a> {
 
     /// A Java program makes a new client for each call, until the node is full. Then other applications start.
     async fn leak(&mut self) -> anyhow::Result<()> {
-        let mut leaking = Judge::start(SDKS[0], &self.plan.sdks, &self.folder.join("leaking"))?;
+        let leaking = sdk::Sdk::start(SDKS[0], &self.plan.sdks, &self.folder.join("leaking"))?;
         let refused = "rnacos_grpc_connections_refused_total{reason=\"too_many\"}";
         let mut clients = 0;
         while self.metric(self.leader, refused).await? == 0.0 {
             anyhow::ensure!(clients < 2 * CONNECTIONS_MAX, "the node does not fill up");
             clients += 1;
             let name = clients.to_string();
-            leaking.connect(&name, self.leader, json!({})).await?;
+            leaking.connect(&name, &[self.leader], json!({})).await?;
             // The last one fails.
             drop(
                 leaking
@@ -330,14 +337,11 @@ impl<'a> Scene<'a> {
             providers.spawn(crowd::provider(number, front));
         }
         for name in SDKS {
-            let mut judge = Judge::start(
-                name,
-                &self.plan.sdks,
-                &self.folder.join(format!("{name}-subscriber")),
-            )?;
-            judge.connect("judge", front, json!({"domain": "naming"})).await?;
+            let home = self.folder.join(format!("{name}-subscriber"));
+            let judge =
+                Judge::start(name, &self.plan.sdks, &home, front, json!({"domain": "naming"})).await?;
             let subscribe = json!({"op": "subscribe", "service": crowd::SERVICE, "group": GROUP, "clusters": [], "listener": "l"});
-            judge.call("judge", subscribe).await?;
+            judge.sdk.call("judge", subscribe).await?;
             subscribers.push(judge);
         }
         let all = usize::from(PROVIDERS);
@@ -349,7 +353,7 @@ impl<'a> Scene<'a> {
         // The Python SDK subscribes again within 30 s.
         sleep(Duration::from_secs(35)).await;
         for judge in &subscribers {
-            let ((time, least), name) = (judge.short_since(killed, all), judge.name);
+            let ((time, least), name) = (judge.short_since(killed, all), judge.sdk.name);
             self.report.figure(
                 &format!("{name}, short list"),
                 format!("{time:.1?}, at least {least} of {all}"),

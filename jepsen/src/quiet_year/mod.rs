@@ -129,6 +129,8 @@ impl Year {
             ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
             // The audit belongs to the API of the console.
             ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
+            // Retention counts real time, and needs a whole interval without a jump of the clock.
+            ("RNACOS_RETENTION_INTERVAL_MS", "300"),
             // On a busy machine, a large write can take longer than the default.
             ("RNACOS_WRITE_TIMEOUT_MS", "60000"),
             // A week lasts seconds here, so a stop can meet a merge that would have ended days ago.

@@ -1,0 +1,194 @@
+//! The conditions: how each begins and ends, and which state it gives each node.
+
+use std::fmt;
+use std::time::Duration;
+
+use clap::ValueEnum as _;
+use tokio::time::sleep;
+
+use super::repair;
+use super::testbed::Testbed;
+use crate::image::copy_directory;
+
+const YEAR_SECONDS: i64 = 365 * 86_400;
+
+/// A way in which a cluster is partly broken.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum Condition {
+    /// A follower is below its disk reserve.
+    FollowerLow,
+    /// The leader is below its disk reserve.
+    LeaderLow,
+    /// All nodes are below their disk reserve.
+    AllLow,
+    /// The disk of a follower completes no writes.
+    FollowerStalled,
+    /// Packets from the leader to a follower are lost.
+    OneWayLink,
+    /// One node reaches no other.
+    CutOff,
+    /// No node reaches another.
+    NoMajority,
+    /// The clock of the leader is a year ahead.
+    LeaderAhead,
+    /// The clock of the leader is a year behind.
+    LeaderBehind,
+    /// The clock of a follower is a year ahead.
+    FollowerAhead,
+    /// The clock of a follower is a year behind.
+    FollowerBehind,
+    /// The clock of a single node is a year ahead.
+    SingleAhead,
+    /// The clock of a single node is a year behind.
+    SingleBehind,
+    /// Two members have a damaged state, and the third has missed writes.
+    TwoDamaged,
+    /// A member starts from an old copy of its data directory.
+    OldCopy,
+    /// A member restarts, and reaches no other.
+    RestartedCutOff,
+}
+
+/// The value of `rnacos_replica_state`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum State {
+    Current,
+    Lagging,
+    Isolated,
+    Starting,
+}
+
+impl State {
+    pub(super) fn label(self) -> String {
+        format!("{self:?}").to_lowercase()
+    }
+}
+
+impl fmt::Display for Condition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.to_possible_value().ok_or(fmt::Error)?.get_name())
+    }
+}
+
+impl Condition {
+    pub(super) fn nodes(self) -> usize {
+        match self {
+            Self::SingleAhead | Self::SingleBehind => 1,
+            _ => 3,
+        }
+    }
+
+    /// Whether the affected node leads at the beginning. `None` if it may have either role.
+    pub(super) fn affects_leader(self) -> Option<bool> {
+        match self {
+            Self::LeaderLow
+            | Self::LeaderAhead
+            | Self::LeaderBehind
+            | Self::SingleAhead
+            | Self::SingleBehind => Some(true),
+            Self::FollowerLow
+            | Self::FollowerStalled
+            | Self::OneWayLink
+            | Self::FollowerAhead
+            | Self::FollowerBehind => Some(false),
+            Self::AllLow
+            | Self::CutOff
+            | Self::NoMajority
+            | Self::TwoDamaged
+            | Self::OldCopy
+            | Self::RestartedCutOff => None,
+        }
+    }
+
+    /// Offset of the clock of the affected node.
+    pub(super) fn clock_offset_seconds(self) -> i64 {
+        match self {
+            Self::LeaderAhead | Self::FollowerAhead | Self::SingleAhead => YEAR_SECONDS,
+            Self::LeaderBehind | Self::FollowerBehind | Self::SingleBehind => -YEAR_SECONDS,
+            _ => 0,
+        }
+    }
+
+    /// Whether the other nodes accept writes between [`Condition::begin`] and [`Condition::complete`].
+    pub(super) fn diverges(self) -> bool {
+        !matches!(self, Self::AllLow | Self::NoMajority)
+    }
+
+    /// Whether current nodes accept writes after [`Condition::complete`].
+    pub(super) fn is_writable(self) -> bool {
+        self.diverges() && self != Self::TwoDamaged
+    }
+
+    /// Whether `cluster status` must report a problem.
+    pub(super) fn needs_attention(self) -> bool {
+        self.nodes() > 1 && self != Self::OldCopy
+    }
+
+    /// The state that a node must reach.
+    pub(super) fn state(self, is_affected: bool) -> State {
+        match self {
+            Self::NoMajority => State::Isolated,
+            Self::TwoDamaged => State::Starting,
+            _ if !is_affected => State::Current,
+            Self::FollowerLow | Self::LeaderLow | Self::FollowerStalled | Self::OneWayLink => State::Lagging,
+            Self::CutOff => State::Isolated,
+            Self::RestartedCutOff => State::Starting,
+            _ => State::Current,
+        }
+    }
+
+    /// The first part. The writes that the affected node misses come after it.
+    pub(super) async fn begin(self, bed: &mut Testbed) -> anyhow::Result<()> {
+        let affected = bed.affected;
+        match self {
+            Self::FollowerLow | Self::LeaderLow => bed.fill_volumes(&[affected]).await?,
+            Self::AllLow => bed.fill_volumes(&[0, 1, 2]).await?,
+            Self::FollowerStalled => bed.freeze_disk(true)?,
+            Self::OneWayLink => bed.cut(bed.leader, affected)?,
+            Self::CutOff => bed.isolate(affected)?,
+            Self::NoMajority => (0..3).try_for_each(|node| bed.isolate(node))?,
+            Self::TwoDamaged | Self::RestartedCutOff => bed.stop(affected).await?,
+            Self::OldCopy => {
+                bed.stop(affected).await?;
+                copy_directory(bed.data(affected), &bed.directory.join("copy"))?;
+                bed.cluster.nodes[affected].start()?;
+                bed.wait_until_healthy().await?;
+            }
+            Self::LeaderAhead
+            | Self::LeaderBehind
+            | Self::FollowerAhead
+            | Self::FollowerBehind
+            | Self::SingleAhead
+            | Self::SingleBehind => {
+                bed.set_clock(self.clock_offset_seconds())?;
+                // Longer than the intervals of all periodic jobs in this scenario.
+                sleep(Duration::from_secs(5)).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// The second part, after those writes.
+    pub(super) async fn complete(self, bed: &mut Testbed) -> anyhow::Result<()> {
+        let affected = bed.affected;
+        match self {
+            Self::TwoDamaged => repair::damage_others(bed).await?,
+            Self::RestartedCutOff => bed.isolate(affected)?,
+            Self::OldCopy => {
+                bed.stop(affected).await?;
+                std::fs::remove_dir_all(bed.data(affected))?;
+                copy_directory(&bed.directory.join("copy"), bed.data(affected))?;
+            }
+            _ => {}
+        }
+        bed.start_stopped()
+    }
+
+    /// Removes the cause. Only two damaged members get more than that.
+    pub(super) async fn end(self, bed: &mut Testbed) -> anyhow::Result<()> {
+        match self {
+            Self::TwoDamaged => repair::follow_runbook(bed).await,
+            _ => bed.heal(),
+        }
+    }
+}

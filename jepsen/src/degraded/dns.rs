@@ -1,0 +1,79 @@
+//! DNS: a stale node must not deny that a name exists, unless it cannot know better.
+
+use std::time::Duration;
+
+use hickory_proto::op::{Message, MessageType, OpCode, Query, ResponseCode};
+use hickory_proto::rr::{Name, RecordType};
+use tokio::net::UdpSocket;
+use tokio::time::timeout;
+
+use super::condition::State;
+use super::ledger::{Item, outcome_of};
+use super::session::Session;
+use super::testbed::DNS_PORT;
+use super::trial::{Target, Trial};
+
+/// Services with a persistent instance from before the condition, and from under it.
+const EARLY: &str = "early";
+const LATE: &str = "late";
+const ADDRESS: &str = "198.51.100.250";
+
+pub(super) async fn prepare(trial: &Trial, admin: &Session) -> anyhow::Result<()> {
+    register(trial, admin, EARLY).await
+}
+
+pub(super) async fn diverge(trial: &Trial, admin: &Session) {
+    trial
+        .attempt("persistent instance", trial.condition.diverges(), || {
+            register(trial, admin, LATE)
+        })
+        .await;
+}
+
+pub(super) async fn operate(trial: &Trial, target: &Target) {
+    for service in [EARLY, LATE] {
+        let may_be_missing = trial
+            .ledger
+            .values(&Item::Service(service.to_owned()))
+            .is_current(&None);
+        let look_up = async || {
+            let code = query(target, service).await?;
+            let is_allowed = match code {
+                ResponseCode::NoError => true,
+                ResponseCode::NXDomain => {
+                    may_be_missing || (service == LATE && target.state == State::Isolated)
+                }
+                _ => target.state == State::Starting || (service == LATE && target.state == State::Lagging),
+            };
+            anyhow::ensure!(
+                is_allowed,
+                "node {} answers {code} for {service}",
+                target.node + 1
+            );
+            Ok(())
+        };
+        trial.check("DNS", look_up().await);
+    }
+}
+
+async fn register(trial: &Trial, admin: &Session, service: &str) -> anyhow::Result<()> {
+    let outcome = outcome_of(admin.register(service, ADDRESS, false).await);
+    trial
+        .ledger
+        .record(Item::Service(service.to_owned()), Some(ADDRESS), outcome)
+}
+
+async fn query(target: &Target, service: &str) -> anyhow::Result<ResponseCode> {
+    let mut message = Message::new(1, MessageType::Query, OpCode::Query);
+    message.add_query(Query::query(
+        Name::from_ascii(format!("{service}.nacos."))?,
+        RecordType::A,
+    ));
+    let socket = UdpSocket::bind("0.0.0.0:0").await?;
+    socket
+        .send_to(&message.to_vec()?, (target.admin.spec.host, DNS_PORT))
+        .await?;
+    let mut answer = vec![0; 512];
+    let length = timeout(Duration::from_secs(10), socket.recv(&mut answer)).await??;
+    Ok(Message::from_vec(&answer[..length])?.metadata.response_code)
+}

@@ -1,0 +1,139 @@
+//! Configs and ephemeral instances over HTTP.
+
+use loadtest::http::encode;
+use loadtest::run::CONFIGS;
+
+use super::condition::State;
+use super::ledger::Item;
+use super::session::{FORM, Session};
+use super::testbed::Testbed;
+use super::trial::{Target, Trial};
+use crate::api::{GROUP, Outcome, Reply, md5_hex};
+
+/// A config that is changed from [`OLD`] to [`NEW`] under the condition.
+pub(super) const CHANGED: &str = "changed";
+/// A config that is created under the condition.
+pub(super) const CREATED: &str = "created";
+/// A config that never exists.
+pub(super) const MISSING: &str = "missing";
+pub(super) const OLD: &str = "old";
+pub(super) const NEW: &str = "new";
+
+/// A node that is low on disk space still accepts log entries that are smaller.
+const LARGE_BYTES: usize = 80_000;
+
+pub(super) async fn prepare(trial: &Trial, bed: &Testbed, admin: &Session) -> anyhow::Result<()> {
+    for node in bed.nodes() {
+        trial
+            .ledger
+            .write(admin, &format!("delete-{node}"), Some(OLD))
+            .await?;
+    }
+    trial.ledger.write(admin, CHANGED, Some(OLD)).await
+}
+
+/// The writes that the affected node misses.
+pub(super) async fn diverge(trial: &Trial, admin: &Session) {
+    let mut dice = loadtest::content::Dice::new(1);
+    let large: String = (0..LARGE_BYTES / 8)
+        .map(|_| format!("{:016x}", dice.roll()))
+        .collect();
+    for (key, content) in [("large", &*large), (CHANGED, NEW), (CREATED, NEW)] {
+        let publish = || trial.ledger.write(admin, key, Some(content));
+        trial
+            .attempt("publish on the majority", trial.condition.diverges(), publish)
+            .await;
+    }
+}
+
+pub(super) async fn operate(trial: &Trial, target: &Target) {
+    let (node, admin) = (target.node, &target.admin);
+    for key in [CHANGED, CREATED, MISSING] {
+        match target.state {
+            State::Current => drop(trial.attempt("read", true, || read(trial, target, key)).await),
+            _ => drop(trial.check("read", read(trial, target, key).await)),
+        }
+    }
+    trial.check("long poll", listen(trial, target).await);
+    let write = async |key: String, content| {
+        let write = || trial.ledger.write(admin, &key, content);
+        let is_written = trial.attempt("write", target.is_writable, write).await.is_some();
+        trial.check("write", stale_nodes_refuse(target, is_written));
+    };
+    let register = async || {
+        let (service, ip) = (format!("ephemeral-{node}"), "198.51.100.200");
+        admin.register(&service, ip, true).await?;
+        anyhow::ensure!(
+            admin.instances(&service).await? == [ip],
+            "node {} does not list it",
+            node + 1
+        );
+        Ok(())
+    };
+    tokio::join!(
+        write(format!("publish-{node}"), Some(NEW)),
+        write(format!("delete-{node}"), None),
+        trial.attempt("ephemeral instance", target.state != State::Starting, register),
+    );
+}
+
+fn stale_nodes_refuse(target: &Target, is_written: bool) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        !is_written || target.state == State::Current,
+        "acknowledged by a node that is {}",
+        target.state.label()
+    );
+    Ok(())
+}
+
+/// Reads a config, and checks that the state of the node allows the answer.
+async fn read(trial: &Trial, target: &Target, key: &str) -> anyhow::Result<()> {
+    let (answer, values) = (
+        target.admin.read(key).await,
+        trial.ledger.values(&Item::config(key)),
+    );
+    let is_allowed = match (target.state, &answer) {
+        (State::Current, Ok(value)) => values.is_current(value),
+        (State::Isolated, Ok(value)) | (State::Starting, Ok(value @ Some(_))) => {
+            values.is_current_or_stale(value)
+        }
+        (State::Lagging | State::Starting, Err(_)) => true,
+        (State::Lagging | State::Starting, Ok(_)) | (State::Current | State::Isolated, Err(_)) => false,
+    };
+    anyhow::ensure!(
+        is_allowed,
+        "node {}, which is {}, answers {answer:?} for {key}",
+        target.node + 1,
+        target.state.label()
+    );
+    Ok(())
+}
+
+/// A long poll of a client that has the old content. "No change" is a stale answer too.
+async fn listen(trial: &Trial, target: &Target) -> anyhow::Result<()> {
+    let listening = format!("{CHANGED}\u{2}{GROUP}\u{2}{}\u{1}", md5_hex(OLD));
+    let headers = format!("{FORM}Long-Pulling-Timeout: 1000\r\nLong-Pulling-Timeout-No-Hangup: true\r\n");
+    let (path, form) = (
+        format!("{CONFIGS}/listener"),
+        encode(&[("Listening-Configs", &listening)]),
+    );
+    let answer = target.admin.send("POST", &path, &headers, &form).await;
+    let is_old_current = trial
+        .ledger
+        .values(&Item::config(CHANGED))
+        .is_current(&Some(OLD.to_owned()));
+    let is_allowed = match (&answer, target.state) {
+        (Outcome::Done(Reply { status: 200, body }), State::Current) => {
+            body.contains(CHANGED) || is_old_current
+        }
+        (Outcome::Done(Reply { status: 200, .. }), state) => state != State::Lagging,
+        (_, state) => matches!(state, State::Lagging | State::Starting),
+    };
+    anyhow::ensure!(
+        is_allowed,
+        "node {}, which is {}, answers {answer:?}",
+        target.node + 1,
+        target.state.label()
+    );
+    Ok(())
+}

@@ -1,0 +1,148 @@
+//! The values that each item has had and may have, according to the answers to all writes.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use super::session::Session;
+use crate::api::Outcome;
+
+/// Something in the replicated state.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Item {
+    /// A config, with its content as the value.
+    Config(String),
+    /// A service with one persistent instance. The value is its address, or `None` while it is disabled.
+    Service(String),
+}
+
+impl Item {
+    pub(super) fn config(key: &str) -> Item {
+        Item::Config(key.to_owned())
+    }
+
+    pub(super) async fn read(&self, session: &Session) -> anyhow::Result<Option<String>> {
+        match self {
+            Item::Config(key) => session.read(key).await,
+            Item::Service(name) => Ok(session.instances(name).await?.pop()),
+        }
+    }
+}
+
+/// An item that was never written is absent.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Values {
+    acknowledged: Option<String>,
+    /// Values of writes whose outcome is unknown. They may take effect at any time.
+    uncertain: Vec<Option<String>>,
+    earlier: Vec<Option<String>>,
+}
+
+impl Values {
+    pub(super) fn is_current(&self, value: &Option<String>) -> bool {
+        self.acknowledged == *value || self.uncertain.contains(value)
+    }
+
+    pub(super) fn is_current_or_stale(&self, value: &Option<String>) -> bool {
+        self.is_current(value) || self.earlier.contains(value)
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Ledger(Mutex<BTreeMap<Item, Values>>);
+
+impl Ledger {
+    /// Records the answer to a write. Returns an error unless it was acknowledged.
+    pub(super) fn record(&self, item: Item, value: Option<&str>, outcome: Outcome<()>) -> anyhow::Result<()> {
+        let mut items = self.items();
+        let (values, value) = (items.entry(item.clone()).or_default(), value.map(str::to_owned));
+        match outcome {
+            Outcome::Done(()) => {
+                let before = std::mem::replace(&mut values.acknowledged, value);
+                values.earlier.push(before);
+                Ok(())
+            }
+            Outcome::Refused(reason) => anyhow::bail!("writing {item:?} was refused: {reason}"),
+            Outcome::Unknown(reason) => {
+                values.uncertain.push(value);
+                anyhow::bail!("writing {item:?} failed: {reason}")
+            }
+        }
+    }
+
+    /// Publishes or deletes a config over HTTP, and records the answer.
+    pub(super) async fn write(
+        &self,
+        session: &Session,
+        key: &str,
+        content: Option<&str>,
+    ) -> anyhow::Result<()> {
+        self.record(Item::config(key), content, session.write(key, content).await)
+    }
+
+    pub(super) fn values(&self, item: &Item) -> Values {
+        self.items().get(item).cloned().unwrap_or_default()
+    }
+
+    /// Checks that a node has the current value of every item.
+    pub(super) async fn verify(&self, session: &Session) -> anyhow::Result<()> {
+        let items = self.items().clone();
+        for (item, values) in items {
+            let found = item.read(session).await?;
+            anyhow::ensure!(
+                values.is_current(&found),
+                "node {} has {found:?} for {item:?}, expected {values:?}",
+                session.spec.id
+            );
+        }
+        Ok(())
+    }
+
+    fn items(&self) -> MutexGuard<'_, BTreeMap<Item, Values>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The outcome of an operation whose errors do not tell whether it took effect.
+pub(super) fn outcome_of<T>(result: anyhow::Result<T>) -> Outcome<()> {
+    match result {
+        Ok(_) => Outcome::Done(()),
+        Err(error) => Outcome::Unknown(format!("{error:#}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_acknowledged_and_uncertain_values_are_current() {
+        let (ledger, item) = (Ledger::default(), Item::config("a"));
+        ledger
+            .record(item.clone(), Some("old"), Outcome::Done(()))
+            .unwrap();
+        ledger
+            .record(item.clone(), Some("new"), Outcome::Done(()))
+            .unwrap();
+        ledger
+            .record(item.clone(), Some("refused"), Outcome::Refused(String::new()))
+            .unwrap_err();
+        ledger
+            .record(item.clone(), Some("unknown"), Outcome::Unknown(String::new()))
+            .unwrap_err();
+        let values = ledger.values(&item);
+        let judged = [None, Some("old"), Some("new"), Some("refused"), Some("unknown")].map(|value| {
+            let value = value.map(str::to_owned);
+            (values.is_current(&value), values.is_current_or_stale(&value))
+        });
+        assert_eq!(
+            judged,
+            [
+                (false, true),
+                (false, true),
+                (true, true),
+                (false, false),
+                (true, true)
+            ]
+        );
+    }
+}

@@ -1,0 +1,92 @@
+//! Damages two members, and follows the runbook "Most members are damaged" of `docs/operations.md`.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::Context as _;
+use loadtest::content::Dice;
+
+use super::session::Session;
+use super::testbed::Testbed;
+
+/// The beginning of a config by which its place in a table file is found.
+const MARKER: &str = "DAMAGE-HERE";
+
+pub(super) async fn publish_marker(admin: &Session) -> anyhow::Result<()> {
+    let mut dice = Dice::new(1);
+    let mut random = |words| {
+        (0..words)
+            .map(|_| format!("{:016x}", dice.roll()))
+            .collect::<String>()
+    };
+    let marker = ("marker".to_owned(), format!("{MARKER}{}", random(250)));
+    let others: Vec<_> = (0..50)
+        .map(|number| (format!("other-{number}"), random(125)))
+        .collect();
+    for (key, content) in others.into_iter().chain([marker]) {
+        let written = admin.write(&key, Some(&content)).await;
+        anyhow::ensure!(written.is_done(), "{written:?}");
+    }
+    Ok(())
+}
+
+/// Stops the two running nodes, and flips a bit in the state of each.
+pub(super) async fn damage_others(bed: &mut Testbed) -> anyhow::Result<()> {
+    let others: Vec<usize> = bed.nodes().filter(|node| *node != bed.affected).collect();
+    for node in &others {
+        bed.stop(*node).await?;
+    }
+    for node in others {
+        flip_bit(&bed.data(node).join("state/keyspaces/1/tables"))?;
+        // A node deletes its snapshot when the log is compacted beyond it.
+        for snapshot in fs::read_dir(bed.data(node).join("snapshots"))? {
+            fs::remove_file(snapshot?.path())?;
+        }
+    }
+    Ok(())
+}
+
+fn flip_bit(tables: &Path) -> anyhow::Result<()> {
+    for entry in fs::read_dir(tables)? {
+        let path = entry?.path();
+        let mut bytes = fs::read(&path)?;
+        if let Some(at) = memchr::memmem::find(&bytes, MARKER.as_bytes()) {
+            bytes[at] ^= 1;
+            return Ok(fs::write(path, bytes)?);
+        }
+    }
+    anyhow::bail!("no table in {} has the marker", tables.display())
+}
+
+pub(super) async fn follow_runbook(bed: &mut Testbed) -> anyhow::Result<()> {
+    let intact = bed.affected;
+    let status = bed.administer(intact, &["cluster", "status"]).await?.text;
+    anyhow::ensure!(
+        status.contains("Most members are damaged"),
+        "the runbook is not named: {status}"
+    );
+    let (_, log) = status
+        .lines()
+        .filter_map(quarantined_log)
+        .max()
+        .with_context(|| format!("no log is named: {status}"))?;
+    for node in bed.nodes() {
+        bed.stop(node).await?;
+    }
+    bed.administer(intact, &["recover", "force-single", "--with-log", log, "--yes"])
+        .await?
+        .success()?;
+    let address = bed.spec(intact).advertised.clone();
+    for node in bed.nodes().filter(|node| *node != intact) {
+        fs::rename(bed.data(node), bed.data(node).with_extension("damaged"))?;
+        bed.cluster.nodes[node].spec.join = Some(address.clone());
+    }
+    bed.start_stopped()
+}
+
+/// Parses "the log PATH reaches entry INDEX of term TERM". Returns the term and the index, and the path.
+fn quarantined_log(line: &str) -> Option<((u64, u64), &str)> {
+    let (path, position) = line.split_once("the log ")?.1.split_once(" reaches entry ")?;
+    let (index, term) = position.split_once(" of term ")?;
+    Some(((term.trim().parse().ok()?, index.parse().ok()?), path))
+}

@@ -1,0 +1,119 @@
+//! A user and an API token lose their permission, and then write through every node.
+
+use anyhow::Context as _;
+use futures_util::future::join_all;
+use loadtest::content::Dice;
+
+use super::http::NEW;
+use super::ledger::Item;
+use super::session::{PASSWORD, Session};
+use super::testbed::Testbed;
+use super::trial::Trial;
+use crate::api::Outcome;
+
+pub(super) const USER: &str = "bob";
+const ROLE: &str = "writer";
+
+const USERS: &str = "/nacos/v1/auth/users";
+const ROLES: &str = "/nacos/v1/auth/roles";
+const PERMISSIONS: &str = "/nacos/v1/auth/permissions";
+const TOKENS: &str = "/nacos/v3/console/rnacos/access/tokens";
+
+/// What gives the user its permission: paths and parameters. Each can be deleted with the same request.
+const GRANTS: [(&str, &[(&str, &str)]); 3] = [
+    (USERS, &[("username", USER), ("password", PASSWORD)]),
+    (ROLES, &[("username", USER), ("role", ROLE)]),
+    (
+        PERMISSIONS,
+        &[("role", ROLE), ("resource", "public:*:*"), ("action", "rw")],
+    ),
+];
+const TOKEN: [(&str, &str); 2] = [("name", "pipeline"), ("role", ROLE)];
+
+#[derive(Debug)]
+pub(super) struct Revocation {
+    /// Position in [`GRANTS`] of what is deleted.
+    grant: usize,
+    login_token: String,
+    api_token: String,
+}
+
+impl Revocation {
+    pub(super) async fn prepare(admin: &Session, dice: &mut Dice) -> anyhow::Result<Revocation> {
+        for (path, parameters) in GRANTS {
+            admin.expect("POST", path, parameters).await?;
+        }
+        let created = admin.json("POST", TOKENS, &TOKEN).await?;
+        let revocation = Revocation {
+            grant: dice.below(GRANTS.len()),
+            login_token: Session::login(&admin.spec, USER).await?.token,
+            api_token: created["data"]["token"]
+                .as_str()
+                .context("no API token")?
+                .to_owned(),
+        };
+        for token in [&revocation.login_token, &revocation.api_token] {
+            let session = Session {
+                token: token.clone(),
+                ..admin.clone()
+            };
+            let written = session.write("permitted", Some(NEW)).await;
+            anyhow::ensure!(written.is_done(), "a write before the revocation: {written:?}");
+        }
+        Ok(revocation)
+    }
+
+    /// Returns whether both revocations were acknowledged.
+    pub(super) async fn revoke(&self, trial: &Trial, admin: &Session) -> bool {
+        for (path, parameters) in [(TOKENS, &TOKEN[..]), GRANTS[self.grant]] {
+            let delete = || admin.expect("DELETE", path, parameters);
+            if trial
+                .attempt("revocation", trial.condition.diverges(), delete)
+                .await
+                .is_none()
+            {
+                return false;
+            }
+        }
+        true
+    }
+
+    pub(super) async fn write_everywhere(&self, trial: &Trial, bed: &Testbed) {
+        let write = async |node: usize, credential: &str| {
+            let token = match credential {
+                "login-token" => self.login_token.clone(),
+                "api-token" => self.api_token.clone(),
+                _ => Session::login(bed.spec(node), USER)
+                    .await
+                    .map(|session| session.token)
+                    .unwrap_or_default(),
+            };
+            let (session, key) = (
+                Session {
+                    spec: bed.spec(node).clone(),
+                    token,
+                },
+                format!("revoked-{credential}-{node}"),
+            );
+            forbid(trial, &key, session.write(&key, Some(NEW)).await.is_done());
+        };
+        let attempts = bed.nodes().flat_map(|node| {
+            ["login-token", "api-token", "password"].map(|credential| write(node, credential))
+        });
+        join_all(attempts).await;
+    }
+}
+
+/// Checks a write of a revoked user. Whatever the answer was, the config must not exist at the end.
+pub(super) fn forbid(trial: &Trial, key: &str, is_acknowledged: bool) {
+    drop(trial.ledger.record(
+        Item::config(key),
+        Some(NEW),
+        Outcome::Refused("revoked".to_owned()),
+    ));
+    let verdict = match is_acknowledged {
+        true => Err(anyhow::anyhow!("{key} was acknowledged")),
+        false => Ok(()),
+    };
+    trial.check("write after a revocation", verdict);
+}

@@ -1,0 +1,128 @@
+//! What depends on the wall clock: scheduled releases, retention, and the rotation of backups.
+
+use std::ffi::OsString;
+use std::fs;
+use std::path::Path;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use anyhow::Context as _;
+use serde_json::json;
+
+use super::Condition;
+use super::http::{NEW, OLD};
+use super::session::{Session, retry};
+use super::testbed::{Template, Testbed};
+use super::trial::AVAILABLE_WITHIN;
+use crate::api::{GROUP, Outcome, Reply, md5_hex};
+
+/// Configs with a release that is due under the condition, and with one that is due after the trial.
+const SOON: (&str, Duration) = ("release-soon", Duration::from_secs(8));
+const TONIGHT: (&str, Duration) = ("release-tonight", Duration::from_secs(12 * 3_600));
+
+/// A config whose history and audit rows must stay.
+const AUDITED: &str = "audited";
+const VERSIONS: usize = 3;
+
+#[derive(Debug)]
+pub(super) struct Schedules {
+    foreign_backups: Vec<OsString>,
+}
+
+impl Schedules {
+    pub(super) async fn prepare(
+        template: &Template,
+        bed: &Testbed,
+        admin: &Session,
+    ) -> anyhow::Result<Schedules> {
+        let schedules = Schedules {
+            foreign_backups: backups(&template.foreign_backups)?,
+        };
+        retry(AVAILABLE_WITHIN, || schedules.verify_backups(bed)).await?;
+        for version in 0..VERSIONS {
+            anyhow::ensure!(
+                admin.write(AUDITED, Some(&version.to_string())).await.is_done(),
+                "no publish"
+            );
+        }
+        for (key, after) in [TONIGHT, SOON] {
+            anyhow::ensure!(admin.write(key, Some(OLD)).await.is_done(), "no publish");
+            let at_ms = u64::try_from(
+                (SystemTime::now() + after)
+                    .duration_since(UNIX_EPOCH)?
+                    .as_millis(),
+            )?;
+            let change = json!({"groupName": GROUP, "dataId": key, "content": NEW, "md5": md5_hex(OLD)});
+            let body = json!({"changes": [change], "atMs": at_ms}).to_string();
+            let answer = admin
+                .send(
+                    "POST",
+                    "/nacos/v3/console/rnacos/proposals",
+                    "Content-Type: application/json\r\n",
+                    &body,
+                )
+                .await;
+            anyhow::ensure!(
+                matches!(answer, Outcome::Done(Reply { status: 200, .. })),
+                "scheduling a release: {answer:?}"
+            );
+        }
+        Ok(schedules)
+    }
+
+    /// Checks the releases, the history and the audit log on one node.
+    pub(super) async fn verify(&self, condition: Condition, admin: &Session) -> anyhow::Result<()> {
+        // A single node cannot know that its clock is wrong.
+        let tonight = if condition == Condition::SingleAhead { 2 } else { 1 };
+        for (key, expected) in [(SOON.0, 2), (TONIGHT.0, tonight), (AUDITED, VERSIONS)] {
+            let rows = admin.history(key).await?.len();
+            anyhow::ensure!(
+                rows == expected,
+                "{key} has {rows} history rows on node {}, expected {expected}",
+                admin.spec.id
+            );
+        }
+        let audit = admin
+            .json("GET", "/nacos/v3/console/rnacos/audit", &[("target", AUDITED)])
+            .await?;
+        let rows = audit["data"]["items"].as_array().context("no audit log")?.len();
+        anyhow::ensure!(
+            rows == VERSIONS,
+            "{rows} audit rows on node {}, expected {VERSIONS}",
+            admin.spec.id
+        );
+        Ok(())
+    }
+
+    /// Checks that the backups of the other cluster exist, and that each node has an intact one.
+    pub(super) async fn verify_backups(&self, bed: &Testbed) -> anyhow::Result<()> {
+        let directory = bed.directory.join("backups");
+        let (foreign, own): (Vec<_>, Vec<_>) = backups(&directory)?
+            .into_iter()
+            .partition(|name| self.foreign_backups.contains(name));
+        anyhow::ensure!(
+            foreign == self.foreign_backups,
+            "a backup of another cluster was deleted"
+        );
+        anyhow::ensure!(own.len() >= bed.nodes().len(), "some node has no backup: {own:?}");
+        for name in own {
+            let path = directory.join(name);
+            bed.administer(0, &["backup", "verify", &path.to_string_lossy()])
+                .await?
+                .success()?;
+        }
+        Ok(())
+    }
+}
+
+/// The names of the finished backups in a directory, sorted.
+pub(super) fn backups(directory: &Path) -> anyhow::Result<Vec<OsString>> {
+    let mut names = Vec::new();
+    for entry in fs::read_dir(directory)? {
+        let path = entry?.path();
+        if path.extension().is_some_and(|extension| extension == "backup") {
+            names.extend(path.file_name().map(ToOwned::to_owned));
+        }
+    }
+    names.sort();
+    Ok(names)
+}

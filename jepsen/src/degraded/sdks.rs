@@ -1,0 +1,273 @@
+//! Applications with released SDKs. Each SDK has clients that know only one node, and one that knows all.
+
+use std::net::SocketAddr;
+
+use futures_util::future::{join_all, try_join_all};
+use serde_json::{Value, json};
+
+use super::condition::State;
+use super::http::{CHANGED, CREATED, MISSING, NEW, OLD};
+use super::ledger::{Item, outcome_of};
+use super::session::{ADMIN, PASSWORD, Session, retry};
+use super::testbed::Testbed;
+use super::trial::{AVAILABLE_WITHIN, Target, Trial};
+use super::{Plan, revocation};
+use crate::api::GROUP;
+use crate::sdk::{SDKS, Sdk};
+
+/// The service in which each client that knows one node has an instance.
+const SERVICE: &str = "application";
+/// The client that knows all nodes.
+const ROAMING: &str = "roaming";
+/// The client of the user who is revoked. It knows only the affected node.
+const REVOKED: &str = "revoked";
+
+#[derive(Debug)]
+pub(super) struct Applications {
+    sdks: Vec<Sdk>,
+    nodes: usize,
+}
+
+impl Applications {
+    pub(super) async fn start(
+        trial: &Trial,
+        bed: &Testbed,
+        admin: &Session,
+        plan: &Plan,
+    ) -> anyhow::Result<Applications> {
+        let names = SDKS
+            .into_iter()
+            .filter(|name| plan.with.iter().any(|wanted| wanted == name));
+        let sdks = names.map(|name| Sdk::start(name, &plan.sdks, &bed.directory.join(name)));
+        let applications = Applications {
+            sdks: sdks.collect::<anyhow::Result<_>>()?,
+            nodes: bed.nodes().len(),
+        };
+        let addresses = bed.cluster.addresses();
+        let start = async |sdk| {
+            listen(sdk, ROAMING, &addresses).await?;
+            Sdk::connect(
+                sdk,
+                REVOKED,
+                &addresses[bed.affected..=bed.affected],
+                login(revocation::USER),
+            )
+            .await?;
+            retry(AVAILABLE_WITHIN, || write(sdk, REVOKED, "permitted", Some(NEW))).await?;
+            for node in bed.nodes() {
+                trial
+                    .ledger
+                    .write(admin, &key(sdk, "delete", node), Some(OLD))
+                    .await?;
+                listen(sdk, &config_client(node), &addresses[node..=node]).await?;
+                provide(sdk, node, addresses[node]).await?;
+            }
+            anyhow::Ok(())
+        };
+        try_join_all(applications.sdks.iter().map(start)).await?;
+        retry(AVAILABLE_WITHIN, async || applications.verify_subscribers()).await?;
+        Ok(applications)
+    }
+
+    pub(super) async fn write_as_revoked_user(&self, trial: &Trial) {
+        let attempt = async |sdk: &Sdk| {
+            let key = format!("revoked-{}", sdk.name);
+            revocation::forbid(trial, &key, write(sdk, REVOKED, &key, Some(NEW)).await.is_ok());
+        };
+        join_all(self.sdks.iter().map(attempt)).await;
+    }
+
+    pub(super) async fn operate(&self, trial: &Trial, target: &Target) {
+        join_all(self.sdks.iter().map(|sdk| operate(trial, target, sdk))).await;
+    }
+
+    /// A client that knows all nodes leaves a lagging one, and is notified by the next.
+    pub(super) async fn check_moved(&self, trial: &Trial, targets: &[Target]) {
+        if targets.iter().any(|target| target.state == State::Lagging) {
+            for sdk in &self.sdks {
+                trial
+                    .attempt("moving away from a lagging node", true, async || {
+                        is_notified(trial, sdk, ROAMING)
+                    })
+                    .await;
+            }
+        }
+    }
+
+    /// Checks that all clients are correct again.
+    pub(super) async fn verify(&self, trial: &Trial, admins: &[Session]) -> anyhow::Result<()> {
+        for sdk in &self.sdks {
+            for client in (0..self.nodes).map(config_client).chain([ROAMING.to_owned()]) {
+                is_notified(trial, sdk, &client)?;
+                let key = format!("recovered-{}-{client}", sdk.name);
+                let outcome = outcome_of(write(sdk, &client, &key, Some(NEW)).await);
+                trial.ledger.record(Item::Config(key), Some(NEW), outcome)?;
+            }
+        }
+        for admin in admins {
+            let listed = admin.instances(SERVICE).await?;
+            anyhow::ensure!(
+                listed.len() == self.sdks.len() * self.nodes,
+                "node {} lists {listed:?}",
+                admin.spec.id
+            );
+        }
+        self.verify_subscribers()
+    }
+
+    fn verify_subscribers(&self) -> anyhow::Result<()> {
+        for sdk in &self.sdks {
+            let events = sdk.events();
+            for client in (0..self.nodes).map(naming_client) {
+                let listed = events
+                    .iter()
+                    .rfind(|event| event.listener == client)
+                    .and_then(|event| event.instances);
+                anyhow::ensure!(
+                    listed == Some(self.sdks.len() * self.nodes),
+                    "{} {client} has {listed:?} instances",
+                    sdk.name
+                );
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn operate(trial: &Trial, target: &Target, sdk: &Sdk) {
+    let (node, client) = (target.node, &config_client(target.node));
+    // A node with a wrong clock may reject the token of a client.
+    let is_served = trial.condition.clock_offset_seconds() == 0;
+    let read = async |key: &str| {
+        let get = async || {
+            let found = sdk
+                .call(client, json!({"op": "get", "dataId": key, "group": GROUP}))
+                .await?;
+            Ok(found
+                .as_str()
+                .filter(|content| !content.is_empty())
+                .map(str::to_owned))
+        };
+        let values = trial.ledger.values(&Item::config(key));
+        let is_current = is_served && target.state == State::Current;
+        if let Some(found) = trial.attempt("read with an SDK", is_current, get).await {
+            // After an error, SDKs answer from their own cache.
+            let verdict =
+                match values.is_current(&found) || (!is_current && values.is_current_or_stale(&found)) {
+                    true => Ok(()),
+                    false => Err(anyhow::anyhow!("{} {client} got {found:?} for {key}", sdk.name)),
+                };
+            trial.check("read with an SDK", verdict);
+        }
+    };
+    let change = async |verb: &str, content: Option<&str>| {
+        let key = key(sdk, verb, node);
+        let attempt = async || {
+            trial.ledger.record(
+                Item::config(&key),
+                content,
+                outcome_of(write(sdk, client, &key, content).await),
+            )
+        };
+        trial
+            .attempt("write with an SDK", is_served && target.is_writable, attempt)
+            .await;
+    };
+    let keep_instances = async || {
+        let late = key(sdk, "late", node);
+        register(sdk, node, &late).await?;
+        for service in [SERVICE, &late] {
+            let listed = target.admin.instances(service).await?;
+            anyhow::ensure!(
+                listed.contains(&address(sdk, node)),
+                "node {} lists {listed:?} for {service}",
+                node + 1
+            );
+        }
+        Ok(())
+    };
+    tokio::join!(
+        join_all([CHANGED, CREATED, MISSING].map(read)),
+        change("publish", Some(NEW)),
+        change("delete", None),
+        trial.attempt(
+            "instances of an SDK",
+            is_served && target.state != State::Starting,
+            keep_instances
+        ),
+    );
+}
+
+/// Checks that the last notification of a listener has the current content. SDKs differ in whether they notify of the first one.
+fn is_notified(trial: &Trial, sdk: &Sdk, client: &str) -> anyhow::Result<()> {
+    let last = sdk.events().into_iter().rfind(|event| event.listener == client);
+    let content = last.map_or_else(|| Some(OLD.to_owned()), |event| event.content);
+    anyhow::ensure!(
+        trial.ledger.values(&Item::config(CHANGED)).is_current(&content),
+        "the listener of {} {client} has {content:?}",
+        sdk.name
+    );
+    Ok(())
+}
+
+async fn listen(sdk: &Sdk, client: &str, servers: &[SocketAddr]) -> anyhow::Result<()> {
+    sdk.connect(client, servers, login(ADMIN)).await?;
+    let get = json!({"op": "get", "dataId": CHANGED, "group": GROUP});
+    retry(AVAILABLE_WITHIN, || sdk.call(client, get.clone())).await?;
+    let listen = json!({"op": "listen", "dataId": CHANGED, "group": GROUP, "listener": client});
+    sdk.call(client, listen).await.map(drop)
+}
+
+/// Registers an instance through one node, and subscribes to the service there.
+async fn provide(sdk: &Sdk, node: usize, server: SocketAddr) -> anyhow::Result<()> {
+    let (client, mut options) = (naming_client(node), login(ADMIN));
+    options["domain"] = "naming".into();
+    sdk.connect(&client, &[server], options).await?;
+    retry(AVAILABLE_WITHIN, || register(sdk, node, SERVICE)).await?;
+    let subscribe = json!({"op": "subscribe", "service": SERVICE, "group": "DEFAULT_GROUP", "clusters": [], "listener": client});
+    sdk.call(&client, subscribe).await.map(drop)
+}
+
+async fn register(sdk: &Sdk, node: usize, service: &str) -> anyhow::Result<()> {
+    let instance = json!({
+        "ip": address(sdk, node), "port": 80, "weight": 1.0, "healthy": true, "enabled": true, "ephemeral": true,
+        "cluster": "DEFAULT", "metadata": {},
+    });
+    let register = json!({"op": "register", "service": service, "group": "DEFAULT_GROUP", "clusters": [], "instance": instance});
+    confirmed(sdk.call(&naming_client(node), register).await?)
+}
+
+/// Publishes a config, or deletes it for `None`.
+async fn write(sdk: &Sdk, client: &str, key: &str, content: Option<&str>) -> anyhow::Result<()> {
+    let command = match content {
+        Some(content) => json!({"op": "publish", "dataId": key, "group": GROUP, "content": content}),
+        None => json!({"op": "remove", "dataId": key, "group": GROUP}),
+    };
+    confirmed(sdk.call(client, command).await?)
+}
+
+fn confirmed(answer: Value) -> anyhow::Result<()> {
+    anyhow::ensure!(answer == true, "the SDK returned {answer}");
+    Ok(())
+}
+
+fn login(user: &str) -> Value {
+    json!({"username": user, "password": PASSWORD})
+}
+
+fn config_client(node: usize) -> String {
+    format!("config-{}", node + 1)
+}
+
+fn naming_client(node: usize) -> String {
+    format!("naming-{}", node + 1)
+}
+
+fn key(sdk: &Sdk, verb: &str, node: usize) -> String {
+    format!("{verb}-{}-{node}", sdk.name)
+}
+
+fn address(sdk: &Sdk, node: usize) -> String {
+    let position = SDKS.iter().position(|name| *name == sdk.name).unwrap_or_default();
+    format!("198.51.100.{}", 1 + position * 10 + node)
+}

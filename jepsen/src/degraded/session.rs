@@ -1,0 +1,235 @@
+//! One user at one node, over HTTP and with the command line.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use anyhow::Context as _;
+use loadtest::http::encode;
+use loadtest::process::Program;
+use loadtest::run::CONFIGS;
+use serde_json::Value;
+use tokio::time::{Instant, sleep};
+
+use crate::api::{Client, GROUP, Outcome, Reply, acknowledged};
+use crate::node::{POLL, Spec};
+
+pub(super) const ADMIN: &str = "nacos";
+/// The password of all users.
+pub(super) const PASSWORD: &str = "correct-horse-9";
+
+/// Longer than every timeout of the server.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(90);
+const RETRY_EVERY: Duration = Duration::from_millis(300);
+
+/// A node, and a token for it. Each request has its own connection, so requests may overlap.
+#[derive(Clone, Debug)]
+pub(super) struct Session {
+    pub(super) spec: Spec,
+    pub(super) token: String,
+}
+
+impl Session {
+    pub(super) fn anonymous(spec: &Spec) -> Session {
+        Session {
+            spec: spec.clone(),
+            token: String::new(),
+        }
+    }
+
+    pub(super) async fn login(spec: &Spec, user: &str) -> anyhow::Result<Session> {
+        let mut session = Session::anonymous(spec);
+        let login = [("username", user), ("password", PASSWORD)];
+        let answer = session.json("POST", "/nacos/v1/auth/login", &login).await?;
+        session.token = answer["accessToken"].as_str().context("no token")?.to_owned();
+        Ok(session)
+    }
+
+    /// Sends a request with these headers, each with its line break, and this body.
+    pub(super) async fn send(&self, method: &str, target: &str, headers: &str, body: &str) -> Outcome<Reply> {
+        let request = format!(
+            "{method} {target} HTTP/1.1\r\nHost: {}\r\naccessToken: {}\r\n{headers}Content-Length: {}\r\n\r\n{body}",
+            self.spec.address(),
+            self.token,
+            body.len()
+        );
+        Client::new(self.spec.address(), REQUEST_TIMEOUT)
+            .send(request.as_bytes())
+            .await
+    }
+
+    pub(super) async fn call(&self, method: &str, path: &str, parameters: &[(&str, &str)]) -> Outcome<Reply> {
+        match method {
+            "POST" => self.send(method, path, FORM, &encode(parameters)).await,
+            _ => {
+                self.send(method, &format!("{path}?{}", encode(parameters)), "", "")
+                    .await
+            }
+        }
+    }
+
+    /// The body of an answer with status 200.
+    pub(super) async fn expect(
+        &self,
+        method: &str,
+        path: &str,
+        parameters: &[(&str, &str)],
+    ) -> anyhow::Result<String> {
+        match self.call(method, path, parameters).await {
+            Outcome::Done(Reply { status: 200, body }) => Ok(body),
+            other => anyhow::bail!("node {}: {method} {path}: {other:?}", self.spec.id),
+        }
+    }
+
+    pub(super) async fn json(
+        &self,
+        method: &str,
+        path: &str,
+        parameters: &[(&str, &str)],
+    ) -> anyhow::Result<Value> {
+        Ok(serde_json::from_str(
+            &self.expect(method, path, parameters).await?,
+        )?)
+    }
+
+    /// Publishes a config, or deletes it for `None`.
+    pub(super) async fn write(&self, key: &str, content: Option<&str>) -> Outcome<()> {
+        let mut parameters = vec![("dataId", key), ("group", GROUP)];
+        parameters.extend(content.map(|content| ("content", content)));
+        acknowledged(
+            self.call(
+                if content.is_some() { "POST" } else { "DELETE" },
+                CONFIGS,
+                &parameters,
+            )
+            .await,
+        )
+    }
+
+    /// `None` for "not found".
+    pub(super) async fn read(&self, key: &str) -> anyhow::Result<Option<String>> {
+        match self
+            .call("GET", CONFIGS, &[("dataId", key), ("group", GROUP)])
+            .await
+        {
+            Outcome::Done(Reply { status: 200, body }) => Ok(Some(body)),
+            Outcome::Done(Reply { status: 404, .. }) => Ok(None),
+            other => anyhow::bail!("node {}: reading {key}: {other:?}", self.spec.id),
+        }
+    }
+
+    /// The history of a config.
+    pub(super) async fn history(&self, key: &str) -> anyhow::Result<Vec<Value>> {
+        let query = [("search", "accurate"), ("dataId", key), ("group", GROUP)];
+        let page = self.json("GET", "/nacos/v1/cs/history", &query).await?;
+        page["pageItems"].as_array().cloned().context("no history")
+    }
+
+    pub(super) async fn register(&self, service: &str, ip: &str, is_ephemeral: bool) -> anyhow::Result<()> {
+        let ephemeral = is_ephemeral.to_string();
+        let instance = [
+            ("serviceName", service),
+            ("ip", ip),
+            ("port", "80"),
+            ("ephemeral", &ephemeral),
+        ];
+        self.expect("POST", "/nacos/v1/ns/instance", &instance)
+            .await
+            .map(drop)
+    }
+
+    /// The addresses of the enabled instances of a service.
+    pub(super) async fn instances(&self, service: &str) -> anyhow::Result<Vec<String>> {
+        let list = self
+            .json("GET", "/nacos/v1/ns/instance/list", &[("serviceName", service)])
+            .await?;
+        let hosts = list["hosts"].as_array().context("no hosts")?;
+        Ok(hosts
+            .iter()
+            .filter_map(|host| Some(host["ip"].as_str()?.to_owned()))
+            .collect())
+    }
+
+    /// Runs a command of `rnacos` against this node.
+    pub(super) async fn run(&self, arguments: &[&str]) -> anyhow::Result<Output> {
+        let environment = vec![
+            ("RNACOS_URL".to_owned(), format!("http://{}", self.spec.address())),
+            ("RNACOS_TOKEN".to_owned(), self.token.clone()),
+        ];
+        execute(&self.spec, environment, arguments).await
+    }
+}
+
+/// The header of a request with a form.
+pub(super) const FORM: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
+
+/// The result of a command.
+#[derive(Debug)]
+pub(super) struct Output {
+    pub(super) code: Option<i32>,
+    /// Standard output and standard error.
+    pub(super) text: String,
+}
+
+impl Output {
+    /// The text, if the exit code is 0.
+    pub(super) fn success(self) -> anyhow::Result<String> {
+        anyhow::ensure!(
+            self.code == Some(0),
+            "exit code {:?}: {}",
+            self.code,
+            self.text.trim()
+        );
+        Ok(self.text)
+    }
+}
+
+/// Runs a command of `rnacos`. Its output stays in the directory of the node.
+pub(super) async fn execute(
+    spec: &Spec,
+    environment: Vec<(String, String)>,
+    arguments: &[&str],
+) -> anyhow::Result<Output> {
+    static COMMANDS: AtomicU64 = AtomicU64::new(0);
+    let name = format!(
+        "command-{}-{}.log",
+        COMMANDS.fetch_add(1, Ordering::Relaxed),
+        arguments[0]
+    );
+    let program = Program {
+        path: spec.server.clone(),
+        arguments: arguments.iter().map(Into::into).collect(),
+        environment,
+        directory: spec.directory.clone(),
+        output: spec.directory.join(name),
+    };
+    let (mut child, began) = (program.start()?, Instant::now());
+    loop {
+        if let Some(status) = child.ended()? {
+            return Ok(Output {
+                code: status.code(),
+                text: child.said(),
+            });
+        }
+        anyhow::ensure!(
+            began.elapsed() < COMMAND_TIMEOUT,
+            "`rnacos {}` does not exit",
+            arguments.join(" ")
+        );
+        sleep(POLL).await;
+    }
+}
+
+/// Repeats an attempt until it succeeds. Returns the last error after the timeout.
+pub(super) async fn retry<T, F: Future<Output = anyhow::Result<T>>>(
+    timeout: Duration,
+    attempt: impl Fn() -> F,
+) -> anyhow::Result<T> {
+    let deadline = Instant::now() + timeout;
+    loop {
+        match attempt().await {
+            Err(_) if Instant::now() < deadline => sleep(RETRY_EVERY).await,
+            result => return result,
+        }
+    }
+}

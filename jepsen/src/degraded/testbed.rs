@@ -1,0 +1,325 @@
+//! A cluster whose disks, links and clocks can be broken.
+
+use std::fs;
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use loadtest::content::Dice;
+use tokio::time::sleep;
+
+use super::session::{ADMIN, Output, PASSWORD, Session, execute, retry};
+use super::{Condition, Plan, repair};
+use crate::chaos::network::{Kind, Network};
+use crate::cluster::{Cluster, START_PATIENCE};
+use crate::disk::{Disk, SmallVolume, call};
+use crate::image::copy_directory;
+use crate::node::{Node, Spec};
+
+pub(super) const DNS_PORT: u16 = 5353;
+const VOLUME_BYTES: u64 = 200 << 20;
+/// Free space of a volume that is low. The reserve is a tenth of the volume.
+const LOW_BYTES: u64 = 16 << 20;
+const FILLER: &str = "filler";
+
+/// What all trials start from.
+#[derive(Debug)]
+pub(super) struct Template {
+    server: PathBuf,
+    /// The backup from which node 1 is restored. The log then does not begin at entry 1, as in any cluster of some age.
+    backup: PathBuf,
+    /// Scheduled backups of another cluster that had the same node id.
+    pub(super) foreign_backups: PathBuf,
+}
+
+impl Template {
+    pub(super) async fn create(server: &Path, directory: &Path) -> anyhow::Result<Template> {
+        let (backup, foreign_backups) = (directory.join("backup"), directory.join("backups"));
+        let mut spec = Cluster::specs(server, 1, directory)?.remove(0);
+        configure(&mut spec, &foreign_backups);
+        let mut node = Node::new(spec);
+        node.start()?;
+        let admin = retry(START_PATIENCE, || Session::login(&node.spec, ADMIN)).await?;
+        repair::publish_marker(&admin).await?;
+        admin
+            .run(&["backup", &backup.to_string_lossy()])
+            .await?
+            .success()?;
+        retry(START_PATIENCE, async || {
+            anyhow::ensure!(
+                !super::schedules::backups(&foreign_backups)?.is_empty(),
+                "no scheduled backup"
+            );
+            Ok(())
+        })
+        .await?;
+        node.terminate(START_PATIENCE).await?;
+        Ok(Template {
+            server: server.to_owned(),
+            backup,
+            foreign_backups,
+        })
+    }
+}
+
+/// The cluster of one trial. Nodes are named by their position.
+#[derive(Debug)]
+pub(super) struct Testbed {
+    pub(super) cluster: Cluster,
+    pub(super) directory: PathBuf,
+    /// The node that the condition affects.
+    pub(super) affected: usize,
+    /// The leader at the beginning.
+    pub(super) leader: usize,
+    network: Network,
+    cuts: Vec<(usize, usize)>,
+    volumes: Vec<SmallVolume>,
+    /// The disk of the affected node, if it is to stall.
+    disk: Option<Disk>,
+    is_frozen: bool,
+}
+
+impl Testbed {
+    pub(super) async fn start(
+        template: &Template,
+        directory: &Path,
+        plan: &Plan,
+        condition: Condition,
+        dice: &mut Dice,
+    ) -> anyhow::Result<Testbed> {
+        let count = condition.nodes();
+        let affected = dice.below(count);
+        let leads = condition.affects_leader().unwrap_or_else(|| dice.chance(50));
+        let leader = if leads {
+            affected
+        } else {
+            (affected + 1 + dice.below(2)) % count
+        };
+        let mut specs = Cluster::specs(&template.server, count, directory)?;
+        let network = Network::make(Kind::Namespaces, &mut specs, directory).await?;
+        copy_directory(&template.foreign_backups, &directory.join("backups"))?;
+        let mut volumes = Vec::new();
+        for spec in &mut specs {
+            let volume = SmallVolume::mount(spec.directory.join("volume"), VOLUME_BYTES)?;
+            spec.data = volume.path().join("db");
+            volumes.push(volume);
+            configure(spec, &directory.join("backups"));
+            spec.extra
+                .extend(plan.bug.clone().map(|bug| ("SEEDED_BUG".to_owned(), bug)));
+            // A single node has only the default interval to protect it.
+            if count > 1 {
+                set(spec, &[("RNACOS_RETENTION_INTERVAL_MS", "2000")]);
+            }
+        }
+        let disk = (condition == Condition::FollowerStalled)
+            .then(|| Disk::new(directory, "disk"))
+            .transpose()?;
+        if let Some(disk) = &disk {
+            specs[affected].data = disk.path().join("db");
+        }
+        if condition.clock_offset_seconds() != 0 {
+            use_fake_clock(&mut specs[affected], &plan.library, &directory.join("clock"))?;
+        }
+        let cluster = Cluster {
+            nodes: specs.into_iter().map(Node::new).collect(),
+        };
+        let directory = directory.to_owned();
+        let mut bed = Testbed {
+            cluster,
+            directory,
+            affected,
+            leader,
+            network,
+            cuts: Vec::new(),
+            volumes,
+            disk,
+            is_frozen: false,
+        };
+        bed.administer(0, &["restore", &template.backup.to_string_lossy()])
+            .await?
+            .success()?;
+        // With this file, a restored node waits 15 s for clients of the old cluster.
+        fs::remove_file(bed.data(0).join("naming"))?;
+        bed.start_stopped()?;
+        bed.wait_until_healthy().await?;
+        if count > 1 {
+            let transfer = ["cluster", "transfer", &(leader + 1).to_string()];
+            retry(START_PATIENCE, async || {
+                bed.administer(leader, &transfer).await?.success()
+            })
+            .await?;
+        }
+        Ok(bed)
+    }
+
+    pub(super) fn spec(&self, node: usize) -> &Spec {
+        &self.cluster.nodes[node].spec
+    }
+
+    pub(super) fn data(&self, node: usize) -> &Path {
+        &self.spec(node).data
+    }
+
+    pub(super) fn nodes(&self) -> std::ops::Range<usize> {
+        0..self.cluster.nodes.len()
+    }
+
+    /// Runs a command on the machine of a node, with its settings.
+    pub(super) async fn administer(&self, node: usize, arguments: &[&str]) -> anyhow::Result<Output> {
+        let mut environment = self.spec(node).environment();
+        environment.retain(|(name, _)| name.starts_with("RNACOS_"));
+        execute(self.spec(node), environment, arguments).await
+    }
+
+    /// Waits until all nodes are healthy voters.
+    pub(super) async fn wait_until_healthy(&self) -> anyhow::Result<()> {
+        retry(START_PATIENCE, async || self.check_healthy().await).await
+    }
+
+    pub(super) async fn check_healthy(&self) -> anyhow::Result<()> {
+        for node in self.nodes() {
+            Session::anonymous(self.spec(node))
+                .expect("GET", "/health", &[])
+                .await?;
+        }
+        let status = self.administer(0, &["cluster", "status"]).await?.success()?;
+        anyhow::ensure!(!status.contains("learner"), "{status}");
+        Ok(())
+    }
+
+    pub(super) async fn stop(&mut self, node: usize) -> anyhow::Result<()> {
+        let status = self.cluster.nodes[node].terminate(START_PATIENCE).await?;
+        status.map(drop).context("a node does not stop")
+    }
+
+    pub(super) fn start_stopped(&mut self) -> anyhow::Result<()> {
+        for node in &mut self.cluster.nodes {
+            if node.pid().is_none() {
+                node.start()?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Brings volumes below their reserve, and waits until the nodes have noticed.
+    pub(super) async fn fill_volumes(&self, nodes: &[usize]) -> anyhow::Result<()> {
+        for volume in nodes.iter().map(|node| &self.volumes[*node]) {
+            let filler = fs::File::create(volume.path().join(FILLER))?;
+            rustix::fs::fallocate(
+                filler,
+                rustix::fs::FallocateFlags::empty(),
+                0,
+                volume.free_bytes()? - LOW_BYTES,
+            )?;
+        }
+        for node in nodes {
+            retry(START_PATIENCE, async || {
+                let space = self.cluster.nodes[*node]
+                    .client(Duration::from_secs(3))
+                    .metric("rnacos_disk_space")
+                    .await;
+                anyhow::ensure!(space == Some(1.0), "the node does not notice its low volume");
+                Ok(())
+            })
+            .await?;
+        }
+        // The leader learns of it with the next heartbeat.
+        sleep(Duration::from_secs(1)).await;
+        Ok(())
+    }
+
+    pub(super) fn freeze_disk(&mut self, is_frozen: bool) -> anyhow::Result<()> {
+        if let Some(disk) = self.disk.as_ref().filter(|_| self.is_frozen != is_frozen) {
+            call(
+                Command::new("fsfreeze")
+                    .arg(if is_frozen { "-f" } else { "-u" })
+                    .arg(disk.path()),
+            )?;
+            self.is_frozen = is_frozen;
+        }
+        Ok(())
+    }
+
+    pub(super) fn cut(&mut self, from: usize, to: usize) -> anyhow::Result<()> {
+        self.cuts.push((from, to));
+        self.network.cut(from, to)
+    }
+
+    pub(super) fn isolate(&mut self, node: usize) -> anyhow::Result<()> {
+        for other in self.nodes().filter(|other| *other != node) {
+            self.cut(node, other)?;
+            self.cut(other, node)?;
+        }
+        Ok(())
+    }
+
+    /// Sets the clock of the affected node.
+    pub(super) fn set_clock(&self, offset_seconds: i64) -> anyhow::Result<()> {
+        // The server must never read a half-written file.
+        let draft = self.directory.join("clock.new");
+        write!(fs::File::create(&draft)?, "{offset_seconds:+}")?;
+        Ok(fs::rename(draft, self.directory.join("clock"))?)
+    }
+
+    /// Repairs all disks, links and clocks.
+    pub(super) fn heal(&mut self) -> anyhow::Result<()> {
+        self.freeze_disk(false)?;
+        for (from, to) in std::mem::take(&mut self.cuts) {
+            self.network.heal(from, to)?;
+        }
+        for volume in &self.volumes {
+            fs::File::create(volume.path().join(FILLER))?;
+        }
+        self.set_clock(0)
+    }
+}
+
+impl Drop for Testbed {
+    fn drop(&mut self) {
+        // A process cannot be killed while it waits for a frozen file system.
+        if let Err(error) = self.freeze_disk(false) {
+            crate::verdict::tell(format!("the disk is still frozen: {error:#}"));
+        }
+    }
+}
+
+fn configure(spec: &mut Spec, backups: &Path) {
+    let host = spec.host.to_string();
+    set(
+        spec,
+        &[
+            ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
+            ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
+            // Revoked users log in on purpose, from the same address as all others.
+            ("RNACOS_LOGIN_FAILURES_PER_MINUTE", "10000"),
+            ("RNACOS_DNS_HOST", &host),
+            ("RNACOS_DNS_PORT", &DNS_PORT.to_string()),
+            ("RNACOS_DNS_NAMESPACES", "public"),
+            ("RNACOS_BACKUP_DIR", &backups.to_string_lossy()),
+            ("RNACOS_BACKUP_EVERY", "1m"),
+            ("RNACOS_BACKUP_KEEP", "1"),
+        ],
+    );
+}
+
+fn use_fake_clock(spec: &mut Spec, library: &Path, file: &Path) -> std::io::Result<()> {
+    set(
+        spec,
+        &[
+            ("LD_PRELOAD", &library.to_string_lossy()),
+            ("FAKETIME_TIMESTAMP_FILE", &file.to_string_lossy()),
+            ("FAKETIME_CACHE_DURATION", "1"),
+            ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
+        ],
+    );
+    fs::write(file, "+0")
+}
+
+fn set(spec: &mut Spec, settings: &[(&str, &str)]) {
+    let settings = settings
+        .iter()
+        .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+    spec.extra.extend(settings);
+}

@@ -1,0 +1,200 @@
+//! One condition on one cluster: the order of the steps, and the findings.
+
+use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use futures_util::future::{join_all, try_join_all};
+use loadtest::content::Dice;
+use tokio::time::Instant;
+
+use super::condition::State;
+use super::ledger::Ledger;
+use super::revocation::Revocation;
+use super::schedules::Schedules;
+use super::sdks::Applications;
+use super::session::{ADMIN, Session, retry};
+use super::testbed::{Template, Testbed};
+use super::{Condition, Plan, commands, dns, http, probes};
+
+/// Time within which an operation must succeed on a node that offers it.
+pub(super) const AVAILABLE_WITHIN: Duration = Duration::from_secs(30);
+/// Time after the end of the condition within which everything must be correct.
+const RECOVERED_WITHIN: Duration = Duration::from_secs(90);
+
+/// The result of a trial.
+#[derive(Debug)]
+pub(super) struct Findings {
+    pub(super) checks: usize,
+    pub(super) violations: Vec<String>,
+    pub(super) recovery: Duration,
+}
+
+/// What all operations of a trial share.
+#[derive(Debug)]
+pub(super) struct Trial {
+    pub(super) condition: Condition,
+    pub(super) ledger: Ledger,
+    checks: AtomicUsize,
+    violations: Mutex<Vec<String>>,
+}
+
+/// A node under the condition.
+#[derive(Debug)]
+pub(super) struct Target {
+    pub(super) node: usize,
+    pub(super) state: State,
+    /// Whether writes must succeed.
+    pub(super) is_writable: bool,
+    pub(super) admin: Session,
+}
+
+impl Trial {
+    /// Counts a check, and records its error as a violation.
+    pub(super) fn check<T>(&self, what: &str, result: anyhow::Result<T>) -> Option<T> {
+        self.checks.fetch_add(1, Ordering::Relaxed);
+        let mut violations = self.violations.lock().unwrap_or_else(PoisonError::into_inner);
+        result
+            .map_err(|error| violations.push(format!("{what}: {error:#}")))
+            .ok()
+    }
+
+    /// An operation that must succeed soon if it `is_required`. Otherwise it is tried once, and may fail.
+    pub(super) async fn attempt<T, F: Future<Output = anyhow::Result<T>>>(
+        &self,
+        what: &str,
+        is_required: bool,
+        operation: impl Fn() -> F,
+    ) -> Option<T> {
+        match is_required {
+            true => self.check(what, retry(AVAILABLE_WITHIN, operation).await),
+            false => operation().await.ok(),
+        }
+    }
+}
+
+pub(super) async fn run(
+    template: &Template,
+    directory: &Path,
+    plan: &Plan,
+    condition: Condition,
+    mut dice: Dice,
+) -> anyhow::Result<Findings> {
+    let mut bed = Testbed::start(template, directory, plan, condition, &mut dice).await?;
+    let trial = Trial {
+        condition,
+        ledger: Ledger::default(),
+        checks: AtomicUsize::new(0),
+        violations: Mutex::default(),
+    };
+    // The unaffected node, if there is one.
+    let writer = bed.spec((bed.affected + 1) % condition.nodes()).clone();
+    let admin = retry(AVAILABLE_WITHIN, || Session::login(&writer, ADMIN)).await?;
+    http::prepare(&trial, &bed, &admin).await?;
+    commands::prepare(&trial, &bed, &admin).await?;
+    dns::prepare(&trial, &admin).await?;
+    let revocation = Revocation::prepare(&admin, &mut dice).await?;
+    let applications = Box::pin(Applications::start(&trial, &bed, &admin, plan)).await?;
+    let schedules = Schedules::prepare(template, &bed, &admin).await?;
+
+    condition.begin(&mut bed).await?;
+    let admin = retry(AVAILABLE_WITHIN, || Session::login(&writer, ADMIN)).await?;
+    http::diverge(&trial, &admin).await;
+    tokio::join!(
+        commands::diverge(&trial, &bed, &admin),
+        dns::diverge(&trial, &admin)
+    );
+    let is_revoked = revocation.revoke(&trial, &admin).await;
+    condition.complete(&mut bed).await?;
+    // At once: no node can know yet that it is stale.
+    if is_revoked {
+        tokio::join!(
+            revocation.write_everywhere(&trial, &bed),
+            applications.write_as_revoked_user(&trial)
+        );
+    }
+    let targets = join_all(bed.nodes().map(|node| target(&trial, &bed, node, &admin))).await;
+    join_all(
+        targets
+            .iter()
+            .map(|target| Box::pin(operate(&trial, &bed, target, &applications))),
+    )
+    .await;
+    tokio::join!(
+        probes::check_status(&trial, &bed),
+        applications.check_moved(&trial, &targets)
+    );
+
+    let repaired = condition.end(&mut bed).await;
+    let ended = Instant::now();
+    if trial.check("ending the condition", repaired).is_some() {
+        let recovered = retry(RECOVERED_WITHIN, || {
+            Box::pin(verify(&trial, &bed, &applications, &schedules))
+        })
+        .await;
+        trial.check("90 s after the end", recovered);
+    }
+    Ok(Findings {
+        checks: trial.checks.into_inner(),
+        violations: trial
+            .violations
+            .into_inner()
+            .unwrap_or_else(PoisonError::into_inner),
+        recovery: ended.elapsed(),
+    })
+}
+
+/// Waits for the state of a node, and logs in there.
+async fn target(trial: &Trial, bed: &Testbed, node: usize, admin: &Session) -> Target {
+    let (spec, state) = (bed.spec(node), trial.condition.state(node == bed.affected));
+    trial
+        .attempt("the replica state", true, || probes::check_state(spec, state))
+        .await;
+    let session = trial
+        .attempt("login", state != State::Starting, || Session::login(spec, ADMIN))
+        .await;
+    Target {
+        node,
+        state,
+        is_writable: state == State::Current && trial.condition.is_writable(),
+        admin: session.unwrap_or_else(|| Session {
+            spec: spec.clone(),
+            token: admin.token.clone(),
+        }),
+    }
+}
+
+async fn operate(trial: &Trial, bed: &Testbed, target: &Target, applications: &Applications) {
+    tokio::join!(
+        Box::pin(probes::operate(trial, target)),
+        Box::pin(http::operate(trial, target)),
+        Box::pin(dns::operate(trial, target)),
+        Box::pin(commands::operate(trial, bed, target)),
+        Box::pin(applications.operate(trial, target)),
+    );
+}
+
+/// Checks that every node and client is correct.
+async fn verify(
+    trial: &Trial,
+    bed: &Testbed,
+    applications: &Applications,
+    schedules: &Schedules,
+) -> anyhow::Result<()> {
+    bed.check_healthy().await?;
+    let admins = try_join_all(bed.nodes().map(|node| Session::login(bed.spec(node), ADMIN))).await?;
+    for admin in &admins {
+        probes::check_state(&admin.spec, State::Current).await?;
+        trial
+            .ledger
+            .write(admin, &format!("recovered-{}", admin.spec.id), Some(http::NEW))
+            .await?;
+    }
+    applications.verify(trial, &admins).await?;
+    for admin in &admins {
+        trial.ledger.verify(admin).await?;
+        schedules.verify(trial.condition, admin).await?;
+    }
+    schedules.verify_backups(bed).await
+}

@@ -1,0 +1,172 @@
+//! The process of a released SDK. It is a program of `tests/suites/sdk`, which takes commands as lines of JSON.
+
+use std::collections::HashMap;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::path::Path;
+use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use anyhow::Context as _;
+use serde_json::Value;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, timeout};
+
+/// Directories of the SDKs that `tests/suites/sdk/run --prepare` builds.
+pub const SDKS: [&str; 3] = ["java2", "go", "python3"];
+
+/// Time limit for a command. The first one waits for the start of the program.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// A notification of a listener or a subscriber.
+#[derive(Clone, Debug)]
+pub struct Event {
+    /// When it arrived.
+    pub at: Instant,
+    /// Name of the listener.
+    pub listener: String,
+    /// The content of a config.
+    pub content: Option<String>,
+    /// The number of instances of a service.
+    pub instances: Option<usize>,
+}
+
+/// A running SDK. It is killed when this is dropped.
+#[derive(Debug)]
+pub struct Sdk {
+    /// One of [`SDKS`].
+    pub name: &'static str,
+    child: Child,
+    input: Mutex<ChildStdin>,
+    inbox: Arc<Mutex<Inbox>>,
+}
+
+#[derive(Debug, Default)]
+struct Inbox {
+    last_id: u64,
+    pending: HashMap<u64, oneshot::Sender<Value>>,
+    events: Vec<Event>,
+}
+
+impl Sdk {
+    /// Starts the SDK with this name. `built` is the directory of the built SDKs.
+    pub fn start(name: &'static str, built: &Path, home: &Path) -> anyhow::Result<Sdk> {
+        let directory = built
+            .join(name)
+            .canonicalize()
+            .with_context(|| format!("build the SDK first: tests/suites/sdk/run --prepare --only {name}"))?;
+        std::fs::create_dir_all(home)?;
+        let mut child = command(name, &directory)?
+            .current_dir(home)
+            .env("HOME", home)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(std::fs::File::create(home.join("stderr"))?)
+            .spawn()?;
+        let (input, output) = child.stdin.take().zip(child.stdout.take()).context("no pipes")?;
+        let inbox = Arc::default();
+        let receiver = Arc::clone(&inbox);
+        std::thread::spawn(move || receive(output, &receiver));
+        Ok(Sdk {
+            name,
+            child,
+            input: Mutex::new(input),
+            inbox,
+        })
+    }
+
+    /// Sends a command to the client with this name, and returns what the SDK has returned. Calls may overlap.
+    pub async fn call(&self, client: &str, mut command: Value) -> anyhow::Result<Value> {
+        let (sender, answer) = oneshot::channel();
+        {
+            let mut inbox = lock(&self.inbox);
+            inbox.last_id += 1;
+            let id = inbox.last_id;
+            inbox.pending.insert(id, sender);
+            (command["id"], command["client"], command["timeoutMs"]) =
+                (id.into(), client.into(), 3_000.into());
+        }
+        writeln!(lock(&self.input), "{command}")?;
+        let mut answer = timeout(COMMAND_TIMEOUT, answer)
+            .await?
+            .context("the SDK has exited")?;
+        anyhow::ensure!(
+            answer.get("error").is_none(),
+            "{}: {}",
+            command["op"],
+            answer["error"]
+        );
+        Ok(answer["ok"].take())
+    }
+
+    /// Creates a client of these servers. `options` has further fields of the command, such as a login.
+    pub async fn connect(
+        &self,
+        client: &str,
+        servers: &[std::net::SocketAddr],
+        mut options: Value,
+    ) -> anyhow::Result<()> {
+        (options["op"], options["namespace"]) = ("connect".into(), "".into());
+        options["servers"] = servers.iter().map(ToString::to_string).collect();
+        self.call(client, options).await.map(drop)
+    }
+
+    /// All notifications so far, oldest first.
+    pub fn events(&self) -> Vec<Event> {
+        lock(&self.inbox).events.clone()
+    }
+}
+
+impl Drop for Sdk {
+    fn drop(&mut self) {
+        // Fails if the program has exited already.
+        drop(self.child.kill().and_then(|()| self.child.wait()));
+    }
+}
+
+fn command(name: &str, directory: &Path) -> anyhow::Result<Command> {
+    Ok(match name {
+        "go" => Command::new(directory.join("client")),
+        "python3" => {
+            let mut python = Command::new(directory.join("bin/python"));
+            python.arg(Path::new("tests/suites/sdk/clients/python/modern.py").canonicalize()?);
+            python
+        }
+        _ => {
+            let mut java = Command::new("java");
+            java.args([
+                "-XX:+UseSerialGC",
+                "-XX:TieredStopAtLevel=1",
+                "-Duser.home=.",
+                "-cp",
+            ]);
+            java.arg(format!("{0}/classes:{0}/lib/*", directory.display()));
+            java.args(["Client", "2.5.1"]);
+            java
+        }
+    })
+}
+
+/// Reads until the program exits. Lines that are not JSON are output of the SDK itself.
+fn receive(output: ChildStdout, inbox: &Mutex<Inbox>) {
+    let lines = BufReader::new(output).lines().map_while(Result::ok);
+    for line in lines.filter_map(|line| serde_json::from_str::<Value>(&line).ok()) {
+        let mut inbox = lock(inbox);
+        if let Some(listener) = line["listener"].as_str() {
+            inbox.events.push(Event {
+                at: Instant::now(),
+                listener: listener.to_owned(),
+                content: line["content"].as_str().map(str::to_owned),
+                instances: line["hosts"].as_array().map(Vec::len),
+            });
+        } else if let Some(caller) = line["id"].as_u64().and_then(|id| inbox.pending.remove(&id)) {
+            // Fails if the call has timed out.
+            drop(caller.send(line));
+        }
+    }
+    lock(inbox).pending.clear();
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
