@@ -93,6 +93,15 @@ impl Call {
         self.admitted.as_ref().map(drop).map_err(Clone::clone)
     }
 
+    /// Fails on a lagging node for a client that is still connected although it was asked to move. The Go SDK obeys a
+    /// `ConnectResetRequest` only if its next health check fails, and the Python SDK cannot parse one.
+    pub(super) fn check_not_evacuated(&self) -> Result<(), Failure> {
+        if self.client.is_evacuated.load(Relaxed) {
+            self.gateway.readiness.check_not_lagging()?;
+        }
+        Ok(())
+    }
+
     /// The same for requests with resources that only the service knows. Their refusals are recorded there.
     pub fn observed_caller(&self) -> Caller {
         let mut caller = self.caller();

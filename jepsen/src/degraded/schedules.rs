@@ -8,7 +8,6 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use anyhow::Context as _;
 use serde_json::json;
 
-use super::Condition;
 use super::http::{NEW, OLD};
 use super::session::{Session, retry};
 use super::testbed::{Template, Testbed};
@@ -70,10 +69,8 @@ impl Schedules {
     }
 
     /// Checks the releases, the history and the audit log on one node.
-    pub(super) async fn verify(&self, condition: Condition, admin: &Session) -> anyhow::Result<()> {
-        // A single node cannot know that its clock is wrong.
-        let tonight = if condition == Condition::SingleAhead { 2 } else { 1 };
-        for (key, expected) in [(SOON.0, 2), (TONIGHT.0, tonight), (AUDITED, VERSIONS)] {
+    pub(super) async fn verify(&self, admin: &Session) -> anyhow::Result<()> {
+        for (key, expected) in [(SOON.0, 2), (TONIGHT.0, 1), (AUDITED, VERSIONS)] {
             let rows = admin.history(key).await?.len();
             anyhow::ensure!(
                 rows == expected,

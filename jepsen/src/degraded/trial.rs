@@ -194,7 +194,7 @@ async fn verify(
     applications.verify(trial, &admins).await?;
     for admin in &admins {
         trial.ledger.verify(admin).await?;
-        schedules.verify(trial.condition, admin).await?;
+        schedules.verify(admin).await?;
     }
     schedules.verify_backups(bed).await
 }

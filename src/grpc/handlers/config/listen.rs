@@ -66,6 +66,8 @@ async fn changed(call: &Call, request: &ConfigBatchListenRequest<'_>) -> Result<
         }
         return Ok(Vec::new());
     }
+    // The Python SDK listens again every 5 s, and sends no health check then.
+    call.check_not_evacuated()?;
     let rights = call.rights();
     if !rights.are_known() {
         admitted.clone()?;
