@@ -1,19 +1,20 @@
 //! The DNS port, for UDP and TCP. [`engine::zone`] reads questions and writes answers, and `service::dns` knows the names.
 //!
-//! The port answers from the moment that it is opened. While the node reads its data folder, askers get `SERVFAIL`, and
-//! turn to another node without waiting.
+//! The port stays closed while the node starts and can tell nothing. So resolvers turn to another node without waiting.
 
 mod tcp;
 mod udp;
 
 use std::io;
-use std::net::IpAddr;
-use std::sync::{Arc, OnceLock};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::{TcpListener, UdpSocket};
+use tokio::time::sleep;
 
 use crate::service::Services;
+use crate::service::failure_log::FailureLog;
 use domain::model::address;
 use domain::naming::Host;
 use engine::metrics::{self, DnsOutcome};
@@ -24,11 +25,16 @@ use engine::zone::{Lookup, Scratch, Transport, Zone};
 /// Pause after an error of a socket that may last, such as a lack of files or memory.
 const ERROR_PAUSE: Duration = Duration::from_millis(10);
 
-/// The open port. It is closed when this is dropped.
+/// Interval at which a starting node checks whether it can answer, and at which it tries to open a port that is in use.
+const OPEN_EVERY: Duration = Duration::from_millis(10);
+const REOPEN_EVERY: Duration = Duration::from_secs(1);
+
+/// The port before it is opened.
 #[derive(Debug)]
 pub(crate) struct DnsPort {
-    answerer: Arc<Answerer>,
-    tasks: Shutdown,
+    address: SocketAddr,
+    zone: Zone,
+    counters: Arc<metrics::Dns>,
 }
 
 /// What the tasks of the port share.
@@ -36,63 +42,71 @@ pub(crate) struct DnsPort {
 struct Answerer {
     zone: Zone,
     counters: Arc<metrics::Dns>,
-    /// Set when the node has started.
-    services: OnceLock<Arc<Services>>,
+    services: Arc<Services>,
 }
 
 impl DnsPort {
-    /// Opens the port and begins to answer. `node_address` is the `host:port` at which other nodes reach this one.
+    /// Checks that the port can be opened. `node_address` is the `host:port` at which other nodes reach this one.
     ///
     /// # Errors
     /// The port is in use or not allowed.
-    pub(crate) async fn open(settings: &settings::Dns, node_address: &str) -> io::Result<DnsPort> {
-        let socket = UdpSocket::bind(settings.address).await?;
-        let listener = TcpListener::bind(settings.address).await?;
+    pub(crate) async fn check(settings: &settings::Dns, node_address: &str) -> io::Result<DnsPort> {
+        drop(bind(settings.address).await?);
         let own = settings.address.ip();
         let known = Host::parse(address::split(node_address).0).filter(|_| own.is_unspecified());
-        let answerer = Arc::new(Answerer {
+        Ok(DnsPort {
+            address: settings.address,
             zone: Zone::new(
                 &settings.suffix,
                 settings.ttl_s,
                 known.unwrap_or(Host::Address(own)),
             ),
             counters: Arc::default(),
-            services: OnceLock::new(),
-        });
-        let tasks = Shutdown::new();
-        tasks.spawn_while_running(udp::serve(socket, Arc::clone(&answerer)));
-        tasks.spawn_while_running(tcp::serve(listener, Arc::clone(&answerer), tasks.clone()));
-        Ok(DnsPort { answerer, tasks })
+        })
     }
 
     /// Counters of the port.
     pub(crate) fn counters(&self) -> Arc<metrics::Dns> {
-        Arc::clone(&self.answerer.counters)
+        Arc::clone(&self.counters)
     }
 
-    /// Answers from the registry until `stopping` begins. The port is free when its tasks have ended.
+    /// Opens the port once the node has data, and answers until `stopping` begins.
     pub(crate) fn serve(self, services: &Arc<Services>, stopping: &Shutdown) {
-        self.answerer.services.get_or_init(|| Arc::clone(services));
-        let begun = stopping.begun();
-        drop(stopping.spawn(async move {
-            begun.await;
-            self.tasks.begin();
-            // The caller has a time limit of its own.
-            self.tasks.drained(Duration::MAX).await
-        }));
+        let DnsPort {
+            address,
+            zone,
+            counters,
+        } = self;
+        let (services, tasks) = (Arc::clone(services), stopping.clone());
+        stopping.spawn_while_running(async move {
+            while services.cluster.readiness.check_log_readable().is_err() {
+                sleep(OPEN_EVERY).await;
+            }
+            let failures = FailureLog::new("opening the DNS port");
+            let (socket, listener) = loop {
+                match failures.check(bind(address).await) {
+                    Some(sockets) => break sockets,
+                    None => sleep(REOPEN_EVERY).await,
+                }
+            };
+            let answerer = Arc::new(Answerer {
+                zone,
+                counters,
+                services,
+            });
+            tasks.spawn_while_running(udp::serve(socket, Arc::clone(&answerer)));
+            tasks.spawn_while_running(tcp::serve(listener, answerer, tasks.clone()));
+        });
     }
 }
 
-impl Drop for DnsPort {
-    fn drop(&mut self) {
-        self.tasks.begin();
-    }
+async fn bind(address: SocketAddr) -> io::Result<(UdpSocket, TcpListener)> {
+    Ok((UdpSocket::bind(address).await?, TcpListener::bind(address).await?))
 }
 
 impl Answerer {
     fn has_pressure(&self) -> bool {
-        let services = self.services.get();
-        services.is_some_and(|services| services.clients.admission.has_pressure())
+        self.services.clients.admission.has_pressure()
     }
 
     fn answer(
@@ -102,10 +116,7 @@ impl Answerer {
         transport: Transport<'_>,
         scratch: &mut Scratch,
     ) -> DnsOutcome {
-        let dns = self
-            .services
-            .get()
-            .and_then(|services| services.naming.dns.as_ref());
+        let dns = self.services.naming.dns.as_ref();
         let look_up = |name: &str| dns.map_or(Lookup::Unavailable, |dns| dns.look_up(name));
         self.zone.answer(message, asker, transport, scratch, look_up)
     }

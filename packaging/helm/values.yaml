@@ -70,7 +70,7 @@ serviceMonitor:
 # Settings of the server (docs/settings.md), except those that the chart sets: members, ports and data folder.
 #   RNACOS_ENABLE_OPEN_API_AUTH: true
 #   RNACOS_LDAP_BIND_PASSWORD: { secretKeyRef: { name: ldap, key: password } }
-# With RNACOS_DNS_PORT, the Service gets that port too.
+# With RNACOS_DNS_PORT, each pod answers DNS on its own address, and the Service gets that port too.
 env: {}
 
 # For files that settings name, such as RNACOS_LDAP_CA_FILE.

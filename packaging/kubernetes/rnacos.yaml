@@ -1,6 +1,6 @@
 # A cluster of three nodes. docs/install.md, "Without Helm", tells how to use this file.
 # It is made from the chart in packaging/helm: REWRITE=1 cargo test --workspace --test project chart
-# Checksum of the chart and of the text below: bd687e2f
+# Checksum of the chart and of the text below: 5d41dede
 ---
 # Source: rnacos/templates/disruption-budget.yaml
 # When machines are drained, one node stops at a time.
@@ -15,6 +15,7 @@ spec:
 ---
 # Source: rnacos/templates/services.yaml
 # The nodes find one another by name, also before they serve.
+# A client is its connection, so a service mesh must pass the gRPC port as plain TCP.
 apiVersion: v1
 kind: Service
 metadata:
@@ -26,7 +27,7 @@ spec:
   selector: { app: rnacos }
   ports:
     - { name: http, port: 8848 }
-    - { name: grpc, port: 9848 }
+    - { name: grpc, appProtocol: tcp, port: 9848 }
 ---
 # Source: rnacos/templates/services.yaml
 # What applications connect to.
@@ -40,7 +41,7 @@ spec:
   selector: { app: rnacos }
   ports:
     - { name: http, port: 8848 }
-    - { name: grpc, port: 9848 }
+    - { name: grpc, appProtocol: tcp, port: 9848 }
 ---
 # Source: rnacos/templates/statefulset.yaml
 # The nodes.

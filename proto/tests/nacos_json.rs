@@ -118,7 +118,7 @@ fn pushes_always_have_headers_and_module() {
         naming(json!({"syncType": "", "serviceKey": "", "changedType": ""}))
     );
     let service = json!({"name": "", "groupName": "", "clusters": "", "cacheMillis": 10000, "hosts": [],
-        "lastRefTime": 0, "checksum": "", "allIPs": false, "allIps": false,
+        "lastRefTime": 0, "checksum": "",
         "reachProtectionThreshold": false, "valid": true});
     assert_eq!(
         written(&NotifySubscriberRequest::default()),

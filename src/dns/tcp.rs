@@ -123,7 +123,7 @@ impl Connection {
         self.answerer.counters.count_tcp(outcome);
         match u16::try_from(scratch.answer().len()) {
             Ok(length @ 1..) => Ok([&length.to_be_bytes(), scratch.answer()].concat()),
-            _ => Err(io::Error::other("the message is no question")),
+            _ => Err(io::Error::other("the message gets no answer")),
         }
     }
 }

@@ -20,7 +20,7 @@ use super::dispatch::{self, Call, EncodedAnswer, is_about_configs, is_node_only}
 use super::frame::Frame;
 use super::gateway::Gateway;
 use super::message_queue::MessageQueue;
-use super::{admission, stream, unserved};
+use super::{admission, redo, stream, unserved};
 use crate::service::clients::admission::Seat;
 use crate::service::clients::busiest::Counted;
 use crate::service::clients::pressure::REQUESTS_MAX;
@@ -245,11 +245,38 @@ impl Conversation {
         {
             return EncodedAnswer::starting();
         }
+        let tracked = redo::track(&client, row, &payload);
+        let answer = self
+            .dispatch(row, Arc::clone(&client), payload, sender.takes_gzip, is_full)
+            .await;
+        if let Some(retries) = tracked
+            .filter(|_| answer.is_temporary)
+            .and_then(redo::Tracked::keep)
+        {
+            let conversation = Arc::clone(self);
+            self.gateway.stopping.spawn_while_running(async move {
+                let handle =
+                    |row, payload| conversation.dispatch(row, Arc::clone(&client), payload, false, false);
+                retries.run(&client, handle).await;
+            });
+        }
+        answer
+    }
+
+    /// Admits a request of a registered client, and runs its handler.
+    async fn dispatch(
+        &self,
+        row: &'static dispatch::Row,
+        client: Arc<Client>,
+        payload: Payload,
+        takes_gzip: bool,
+        is_full: bool,
+    ) -> EncodedAnswer {
         let call = Call {
             client,
             payload,
             gateway: self.gateway.clone(),
-            takes_gzip: sender.takes_gzip,
+            takes_gzip,
             who: std::sync::OnceLock::new(),
             authorization: std::sync::OnceLock::new(),
             admitted: Ok(Duration::ZERO),

@@ -217,6 +217,12 @@ impl Failure {
         }
     }
 
+    /// Whether the same request may succeed later.
+    pub(super) fn is_temporary(&self) -> bool {
+        let (Failure::Answer { code, .. } | Failure::Exception { code, .. }) = self;
+        [code::STARTING, code::OVER_THRESHOLD].contains(code)
+    }
+
     /// The failure as an answer of type `R`.
     ///
     /// # Errors
@@ -261,6 +267,8 @@ pub struct EncodedAnswer {
     pub(super) frame: Frame,
     /// Whether the request succeeded, for the counters.
     pub(super) succeeded: bool,
+    /// Whether it was refused, and may succeed later.
+    pub(super) is_temporary: bool,
 }
 
 impl EncodedAnswer {
@@ -270,14 +278,11 @@ impl EncodedAnswer {
         request_id: Option<Text<'a>>,
     ) -> EncodedAnswer {
         match result {
-            Ok(answer) => EncodedAnswer {
-                frame: nacos::frame(&answer.answering(request_id)).into(),
-                succeeded: true,
-            },
-            Err(failure) => EncodedAnswer {
-                frame: failure.render::<R>(request_id).into(),
-                succeeded: false,
-            },
+            Ok(answer) => EncodedAnswer::framed(nacos::frame(&answer.answering(request_id)).into()),
+            Err(failure) => {
+                let is_temporary = failure.is_temporary();
+                EncodedAnswer::failed(failure.render::<R>(request_id), is_temporary)
+            }
         }
     }
 
@@ -286,6 +291,7 @@ impl EncodedAnswer {
         EncodedAnswer {
             frame,
             succeeded: true,
+            is_temporary: false,
         }
     }
 
@@ -295,8 +301,9 @@ impl EncodedAnswer {
     }
 
     /// A failure that is already encoded.
-    pub(super) fn failed(frame: Bytes) -> EncodedAnswer {
+    pub(super) fn failed(frame: Bytes, is_temporary: bool) -> EncodedAnswer {
         EncodedAnswer {
+            is_temporary,
             frame: frame.into(),
             succeeded: false,
         }
@@ -307,6 +314,7 @@ impl EncodedAnswer {
         EncodedAnswer {
             frame: nacos::frame(&ErrorResponse::with_code(code, message)).into(),
             succeeded: false,
+            is_temporary: false,
         }
     }
 }

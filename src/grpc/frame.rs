@@ -5,9 +5,9 @@ use proto::nacos::{self, Message};
 
 use engine::shared_json::SharedJson;
 
-/// JSON smaller than this is copied into each message. As a separate piece it would need an HTTP/2 frame of its own,
-/// which costs more.
-const COPIED_BELOW: usize = 8 << 10;
+/// JSON smaller than this is copied into each message. So a message that fits into one HTTP/2 frame is sent in one, as by
+/// Nacos: nginx-nacos-upstream cannot read it otherwise.
+const COPIED_BELOW: usize = 16 << 10;
 
 /// A gRPC message with its prefix, in pieces that are sent one after the other.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,6 +60,19 @@ impl Frame {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_message_that_fits_into_one_frame_is_one_piece() {
+        let json = Bytes::from(vec![b'1'; 16_000]).into();
+        let frame = Frame::with(
+            &nacos::naming::QueryServiceResponse::default(),
+            "more",
+            &json,
+            false,
+        );
+        assert!(frame.len() <= 16_384);
+        assert_eq!(frame.into_pieces().count(), 1);
+    }
 
     #[test]
     fn pieces_leave_in_order_and_in_any_portions() {

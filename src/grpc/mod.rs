@@ -46,6 +46,7 @@ mod message_queue;
 mod metering;
 mod moving;
 pub mod push;
+mod redo;
 mod rights;
 mod stream;
 mod unserved;

@@ -55,7 +55,10 @@ pub(super) fn refuse(payload: &Payload) -> Option<EncodedAnswer> {
         .and_then(|request| request.request_id);
     let message = "this server does not have this part of the AI registry";
     let answer = ErrorResponse::failed(NOT_SERVED, message).answering(id);
-    Some(EncodedAnswer::failed(nacos::frame_as(&answer_type, &answer)))
+    Some(EncodedAnswer::failed(
+        nacos::frame_as(&answer_type, &answer),
+        false,
+    ))
 }
 
 fn answer_type(request: &str) -> Option<Cow<'static, str>> {

@@ -9,6 +9,7 @@ use std::str::FromStr;
 
 use super::multipart::MultipartFields;
 use crate::api_code::quoted;
+use domain::model::{ConfigKey, NamespaceId};
 use engine::error::Error;
 
 /// Maximum number of parameters of a request. Requests with more are refused.
@@ -200,6 +201,14 @@ impl<'a> Params<'a> {
         })
     }
 
+    /// How this request spells the default namespace.
+    pub(super) fn spelling(&self) -> NamespaceSpelling {
+        NamespaceSpelling(match self.namespace() {
+            Some(NamespaceId::PUBLIC) => NamespaceId::PUBLIC,
+            _ => "",
+        })
+    }
+
     /// The group of a config, by the same rule as [`Params::namespace`].
     pub(super) fn group(&self) -> Option<&str> {
         self.any(match self.version {
@@ -287,6 +296,19 @@ fn hex(digits: &[u8]) -> Option<u8> {
     match digits {
         [high, low] => u8::try_from(digit(high)? << 4 | digit(low)?).ok(),
         _ => None,
+    }
+}
+
+/// The id of the default namespace as a request has written it. Answers of API v1 and v2 repeat it, because clients compare it
+/// with theirs.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct NamespaceSpelling(&'static str);
+
+impl NamespaceSpelling {
+    pub(super) fn of(self, key: &ConfigKey) -> &str {
+        Some(key.namespace())
+            .filter(|id| !id.is_empty())
+            .unwrap_or(self.0)
     }
 }
 

@@ -55,6 +55,8 @@ pub(super) fn find(method: &Method, path: &str) -> RouteMatch {
     let (verb, head) = match *method {
         Method::GET => (Verb::Get, false),
         Method::HEAD => (Verb::Get, true),
+        // The default health check of HAProxy.
+        Method::OPTIONS if any.is_probe() => (Verb::Get, false),
         Method::POST => (Verb::Post, false),
         Method::PUT => (Verb::Put, false),
         Method::DELETE => (Verb::Delete, false),
@@ -119,6 +121,19 @@ mod tests {
                 );
             }
         }
+    }
+
+    #[test]
+    fn probes_answer_options_like_get() {
+        for path in [
+            "/health",
+            "/actuator/health",
+            "/v1/console/health/liveness",
+            "/v3/console/health/readiness",
+        ] {
+            assert_eq!(leads_to(Method::OPTIONS, path), Some(path));
+        }
+        assert_eq!(leads_to(Method::OPTIONS, "/v1/cs/configs"), None);
     }
 
     #[test]

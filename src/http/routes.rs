@@ -32,6 +32,14 @@ pub struct Route {
 }
 
 impl Route {
+    /// True for the routes that load balancers and orchestrators check.
+    pub(super) fn is_probe(&self) -> bool {
+        let ends = ["/health", "/liveness", "/readiness", "/health/server"];
+        self.verb == Verb::Get
+            && self.access == Access::Open
+            && ends.iter().any(|end| self.path.ends_with(end))
+    }
+
     /// True for routes of API v3 that delete or copy what the parameters name. A parameter with two values is refused
     /// there, as in Nacos 3.3: the first one might name what the client wants to keep.
     pub(super) fn needs_clear_names(&self) -> bool {

@@ -125,7 +125,7 @@ async fn open_dns(settings: &Settings) -> anyhow::Result<Option<DnsPort>> {
     let Some(dns) = &settings.dns else {
         return Ok(None);
     };
-    let port = DnsPort::open(dns, &settings.cluster.node_address).await;
+    let port = DnsPort::check(dns, &settings.cluster.node_address).await;
     port.map(Some).with_context(|| {
         format!(
             "cannot listen on {} (DNS, over UDP and TCP): set another RNACOS_DNS_PORT or RNACOS_DNS_HOST",

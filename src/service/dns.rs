@@ -38,6 +38,10 @@ pub struct Dns {
 pub struct Reach {
     /// Its shortest name with the suffix, or why it has none.
     pub name: Result<String, Unreachable>,
+    /// Its name with group and namespace, which no shorter form can take. A valid host name if it has one.
+    pub full_name: Option<String>,
+    /// The service that its shortest form means instead.
+    pub shadowed_by: Option<ServiceKey>,
     /// Some of the services that differ from it only in case.
     pub rivals: Vec<ServiceKey>,
 }
@@ -80,10 +84,14 @@ impl Dns {
         let entry = self.with_names(|registry| registry.dns_entry(name));
         let is_certain = (was_complete && self.is_complete()) || self.is_certain_early(&entry);
         // A node that stops closes the connections of its clients, and loses their instances.
-        if !is_certain || self.stopping.has_begun() {
-            return Lookup::Unavailable;
+        if self.stopping.has_begun() || (!is_certain && !self.readiness.has_caught_up()) {
+            return Lookup::Absent;
         }
-        Lookup::Found(entry)
+        if is_certain {
+            Lookup::Found(entry)
+        } else {
+            Lookup::Unavailable
+        }
     }
 
     /// True if this node knows all services. Only then may it say that a name does not exist.
@@ -108,14 +116,18 @@ impl Dns {
         if self.is_closed() {
             return Reach {
                 name: Err(Unreachable::Namespace),
+                full_name: None,
+                shadowed_by: None,
                 rivals: Vec::new(),
             };
         }
         let suffix = &self.settings.suffix;
         self.with_names(|registry| {
-            let name = registry.dns_name(service, NAME_MAX - 1 - suffix.len());
+            let (length_max, qualified) = (NAME_MAX - 1 - suffix.len(), |name| format!("{name}.{suffix}"));
             Reach {
-                name: name.map(|name| format!("{name}.{suffix}")),
+                name: registry.dns_name(service, length_max).map(qualified),
+                full_name: registry.dns_full_name(service, length_max).map(qualified),
+                shadowed_by: registry.dns_shadow(service).cloned(),
                 rivals: registry.dns_rivals(service).take(RIVALS_MAX).cloned().collect(),
             }
         })
@@ -123,8 +135,9 @@ impl Dns {
 
     /// True if a service has no name although its namespace is served.
     pub fn is_unreachable(&self, service: &ServiceKey) -> bool {
-        let name = self.reach(service).name;
-        !matches!(name, Ok(_) | Err(Unreachable::Namespace | Unreachable::Unknown))
+        let name =
+            self.with_names(|registry| registry.dns_name(service, NAME_MAX - 1 - self.settings.suffix.len()));
+        !self.is_closed() && !matches!(name, Ok(_) | Err(Unreachable::Namespace | Unreachable::Unknown))
     }
 
     /// Where this node answers, and for what. For operators.

@@ -15,7 +15,7 @@ mod replay;
 use serde_json::Value;
 
 use self::diff::{Recorded, Rigour, diff};
-use self::known::{ADDED, KNOWN, SUPERSEDED};
+use self::known::{ADDED, EXTRA, KNOWN, SUPERSEDED};
 use self::replay::{Case, Pass};
 
 /// Recorded requests with their answers.
@@ -197,6 +197,15 @@ async fn replay_suite(
         };
         let mut strict = diff(&case, recorded, &answer, Rigour::Strict);
         strict.retain(|difference| !is_added(&case, difference));
+        let unlisted = strict.iter().filter_map(|difference| extra_field(difference));
+        let unlisted = unlisted.filter(|field| !is_listed_extra(&case, field) && answer.status < 400);
+        failures.extend(unlisted.map(|field| {
+            format!(
+                "{} {}: the field {field} is not in EXTRA",
+                case.name(),
+                case.0["path"]
+            )
+        }));
         if shown.as_deref() == Some(case.group()) && !strict.is_empty() {
             eprintln!("{}: {}", case.name(), strict.join("; "));
         }
@@ -228,10 +237,19 @@ fn is_added(case: &Case, difference: &str) -> bool {
     let is_v3 = case.0["path"]
         .as_str()
         .is_some_and(|path| path.starts_with("/v3/"));
-    let field = difference
-        .strip_suffix(" is extra")
-        .and_then(|path| path.rsplit('/').next());
-    is_v3 && field.is_some_and(|field| ADDED.iter().any(|(name, _)| *name == field))
+    is_v3 && extra_field(difference).is_some_and(|field| ADDED.iter().any(|(name, _)| *name == field))
+}
+
+/// The name of the field, if the difference is one that the recorded answer does not have.
+fn extra_field(difference: &str) -> Option<&str> {
+    difference.strip_suffix(" is extra")?.rsplit('/').next()
+}
+
+fn is_listed_extra(case: &Case, field: &str) -> bool {
+    let path = case.0["path"].as_str().unwrap_or_default();
+    EXTRA
+        .iter()
+        .any(|(route, fields)| path.starts_with(route) && fields.contains(&field))
 }
 
 /// docs/api.md must list the accepted differences with their reasons.
@@ -246,6 +264,13 @@ fn accepted_differences_stand_in_the_docs() {
     }
     for (name, version) in ADDED {
         table.push_str(&format!("| field `{name}` below `/v3` | {version} |\n"));
+    }
+    for (route, fields) in EXTRA {
+        let fields: Vec<_> = fields.iter().map(|name| format!("`{name}`")).collect();
+        table.push_str(&format!(
+            "| answers of `{route}` | additional fields: {} |\n",
+            fields.join(", ")
+        ));
     }
     for (reason, names) in SUPERSEDED {
         let names: Vec<_> = names.iter().map(|name| format!("`{name}`")).collect();

@@ -62,7 +62,10 @@ impl Port {
     }
 
     async fn connect(&self) -> TcpStream {
-        TcpStream::connect(self.address).await.expect("a connection")
+        until("the port is open", async || {
+            TcpStream::connect(self.address).await
+        })
+        .await
     }
 }
 
@@ -196,7 +199,7 @@ async fn with_logins_only_named_namespaces_are_served() {
 }
 
 #[tokio::test]
-async fn a_node_that_waits_for_its_cluster_denies_nothing() {
+async fn a_node_that_waits_for_its_cluster_keeps_its_port_closed() {
     let (folder, port) = (tempfile::tempdir().expect("a folder"), Port::free());
     let settings = Settings::with(&[
         ("RNACOS_DATA_DIR", &folder.path().to_string_lossy()),
@@ -209,14 +212,18 @@ async fn a_node_that_waits_for_its_cluster_denies_nothing() {
         ),
         port.setting(),
     ]);
+    let is_closed = async {
+        until("the node has begun to join", async || {
+            folder.path().join("LOCK").exists()
+        })
+        .await;
+        assert!(TcpStream::connect(port.address).await.is_err());
+        UdpSocket::bind(port.address).await.expect("the port is free");
+    };
     tokio::select! {
         started = Server::start(settings.expect("settings")) => panic!("there is no cluster to join: {started:?}"),
-        answer = port.ask("orders.nacos.") => assert_eq!(answer.response_code, ResponseCode::ServFail),
+        () = is_closed => {}
     }
-    until("the abandoned start frees the port", async || {
-        UdpSocket::bind(port.address).await
-    })
-    .await;
 }
 
 #[tokio::test]
@@ -239,7 +246,7 @@ async fn silent_connections_make_room_for_new_ones() {
 }
 
 #[tokio::test]
-async fn under_pressure_a_flood_over_udp_is_dropped() {
+async fn under_pressure_a_resolver_gets_all_its_answers() {
     const NAME: &str = "1-2-3-4.addr.nacos.";
     let port = Port::free();
     let door = Door::open(&[port.setting()]).await;
@@ -251,26 +258,19 @@ async fn under_pressure_a_flood_over_udp_is_dropped() {
         }
     });
     let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a socket");
-    until("questions are dropped", async || {
-        for _ in 0..50 {
-            socket.send_to(&question(NAME), port.address).await.expect("sent");
-        }
-        metric(
-            &door,
-            r#"rnacos_dns_questions_total{transport="udp",result="shed"}"#,
-        )
-        .await
-            > 0
+    port.ask(NAME).await;
+    until("there is pressure", async || {
+        metric(&door, "rnacos_pressure").await > 0
     })
     .await;
-    let mut stream = port.connect().await;
-    stream.write_all(&framed(&question(NAME))).await.expect("sent");
-    assert_eq!(addresses(&next(&mut stream).await.expect("an answer")), "1.2.3.4");
-    assert_eq!(
-        addresses(&port.ask(NAME).await),
-        "1.2.3.4",
-        "a slow asker is served"
-    );
+    for _ in 0..100 {
+        socket.send_to(&question(NAME), port.address).await.expect("sent");
+    }
+    for _ in 0..100 {
+        within("an answer", socket.recv(&mut [0; 512]))
+            .await
+            .expect("received");
+    }
     blocking.abort();
     door.close().await;
 }
@@ -289,7 +289,10 @@ async fn the_console_gets_the_name_or_the_reason() {
         ("providers:a", None, Some("characters"), json!([])),
         ("pay&namespaceId=dev", None, Some("namespace"), json!([])),
     ] {
-        let expected = json!({"address": port.address, "name": name, "reason": reason, "others": others});
+        let expected = json!({
+            "address": port.address, "name": name, "reason": reason, "others": others,
+            "fullName": name.map(|_| "pay.default-group.public.svc.example"), "isShadowed": false, "shadowedBy": null,
+        });
         assert_eq!(
             data(&door, &format!("services/dns?serviceName={service}")).await,
             expected

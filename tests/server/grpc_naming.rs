@@ -33,7 +33,7 @@ async fn what_is_registered_is_found_at_once_in_the_shape_every_sdk_reads() {
         found.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true, "serviceInfo": {
             "name": "shop", "groupName": "g", "clusters": "", "cacheMillis": 10_000, "lastRefTime": null,
-            "checksum": "", "allIPs": false, "allIps": false, "reachProtectionThreshold": false, "valid": true,
+            "checksum": "", "allIPs": false, "reachProtectionThreshold": false, "valid": true,
             "hosts": [{"instanceId": "10.0.0.1#80#DEFAULT#g@@shop", "ip": "10.0.0.1", "port": 80,
                 "weight": 1.0, "healthy": true, "enabled": true, "ephemeral": true,
                 "clusterName": "DEFAULT", "serviceName": "g@@shop", "metadata": {"zone": "a"},
@@ -222,7 +222,7 @@ async fn subscribers_are_told_in_the_shape_every_sdk_reads_and_by_rising_stamps(
         push,
         json!({"requestId": null, "module": "naming", "headers": {}, "serviceInfo": {
             "name": "shop", "groupName": "g", "clusters": "", "cacheMillis": 10_000, "lastRefTime": null,
-            "checksum": "", "allIPs": false, "allIps": false, "reachProtectionThreshold": false, "valid": true,
+            "checksum": "", "allIPs": false, "reachProtectionThreshold": false, "valid": true,
             "hosts": [{"instanceId": "10.0.0.1#80#DEFAULT#g@@shop", "ip": "10.0.0.1", "port": 80,
                 "weight": 1.0, "healthy": true, "enabled": true, "ephemeral": true,
                 "clusterName": "DEFAULT", "serviceName": "g@@shop", "metadata": {"zone": "a"},
@@ -239,18 +239,44 @@ async fn subscribers_are_told_in_the_shape_every_sdk_reads_and_by_rising_stamps(
     node.stop().await;
 }
 
-/// The Java and Rust SDKs ignore the answer when they subscribe again on a new connection. So the server must push
-/// the service as well.
+#[tokio::test]
+async fn a_client_gets_the_fields_of_its_generation_of_nacos() {
+    let node = Node::start().await;
+    for (sdk, field, other) in [
+        ("Nacos-Java-Client:v3.0.3", "allIps", "allIPs"),
+        ("Nacos-Java-Client:v2.5.1", "allIPs", "allIps"),
+        ("Nacos-Hyperf-Client:v3.0", "allIPs", "allIps"),
+    ] {
+        let mut client = node.client_of(sdk, "10.1.2.3").await;
+        let answers = [query("shop"), query("")];
+        let mut bodies = vec![client.ask(&subscribe("shop", "")).await.body, client.told().await];
+        for query in answers {
+            bodies.push(client.ask(&query).await.body);
+        }
+        for body in bodies {
+            let service = &body["serviceInfo"];
+            assert!(
+                service[field] == false && service.get(other).is_none(),
+                "{sdk}: {body}"
+            );
+        }
+    }
+    node.stop().await;
+}
+
+/// The Java and Rust SDKs ignore the answer when they subscribe again on a new connection, and the nginx module always does.
 #[tokio::test]
 async fn what_some_sdks_do_not_look_at_is_pushed_to_them() {
     let node = Node::start().await;
     let mut publisher = node.client().await;
     publisher.ask(&register("shop", 80)).await;
-    for sdk in ["Nacos-Java-Client:v3.2.1", "Nacos-Rust-Client:0.8.3"] {
+    for sdk in ["Nacos-Java-Client:v3.2.1", "Nacos-Rust-Client:0.8.3", "v2.10.0"] {
         let mut subscriber = node.client_of(sdk, "10.1.2.3").await;
-        let answer = subscriber.ask(&subscribe("shop", "")).await;
-        let push = subscriber.told().await;
-        assert_eq!(ports(&push), ports(&answer.body));
+        for _ in 0..2 {
+            let answer = subscriber.ask(&subscribe("shop", "")).await;
+            let push = subscriber.told().await;
+            assert_eq!(ports(&push), ports(&answer.body));
+        }
     }
     node.stop().await;
 }

@@ -37,6 +37,7 @@ mod overload;
 mod peer_tls;
 mod previews;
 mod proposals;
+mod redo;
 mod refused_clients;
 mod releases;
 mod scaling;

@@ -19,7 +19,7 @@ test('a service shows its DNS name, and the list marks those without one', async
   assert.equal(await marked.count(), 2);
 
   await go(page, 'service/public/DEFAULT_GROUP/pay');
-  await page.getByText('pay.nacos', { exact: true }).waitFor();
+  await page.getByText('pay.default-group.public.nacos', { exact: true }).waitFor();
   await isAccessible(page);
   await shoot(page, 'service-dns');
   await fits(page, 'the DNS name');
@@ -27,5 +27,9 @@ test('a service shows its DNS name, and the list marks those without one', async
   await page.getByText('DNS ignores case').waitFor();
   await go(page, 'service/public/DEFAULT_GROUP/providers%3Ashop');
   await page.getByText('DNS names have only ASCII letters').waitFor();
+  await at.server.register('pay.default_group', '10.9.0.2');
+  await go(page, 'service/public/DEFAULT_GROUP/pay.default_group');
+  await page.getByText('This is not a valid host name').waitFor();
+  await page.getByText('Its short name resolves to another service.').waitFor();
   assert.deepEqual(wrong, []);
 });

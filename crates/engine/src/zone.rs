@@ -62,8 +62,11 @@ pub enum Transport<'a> {
 pub enum Lookup {
     /// What the name means.
     Found(DnsEntry),
-    /// This node cannot tell, because it starts or stops.
+    /// This node cannot tell, because it lags or waits for clients.
     Unavailable,
+    /// This node cannot tell, because it starts or stops. It does not answer: after `SERVFAIL`, CoreDNS and nginx do not ask
+    /// another node.
+    Absent,
     /// No namespace is served.
     Closed,
 }
@@ -120,6 +123,7 @@ impl Zone {
             kind: question.query.query_type(),
             asker: asker.to_canonical(),
             is_udp,
+            is_dropped: false,
             reply: Reply::begin(&question, bytes_max, &mut scratch.bytes),
             order: &mut scratch.order,
             srv: &mut scratch.srv,
@@ -131,6 +135,10 @@ impl Zone {
             }
             None => answering.answer(&scratch.name, look_up),
         };
+        if answering.is_dropped {
+            scratch.bytes.clear();
+            return outcome;
+        }
         let Answering { mut reply, asker, .. } = answering;
         if let Transport::Udp { budgets, now_ms } = transport
             && !budgets.spend(now_ms, asker, message.len(), reply.size_bytes())
@@ -163,6 +171,7 @@ struct Answering<'a> {
     kind: RecordType,
     asker: IpAddr,
     is_udp: bool,
+    is_dropped: bool,
     reply: Reply<'a>,
     order: &'a mut Vec<usize>,
     srv: &'a mut srv::Scratch,
@@ -199,6 +208,10 @@ impl Answering<'_> {
                 _ if name == dns::ADDRESSES => {}
                 Lookup::Found(DnsEntry::Missing) => return self.reply.deny(ResponseCode::NXDomain),
                 Lookup::Unavailable => return self.reply.refuse(ResponseCode::ServFail),
+                Lookup::Absent => {
+                    self.is_dropped = true;
+                    return Outcome::Unavailable;
+                }
                 Lookup::Closed => return self.reply.refuse(ResponseCode::Refused),
             }
         }

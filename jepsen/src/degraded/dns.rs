@@ -37,13 +37,16 @@ pub(super) async fn operate(trial: &Trial, target: &Target) {
             .values(&Item::Service(service.to_owned()))
             .is_current(&None);
         let look_up = async || {
-            let code = query(target, service).await?;
+            let code = match query(target, service).await {
+                Err(_) if target.state == State::Starting => return Ok(()),
+                code => code?,
+            };
             let is_allowed = match code {
                 ResponseCode::NoError => true,
                 ResponseCode::NXDomain => {
                     may_be_missing || (service == LATE && target.state == State::Isolated)
                 }
-                _ => target.state == State::Starting || (service == LATE && target.state == State::Lagging),
+                _ => service == LATE && target.state == State::Lagging,
             };
             anyhow::ensure!(
                 is_allowed,
@@ -74,6 +77,6 @@ async fn query(target: &Target, service: &str) -> anyhow::Result<ResponseCode> {
         .send_to(&message.to_vec()?, (target.admin.spec.host, DNS_PORT))
         .await?;
     let mut answer = vec![0; 512];
-    let length = timeout(Duration::from_secs(10), socket.recv(&mut answer)).await??;
+    let length = timeout(Duration::from_secs(5), socket.recv(&mut answer)).await??;
     Ok(Message::from_vec(&answer[..length])?.metadata.response_code)
 }

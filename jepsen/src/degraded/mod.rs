@@ -89,6 +89,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
         tell(format!("{condition}: {summary}"));
         report.figure(&condition.to_string(), summary);
         for violation in result.violations {
+            tell(format!("  {violation}"));
             report.violate(format!("{condition}: {violation}"));
         }
     }

@@ -1,4 +1,5 @@
 # The nodes find one another by name, also before they serve.
+# A client is its connection, so a service mesh must pass the gRPC port as plain TCP.
 apiVersion: v1
 kind: Service
 metadata:
@@ -10,7 +11,7 @@ spec:
   selector: { app: {{ .Values.name }} }
   ports:
     - { name: http, port: 8848 }
-    - { name: grpc, port: 9848 }
+    - { name: grpc, appProtocol: tcp, port: 9848 }
 ---
 # What applications connect to.
 {{- $service := .Values.service }}
@@ -31,7 +32,7 @@ spec:
   selector: { app: {{ .Values.name }} }
   ports:
     - { name: http, port: 8848{{ if $hasNodePorts }}, nodePort: {{ int $service.nodePort }}{{ end }} }
-    - { name: grpc, port: 9848{{ if $hasNodePorts }}, nodePort: {{ add $service.nodePort 1000 }}{{ end }} }
+    - { name: grpc, appProtocol: tcp, port: 9848{{ if $hasNodePorts }}, nodePort: {{ add $service.nodePort 1000 }}{{ end }} }
     {{- with (.Values.env | default dict).RNACOS_DNS_PORT }}
     - { name: dns, port: {{ int . }}, protocol: UDP }
     - { name: dns-tcp, port: {{ int . }}, protocol: TCP }

@@ -99,6 +99,11 @@ spec:
             - { name: RNACOS_BACKUP_EVERY, value: {{ quote .Values.backup.every }} }
             - { name: RNACOS_BACKUP_KEEP, value: {{ include "rnacos.text" .Values.backup.keep | quote }} }
             {{- end }}
+            {{- if and $env.RNACOS_DNS_PORT (not $env.RNACOS_DNS_HOST) }}
+            - name: RNACOS_DNS_HOST
+              valueFrom:
+                fieldRef: { fieldPath: status.podIP }
+            {{- end }}
             {{- range $setting, $value := $env }}
             {{- if kindIs "map" $value }}
             - { name: {{ quote $setting }}, valueFrom: {{ toJson $value }} }

@@ -240,10 +240,10 @@ object! {
         last_ref_time: i64 = "lastRefTime",
         /// Not used by current SDKs, but required.
         checksum: Text<'a> = "checksum",
-        /// Name of [`all_ips`](Self::all_ips) for readers of version 2.x. Both must have the same value.
-        all_ips_2x: bool = "allIPs",
-        /// Name of [`all_ips_2x`](Self::all_ips_2x) for readers of version 3.x.
-        all_ips: bool = "allIps",
+        /// Always false. Nacos 2 sends this spelling.
+        all_ips_2x: Option<bool> = "allIPs",
+        /// Always false. Nacos 3 sends this spelling.
+        all_ips: Option<bool> = "allIps",
         /// True if all instances are returned because too few of them are healthy.
         reach_protection_threshold: bool = "reachProtectionThreshold",
         /// Always true.

@@ -151,6 +151,21 @@ impl Payload {
         self.bytes.get(self.json.clone()).unwrap_or_default()
     }
 
+    /// Size of the whole message.
+    #[must_use]
+    pub fn size_bytes(&self) -> usize {
+        self.bytes.len()
+    }
+
+    /// A copy that does not keep the receive buffer alive.
+    #[must_use]
+    pub fn detached(&self) -> Payload {
+        Payload {
+            bytes: Bytes::copy_from_slice(&self.bytes),
+            ..self.clone()
+        }
+    }
+
     /// Parses the body as `M`. Texts are borrowed from this payload. The type name is not compared.
     ///
     /// # Errors

@@ -1,8 +1,8 @@
 //! Requests about the connection itself, except `ServerCheckRequest`, which is answered before the client is
 //! registered.
 
-use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 use proto::nacos::Response as _;
+use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 
 use super::naming;
 use crate::grpc::dispatch::{Call, Failure, Row, rows};
@@ -12,7 +12,10 @@ pub(super) const ROWS: &[Row] = rows! {
 };
 
 /// Only registered clients reach this handler, and any request counts as a sign of life.
-async fn health_check<'a>(call: &Call, _: HealthCheckRequest<'_>) -> Result<HealthCheckResponse<'a>, Failure> {
+async fn health_check<'a>(
+    call: &Call,
+    _: HealthCheckRequest<'_>,
+) -> Result<HealthCheckResponse<'a>, Failure> {
     // Clients of the registry may stay on a lagging node: it serves their instances, and the Python SDK is slow to register
     // them again.
     if let Err(lagging) = call.check_not_evacuated()

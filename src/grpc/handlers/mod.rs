@@ -13,12 +13,15 @@ use proto::nacos::Message as _;
 use proto::nacos::config::{ConfigBatchListenRequest, ConfigFuzzyWatchRequest};
 use proto::nacos::naming::{InstanceRequest, NamingFuzzyWatchRequest, SubscribeServiceRequest};
 
+pub(super) use naming::service as service_key;
+
 use super::connection::Client;
 use super::dispatch::Row;
 use super::gateway::Gateway;
 use super::guard::Check;
 use super::rights::Rights;
 use crate::service::access::review::Reviewed;
+use domain::model::ServiceKey;
 
 /// All rows of the table.
 pub(super) fn rows() -> impl Iterator<Item = &'static Row> {
@@ -39,6 +42,13 @@ pub(super) fn registered(client: &Arc<Client>, gateway: &Gateway) {
 pub(super) fn moving(client: &Client) {
     if let Some(connected) = client.find_extension::<naming::Connected>() {
         connected.client.expect_move();
+    }
+}
+
+/// Pushes a service to a client that subscribes to it, even if it has not changed.
+pub(super) fn push_service(client: &Client, service: &ServiceKey) {
+    if let Some(connected) = client.find_extension::<naming::Connected>() {
+        connected.client.push(service);
     }
 }
 

@@ -215,7 +215,8 @@ async fn ready_when(
     is_ready(services).map_err(|_| Failure::starting())
 }
 
-fn service(namespace: &str, group: &str, name: &str) -> Result<ServiceKey, Failure> {
+/// The service that a request names.
+pub(in crate::grpc) fn service(namespace: &str, group: &str, name: &str) -> Result<ServiceKey, Failure> {
     let name = ServiceName {
         namespace: Some(namespace),
         group: Some(group),

@@ -9,7 +9,7 @@ use serde_json::json;
 use super::attributes::ext_info;
 use crate::http::answer::{Answer, List};
 use crate::http::dialect::Dialect;
-use crate::http::form::{self, Params};
+use crate::http::form::{self, NamespaceSpelling, Params};
 use crate::http::pages::{PageJson, page};
 use crate::http::reply::{self, JSON_UTF8, Lazy, Reply};
 use crate::http::routes::{Call, Route, rows};
@@ -50,33 +50,38 @@ fn list_or_one(call: Call<'_>) -> Result<Answer> {
 fn list(call: Call<'_>) -> Result<Answer> {
     let key = call.config()?;
     let page = page(&call.params, Some(DEFAULT_PAGE))?.at_most(PAGE_SIZE_MAX);
+    let spelling = call.params.spelling();
     call.reply_blocking(move |services| {
         let rows = services.configs.history.page(&key, page)?;
-        Ok(PageJson::from(rows.map(|row| RowJson::of(&row, false))))
+        Ok(PageJson::from(rows.map(|row| RowJson::of(&row, false, spelling))))
     })
 }
 
 /// The row with the id `nid`.
 fn one(call: Call<'_>) -> Result<Answer> {
     let (key, id) = (call.config()?, HistoryId(number(&call.params, "nid")?));
-    let dialect = call.route.dialect;
+    let (dialect, spelling) = (call.route.dialect, call.params.spelling());
     Ok(Answer::blocking(call.services, move |services| {
-        Ok(whole(dialect, services.configs.history.row(&key, id)?))
+        Ok(whole(dialect, spelling, services.configs.history.row(&key, id)?))
     }))
 }
 
 /// GET `/previous`: the newest row of a config.
 fn previous(call: Call<'_>) -> Result<Answer> {
     let (key, id) = (call.config()?, ConfigId(number(&call.params, "id")?));
-    let dialect = call.route.dialect;
+    let (dialect, spelling) = (call.route.dialect, call.params.spelling());
     Ok(Answer::blocking(call.services, move |services| {
-        Ok(whole(dialect, services.configs.history.newest(&key, id)?))
+        Ok(whole(
+            dialect,
+            spelling,
+            services.configs.history.newest(&key, id)?,
+        ))
     }))
 }
 
 /// A row with its content and MD5. Without a row, the answer of v1 has no body.
-fn whole(dialect: Dialect, row: Option<History>) -> Reply {
-    let row = row.map(|row| RowJson::of(&row, true));
+fn whole(dialect: Dialect, spelling: NamespaceSpelling, row: Option<History>) -> Reply {
+    let row = row.map(|row| RowJson::of(&row, true, spelling));
     match dialect {
         Dialect::V1Config if row.is_none() => reply::reply(StatusCode::OK, Some(JSON_UTF8), ""),
         Dialect::V1Config => dialect.reply(row),
@@ -91,15 +96,16 @@ pub(super) fn number(params: &Params<'_>, name: &'static str) -> Result<u64> {
 
 /// GET `/configs`: the configs of a namespace, without their contents.
 fn configs(call: Call<'_>) -> Result<Answer> {
-    each_config(&call, |entries, list| {
-        list.reply(Lazy(entries.iter().map(|entry| ConfigJson::of(entry))))
+    let spelling = call.params.spelling();
+    each_config(&call, move |entries, list| {
+        list.reply(Lazy(entries.iter().map(|entry| ConfigJson::of(entry, spelling))))
     })
 }
 
 /// Lists the configs of a namespace. `write` writes them in the format of an API version.
 pub(super) fn each_config(
     call: &Call<'_>,
-    write: fn(&[Arc<Entry>], &mut List) -> Result<()>,
+    write: impl FnOnce(&[Arc<Entry>], &mut List) -> Result<()> + Send + 'static,
 ) -> Result<Answer> {
     let name = match call.route.dialect {
         Dialect::V1Config => "tenant",
@@ -151,7 +157,7 @@ struct RowJson {
 
 impl RowJson {
     /// Lists have no content and no MD5, as recorded from Nacos.
-    fn of(row: &History, whole: bool) -> RowJson {
+    fn of(row: &History, whole: bool, spelling: NamespaceSpelling) -> RowJson {
         let some = |text: &str| (!text.is_empty()).then(|| text.to_owned());
         let publish_type = if row.variant == Variant::Formal {
             "formal"
@@ -163,7 +169,7 @@ impl RowJson {
             last_id: -1,
             data_id: row.key.data_id().to_owned(),
             group: row.key.group().to_owned(),
-            tenant: row.key.namespace().to_owned(),
+            tenant: spelling.of(&row.key).to_owned(),
             app_name: row.attributes.app_name.to_string(),
             md5: whole.then(|| row.md5.hex().to_string()),
             content: whole.then(|| String::from_utf8_lossy(&row.content).into_owned()),
@@ -202,7 +208,7 @@ struct ConfigJson<'a> {
 }
 
 impl<'a> ConfigJson<'a> {
-    fn of(entry: &'a Entry) -> ConfigJson<'a> {
+    fn of(entry: &'a Entry, spelling: NamespaceSpelling) -> ConfigJson<'a> {
         ConfigJson {
             id: "0",
             data_id: entry.key.data_id(),
@@ -210,7 +216,7 @@ impl<'a> ConfigJson<'a> {
             content: None,
             md5: None,
             encrypted_data_key: None,
-            tenant: entry.key.namespace(),
+            tenant: spelling.of(&entry.key),
             app_name: &entry.attributes.app_name,
             r#type: entry.attributes.kind.as_str(),
             last_modified: entry.modified_ms,

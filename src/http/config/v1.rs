@@ -9,6 +9,7 @@ use super::reading::{Show, headers_and_content, read};
 use super::{publishing, transfer};
 use crate::http::answer::{Answer, List};
 use crate::http::dialect::Dialect;
+use crate::http::form::NamespaceSpelling;
 use crate::http::names;
 use crate::http::pages::{PageJson, page};
 use crate::http::reply::{self, JSON_UTF8, Reply, RestResult, or_null};
@@ -46,7 +47,7 @@ fn get(call: Call<'_>) -> Result<Answer> {
         return call.reply(RestResult {
             code: 200,
             message: Some("query beta ok"),
-            data: beta.map(|gray| GrayJson::from(gray.as_ref()).to_value()),
+            data: beta.map(|gray| GrayJson::of(&gray, call.params.spelling()).to_value()),
         });
     }
     read(&call, key, Show::Plain(|reading| Ok(config_reply(reading))))
@@ -116,9 +117,12 @@ fn search(call: &Call<'_>, mode: &str) -> Result<Answer> {
         key: !accurate && !by_tags,
         kind: !(accurate && by_tags),
     };
+    let spelling = params.spelling();
     let write = move |services: &Services, list: &mut List| {
         let found = services.configs.search(&query, page, &visible);
-        list.reply(PageJson::lazy(&found, |entry| ItemJson::of(entry, columns)))
+        list.reply(PageJson::lazy(&found, |entry| {
+            ItemJson::of(entry, columns, spelling)
+        }))
     };
     call.expensive(
         LIST_BYTES,
@@ -127,11 +131,11 @@ fn search(call: &Call<'_>, mode: &str) -> Result<Answer> {
 }
 
 fn show_all(call: &Call<'_>) -> Result<Answer> {
-    let (key, dialect) = (call.config()?, call.route.dialect);
+    let (key, dialect, spelling) = (call.config()?, call.route.dialect, call.params.spelling());
     Ok(Answer::blocking(call.services, move |services| {
         Ok(match services.configs.detail(&key)? {
             None => reply::reply(StatusCode::OK, None, ""),
-            Some(detail) => dialect.reply(DetailJson::from(&detail)),
+            Some(detail) => dialect.reply(DetailJson::of(&detail, spelling)),
         })
     }))
 }
@@ -171,7 +175,7 @@ struct ItemJson<'a> {
 }
 
 impl ItemJson<'_> {
-    fn of(entry: &Entry, columns: Columns) -> ItemJson<'_> {
+    fn of(entry: &Entry, columns: Columns, spelling: NamespaceSpelling) -> ItemJson<'_> {
         let key = &*entry.attributes.encrypted_data_key;
         ItemJson {
             id: entry.id.0.to_string(),
@@ -181,7 +185,7 @@ impl ItemJson<'_> {
             // Null in lists, as recorded from Nacos.
             md5: None,
             encrypted_data_key: (columns.key || !key.is_empty()).then_some(key),
-            tenant: entry.key.namespace(),
+            tenant: spelling.of(&entry.key),
             app_name: &entry.attributes.app_name,
             r#type: columns.kind.then_some(entry.attributes.kind.as_str()),
         }
@@ -204,8 +208,8 @@ struct DetailJson<'a> {
     advance: AdvanceJson<'a>,
 }
 
-impl<'a> From<&'a Detail> for DetailJson<'a> {
-    fn from(detail: &'a Detail) -> DetailJson<'a> {
+impl<'a> DetailJson<'a> {
+    fn of(detail: &'a Detail, spelling: NamespaceSpelling) -> DetailJson<'a> {
         let entry = &detail.entry;
         DetailJson {
             id: entry.id.0.to_string(),
@@ -214,7 +218,7 @@ impl<'a> From<&'a Detail> for DetailJson<'a> {
             content: String::from_utf8_lossy(&entry.content),
             md5: entry.md5_hex.as_str(),
             encrypted_data_key: &entry.attributes.encrypted_data_key,
-            tenant: entry.key.namespace(),
+            tenant: spelling.of(&entry.key),
             app_name: &entry.attributes.app_name,
             advance: AdvanceJson::from(detail),
         }
@@ -280,8 +284,8 @@ struct GrayJson<'a> {
     beta_ips: &'a str,
 }
 
-impl<'a> From<&'a Gray> for GrayJson<'a> {
-    fn from(gray: &'a Gray) -> GrayJson<'a> {
+impl<'a> GrayJson<'a> {
+    fn of(gray: &'a Gray, spelling: NamespaceSpelling) -> GrayJson<'a> {
         GrayJson {
             id: gray.id.0.to_string(),
             data_id: gray.key.data_id(),
@@ -289,15 +293,13 @@ impl<'a> From<&'a Gray> for GrayJson<'a> {
             content: String::from_utf8_lossy(&gray.content),
             md5: gray.md5_hex.as_str(),
             encrypted_data_key: or_null(&gray.attributes.encrypted_data_key),
-            tenant: gray.key.namespace(),
+            tenant: spelling.of(&gray.key),
             app_name: &gray.attributes.app_name,
             r#type: None,
             beta_ips: &gray.rule.expression,
         }
     }
-}
 
-impl GrayJson<'_> {
     fn to_value(&self) -> serde_json::Value {
         serde_json::to_value(self).unwrap_or_default()
     }

@@ -26,10 +26,14 @@ fn name(call: Call<'_>) -> Result<Answer> {
     };
     let visible = call.rights().readable(Kind::Naming);
     let others = owner.into_iter().chain(&reach.rivals);
-    let others = others.filter(|other| visible.shows(&Resource::service(other)));
+    let is_visible = |other: &&ServiceKey| visible.shows(&Resource::service(other));
+    let others = others.filter(is_visible);
     call.reply(json!({
         "address": dns.settings.address,
         "name": reach.name.as_ref().ok(),
+        "fullName": reach.full_name,
+        "isShadowed": reach.shadowed_by.is_some(),
+        "shadowedBy": reach.shadowed_by.iter().find(is_visible).map(other),
         "reason": reach.name.as_ref().err().map(reason),
         "others": others.map(other).collect::<Vec<_>>(),
     }))

@@ -101,7 +101,7 @@ fn targets(
             targets.extend(
                 found
                     .iter()
-                    .map(|(place, seen)| Target::of(place, &seen.instance.metadata)),
+                    .map(|(place, seen)| Target::of(&service, place, &seen.instance.metadata)),
             );
         }
         Ok(reply::json(JSON_UTF8, &targets))
@@ -116,13 +116,19 @@ struct Target {
 }
 
 impl Target {
-    fn of(place: &Endpoint, metadata: &Metadata) -> Target {
+    fn of(service: &ServiceKey, place: &Endpoint, metadata: &Metadata) -> Target {
         let target = address::join(&place.ip, place.port);
         let labels = metadata
             .iter()
             .map(|(name, value)| (label(name), value.to_owned()));
         let mut labels: BTreeMap<_, _> = labels.collect();
-        labels.insert("__meta_clusterName".to_owned(), place.cluster.to_string());
+        let own = [
+            ("__meta_clusterName", &*place.cluster),
+            ("__meta_serviceName", service.name()),
+            ("__meta_groupName", service.group()),
+            ("__meta_namespaceId", &service.namespace_id().to_string()),
+        ];
+        labels.extend(own.map(|(name, value)| (name.to_owned(), value.to_owned())));
         Target {
             targets: [target],
             labels,

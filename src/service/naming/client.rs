@@ -21,7 +21,8 @@ use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{Filter, Instance, Stamp};
 use engine::capacity::OWN_RECORDS_MIN;
 use engine::clock;
-use engine::discovery::{Discovery, Form, Readiness};
+pub use engine::discovery::Form;
+use engine::discovery::{Discovery, Readiness};
 use engine::error::{Error, Result};
 use engine::metrics;
 pub use engine::push::Who;
@@ -42,6 +43,9 @@ const MOVE_GRACE: Duration = Duration::from_secs(10);
 /// Maximum number of services that a connection subscribes to. Gateways subscribe to all services.
 pub const SUBSCRIBED_MAX: usize = 100_000;
 
+/// Nacos pushes a service after each subscription, and many clients rely on that. These are tested without that push.
+const SDKS_THAT_USE_THE_ANSWER: [&str; 2] = ["Nacos-Go-Client", "Nacos-Python-Client"];
+
 /// Pause between the answer to a subscriber and the first push of the same service. The answer must arrive first: an
 /// SDK that receives an older list last would take it for the present one.
 pub(in crate::service) const AFTER_ANSWER: Duration = Duration::from_millis(20);
@@ -53,6 +57,7 @@ pub struct NamingClient {
     id: Arc<str>,
     discovery: Arc<Discovery>,
     stopping: Shutdown,
+    form: Form,
     /// When the client was registered.
     opened: Instant,
     watch: NamingWatch,
@@ -95,9 +100,9 @@ impl Subscribers {
     ///
     /// # Errors
     /// This node does not know all instances yet. The query can safely be repeated.
-    pub fn list(&self, service: &ServiceKey, filter: &Filter) -> Result<SharedJson> {
+    pub fn list(&self, service: &ServiceKey, filter: &Filter, form: Form) -> Result<SharedJson> {
         self.registry.is_ready_for(service)?;
-        Ok(self.registry.discovery.list(service, filter, Form::Grpc))
+        Ok(self.registry.discovery.list(service, filter, form))
     }
 
     /// The subscriptions of clients, and the pushes to them.
@@ -117,6 +122,7 @@ impl NamingClient {
             id: Arc::clone(&who.id),
             discovery: Arc::clone(discovery),
             stopping: stopping.clone(),
+            form: Form::of_grpc_client(&who.agent),
             opened: clock::now(),
             watch: push.open(who),
             has_deregistered: AtomicBool::new(false),
@@ -189,21 +195,26 @@ impl NamingClient {
     /// The answer to a request that has subscribed to a service. It must be sent at once, because pushes wait for it only
     /// briefly.
     pub fn answer(&self, service: &ServiceKey, filter: &Filter) -> SharedJson {
-        let (state, json) = self.discovery.first_answer(service, filter, Form::Grpc);
-        let now = clock::now();
-        let looks_away = self.looks_away_from_answers();
+        let (state, json) = self.discovery.first_answer(service, filter, self.form);
         if let Some(subscription) = self.subscriptions().get_mut(service) {
-            if !looks_away {
-                subscription.known = state;
-            }
+            subscription.known = state;
             subscription.held_until_us = self.after_answer_us();
         }
-        if looks_away {
-            self.watcher()
-                .marks
-                .mark(WatcherTask::Service(service.clone()), now);
+        let agent = &self.watcher().who.agent;
+        if !SDKS_THAT_USE_THE_ANSWER.iter().any(|sdk| agent.starts_with(sdk)) {
+            self.push(service);
         }
         json
+    }
+
+    /// Pushes a subscribed service, even if the client should know its present state.
+    pub fn push(&self, service: &ServiceKey) {
+        if let Some(subscription) = self.subscriptions().get_mut(service) {
+            subscription.known = Stamp::default();
+        }
+        self.watcher()
+            .marks
+            .mark(WatcherTask::Service(service.clone()), clock::now());
     }
 
     /// As [`NamingClient::subscribe`], while this node does not know all instances yet. The service is pushed as soon
@@ -219,15 +230,6 @@ impl NamingClient {
             .marks
             .mark(WatcherTask::Service(service), clock::now());
         Ok(())
-    }
-
-    /// True for SDKs that ignore the answer when they subscribe again after a reconnect. Changes in the meantime must
-    /// be pushed to them (nacos-protocol.md, "When something fails"). The Java server pushes to all clients.
-    fn looks_away_from_answers(&self) -> bool {
-        let agent = &self.watcher().who.agent;
-        ["Nacos-Java-Client", "Nacos-Rust-Client"]
-            .iter()
-            .any(|sdk| agent.starts_with(sdk))
     }
 
     fn remember(&self, service: &ServiceKey, filter: &Filter) -> Result<ServiceKey> {
@@ -399,7 +401,7 @@ impl NamingClient {
             let subscription = subscriptions.get(service)?;
             (Arc::clone(&subscription.filter), subscription.known)
         };
-        self.discovery.news(service, &filter, Form::Grpc, known)
+        self.discovery.news(service, &filter, self.form, known)
     }
 
     /// Records that the client knows this state of the service.

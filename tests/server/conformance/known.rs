@@ -40,6 +40,27 @@ pub(crate) const ADDED: &[(&str, &str)] = &[
     ),
 ];
 
+/// Fields of successful answers that a recorded answer does not have, by the beginning of the path.
+/// Any other such field fails the test: some clients throw on a field that they do not know.
+pub(crate) const EXTRA: &[(&str, &[&str])] = &[
+    (
+        "/prometheus",
+        &["__meta_serviceName", "__meta_groupName", "__meta_namespaceId"],
+    ),
+    ("/v1/cs/configs", &["notCopied"]),
+    ("/v1/ns/instance/list", &["allIps", "instanceIdGenerator"]),
+    (
+        "/v2/ns/instance/list",
+        &["allIps", "instanceId", "instanceIdGenerator"],
+    ),
+    ("/v2/ns/catalog/instances", &["instanceId"]),
+    ("/v3/admin/cs/config/clone", &["notCopied"]),
+    ("/v3/admin/cs/history", &["attributes", "release"]),
+    ("/v3/admin/cs/metrics/cluster", &["complete"]),
+    ("/v3/console/cs/config/clone", &["notCopied"]),
+    ("/v3/console/cs/history", &["attributes", "release"]),
+];
+
 /// Recorded answers of Nacos 3.0.3 that Nacos 3.2 or 3.3 replaced, with the newer behaviour. `newest.json` has cases for
 /// it. They are not counted, and must differ from the recording.
 pub(crate) const SUPERSEDED: &[(&str, &[&str])] = &[

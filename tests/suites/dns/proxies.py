@@ -3,12 +3,14 @@
 import contextlib
 import http.client
 import http.server
+import signal
 import threading
 import time
 from collections.abc import Callable, Iterator
+from pathlib import Path
 
-from resolvers import for_nodes
-from world import TTL, World, same, wait
+from resolvers import addresses, dnsmasq, for_nodes
+from world import TTL, WITHIN, Missing, World, same, wait
 
 
 class Instance(http.server.BaseHTTPRequestHandler):
@@ -26,15 +28,16 @@ class Instance(http.server.BaseHTTPRequestHandler):
 class Traffic:
     """Requests to a proxy, some 50 a second."""
 
-    def __init__(self, port: int) -> None:
+    def __init__(self, port: int, path: str = "/") -> None:
         self.port = port
+        self.path = path
         # When each request began, how long it took, and the instance that has answered or the failure.
         self.seen: list[tuple[float, float, str]] = []
 
     def request(self) -> str:
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=30)
         try:
-            connection.request("GET", "/")
+            connection.request("GET", self.path)
             answer = connection.getresponse()
             return answer.read().decode() if answer.status == 200 else f"status {answer.status}"
         except (OSError, http.client.HTTPException) as error:
@@ -120,6 +123,13 @@ def case(start: Callable[[World, int], int], count: int) -> Callable[[World], st
                 nodes[0].start()
             lates.append(traffic.leave(ips[2], lambda: change("PUT", ips[2], weight="0")))
             lates.append(traffic.leave(ips[3], lambda: change("DELETE", ips[3])))
+            if count > 1:
+                for restarted in nodes:
+                    restarted.wait_until_complete()
+                    restarted.end(signal.SIGTERM)
+                    restarted.start()
+                    restarted.wait_until_complete()
+                    traffic.reach(ips[4])
             same(traffic.results(), set(ips))
             served = list(traffic.seen)
             # Without the last instance, requests fail.
@@ -134,4 +144,37 @@ def case(start: Callable[[World, int], int], count: int) -> Callable[[World], st
     return run
 
 
-CASES = [case(start, count) for start in (haproxy, nginx) for count in (1, 3)]
+def haproxy_checks_the_nodes(world: World) -> None:
+    """HAProxy in front of the HTTP port, with its default method for health checks."""
+    nodes = world.nodes(3)
+    servers = "".join(f"    server {node.host} {node.host}:8848 check inter 200ms\n" for node in nodes)
+    timeouts = "".join(f"    timeout {kind} 5s\n" for kind in ("connect", "client", "server"))
+    check = "    option httpchk /nacos/v2/console/health/readiness\n"
+    text = f"global\n    maxconn 100\nlisten nacos\n    mode http\n    bind :8000\n{timeouts}{check}{servers}"
+    world.start("haproxy", "-db", "-f", world.file("haproxy.cfg", text))
+    traffic = Traffic(8000, "/nacos/v1/console/health/liveness")
+    for _ in range(2):
+        time.sleep(3)
+        same({traffic.request() for _ in range(20)}, {"OK"})
+        nodes[0].end()
+
+
+def tomcat_accepts_the_name(world: World) -> None:
+    """Java's HttpClient calls Tomcat by the name of a service in the default group of another namespace."""
+    jars = [Path(f"/usr/share/java/tomcat10-{name}.jar") for name in ("embed-core", "annotations-api")]
+    if not all(jar.exists() for jar in jars):
+        raise Missing("libtomcat10-embed-java")
+    node = world.node(RNACOS_DNS_NAMESPACES="*")
+    node.register("orders", "10.0.1.1", namespaceId="dev")
+    dnsmasq(world, 1)
+    wait("the resolver", lambda: addresses("orders.default-group.dev.nacos") == ["10.0.1.1"], 30)
+    program = str(Path(__file__).with_name("CallTomcat.java"))
+    java = world.start("java", "-cp", ":".join(map(str, jars)), program, "orders.default-group.dev.nacos")
+    same(java.wait(WITHIN), 0)
+
+
+CASES: list[Callable[[World], str | None]] = [
+    *(case(start, count) for start in (haproxy, nginx) for count in (1, 3)),
+    haproxy_checks_the_nodes,
+    tomcat_accepts_the_name,
+]

@@ -1,5 +1,7 @@
 """Resolvers with the settings of the manual, asked by `dig` and `getaddrinfo`. They know no other server."""
 
+import itertools
+import signal
 import socket
 import time
 from collections.abc import Callable
@@ -8,6 +10,7 @@ from pathlib import Path
 from world import RESOLVER, TTL, Node, World, dig, example, same, wait
 
 WIDE = 60
+SERVICES = 226
 
 
 def for_nodes(heading: str, count: int) -> str:
@@ -88,22 +91,24 @@ def check_names(node: Node) -> None:
     wait("the end of the cached address", lambda: addresses("orders.nacos") == ["10.0.1.1", "fd00::7"], TTL + 3)
 
 
-def check_restart(node: Node) -> str:
-    """Each lookup is for another service, so that no cache can answer it."""
-    waits = []
+def check_restarts(nodes: list[Node]) -> str:
+    """The nodes restart in turn. Each lookup is for another service, so that no cache can answer it."""
+    waits, numbers = [], iter(range(SERVICES - 1))
 
-    def look_up(numbers: range) -> None:
-        for number in numbers:
+    def look_up(count: int) -> None:
+        for number in itertools.islice(numbers, count):
             began = time.monotonic()
             same((number, addresses(f"s{number}.nacos")), (number, [f"10.0.3.{number}"]))
             waits.append(time.monotonic() - began)
             time.sleep(0.05)
 
-    node.end()
-    look_up(range(20))
-    node.start()
-    look_up(range(20, 100))
-    return f"the slowest of {len(waits)} lookups during a restart took {max(waits):.2f} s"
+    for node, how in zip(nodes, (signal.SIGKILL, signal.SIGTERM, signal.SIGTERM), strict=True):
+        node.end(how)
+        look_up(15)
+        node.start()
+        look_up(60)
+        node.wait_until_complete()
+    return f"the slowest of {len(waits)} lookups during a rolling restart took {max(waits):.2f} s"
 
 
 def case(start: Callable[[World, int], None], count: int) -> Callable[[World], str]:
@@ -115,13 +120,13 @@ def case(start: Callable[[World, int], None], count: int) -> Callable[[World], s
         nodes[0].register("ill", "10.0.1.3", healthy="false")
         for number in range(WIDE):
             nodes[0].register("wide", f"10.0.2.{number}")
-        for number in range(100):
+        for number in range(SERVICES):
             nodes[0].register(f"s{number}", f"10.0.3.{number}", ephemeral="false")
-        wait("all nodes know all services", lambda: all(node.dig("s99.nacos").data for node in nodes))
+        wait("all nodes know all services", lambda: all(node.dig(f"s{SERVICES - 1}.nacos").data for node in nodes))
         start(world, count)
-        wait("the resolver", lambda: dig(RESOLVER, 53, "s99.nacos").data, 30)
+        wait("the resolver", lambda: dig(RESOLVER, 53, f"s{SERVICES - 1}.nacos").data, 30)
         check_names(nodes[-1])
-        return check_restart(nodes[0]) if count > 1 else ""
+        return check_restarts(nodes) if count > 1 else ""
 
     run.__name__ = f"{start.__name__}_with_{count}"
     return run

@@ -88,7 +88,7 @@ def a_node_without_a_majority_denies_nothing(world: World) -> None:
         node.end(signal.SIGTERM)
     nodes[0].start()
     wait("the node answers from its own data", lambda: nodes[0].dig("db.nacos").data == ["10.0.1.3"])
-    same(nodes[0].dig("created-meanwhile.nacos").code, "SERVFAIL")
+    same(nodes[0].dig("created-meanwhile.nacos", "+time=1", "+tries=1").code, "")
     nodes[1].start()
     nodes[0].wait_until_complete()
 

@@ -127,6 +127,12 @@ def find(checks: Checks, server: Server, prometheus: Path, folder: Path, exporte
             found.append(target(other, job, "DEFAULT"))
         if job.startswith("all") and not server.login:
             found.append(target(public, job, "DEFAULT"))
+        for address, expected in found:
+            expected["discoveredLabels"] |= {
+                "__meta_serviceName": "florist" if address.endswith(f":{other.server_port}") else "bakery",
+                "__meta_groupName": "TILLS",
+                "__meta_namespaceId": "public" if address.endswith(f":{public.server_port}") else "mall",
+            }
         return dict(found)
 
     with Relay(server) as relay:

@@ -161,6 +161,8 @@ export const services: Record<string, string> = {
   'The name would have more than 253 characters.': '名称将超过 253 个字符。',
   'The name addr is reserved for the addresses of instances.': '名称 addr 保留给实例地址使用。',
   'DNS ignores case, and prefers the name in lower case.': 'DNS 不区分大小写，只有全小写的名称会被解析。',
+  'Its short name resolves to another service.': '它的短域名解析到了另一个服务。',
+  'This is not a valid host name: Tomcat and Java clients reject it. Use only letters, digits and inner hyphens.': '这不是合法的主机名：Tomcat 和 Java 客户端会拒绝它。请只使用字母、数字和位于中间的连字符。',
   'Its name means another service.': '它的名称已指向另一个服务。',
   'It gets a name with its first instance.': '第一个实例注册后才会有名称。',
   'These services differ only in case, and are not reachable by DNS:': '以下服务仅大小写不同，无法通过 DNS 访问：',

@@ -12,11 +12,28 @@ import { servicePath } from '../services';
 
 type Reason = 'off' | 'namespace' | 'characters' | 'length' | 'reserved' | 'case' | 'taken' | 'unknown';
 
+interface Other {
+  namespaceId: string;
+  groupName: string;
+  name: string;
+}
+
 interface Reach {
+  /** The shortest name. Another service can take it. */
   name?: string | null;
+  fullName?: string | null;
+  isShadowed?: boolean;
+  /** Missing if the user may not see that service. */
+  shadowedBy?: Other | null;
   reason: Reason | null;
   /** The service that has its name, and those that differ from it only in case. */
-  others: { namespaceId: string; groupName: string; name: string }[];
+  others: Other[];
+}
+
+const isHostName = (name: string) => name.split('.').every(label => /^[a-z0-9]([a-z0-9-]*[a-z0-9])?$/i.test(label));
+
+function ServiceLink({ service: { namespaceId, groupName, name } }: { service: Other }) {
+  return <Link to={servicePath(namespaceId, groupName, name)}>{[namespaceId, groupName, name].join(' / ')}</Link>;
 }
 
 /** `saysOff`: most servers have no DNS port, so only one tab mentions that. */
@@ -29,7 +46,8 @@ export function DnsName({ service, saysOff }: { service: ServiceName; saysOff: b
     retry: false,
   });
   if (!query.data) return saysOff && <Missing query={query}>{t('The DNS name of this service is unknown.')}</Missing>;
-  const { name, reason, others } = query.data;
+  const { reason, others, isShadowed, shadowedBy } = query.data;
+  const name = query.data.fullName ?? query.data.name;
   if (reason === 'off' && !saysOff) return null;
   const reasons: Record<Reason, string> = {
     off: t('This node has no DNS port. RNACOS_DNS_PORT opens one.'),
@@ -52,6 +70,18 @@ export function DnsName({ service, saysOff }: { service: ServiceName; saysOff: b
           <strong>{t('Not reachable by DNS.')}</strong> {reason && reasons[reason]}
         </>
       )}
+      {name && !isHostName(name) && (
+        <>
+          <br />
+          <span className="warn">{t('This is not a valid host name: Tomcat and Java clients reject it. Use only letters, digits and inner hyphens.')}</span>
+        </>
+      )}
+      {name && isShadowed && (
+        <>
+          <br />
+          <span className="warn">{t('Its short name resolves to another service.')}</span> {shadowedBy && <ServiceLink service={shadowedBy} />}
+        </>
+      )}
       {others.length > 0 && (
         <>
           <br />
@@ -61,7 +91,7 @@ export function DnsName({ service, saysOff }: { service: ServiceName; saysOff: b
       {others.map((one, at) => (
         <span key={servicePath(one.namespaceId, one.groupName, one.name)}>
           {at > 0 && punct(', ')}
-          <Link to={servicePath(one.namespaceId, one.groupName, one.name)}>{[one.namespaceId, one.groupName, one.name].join(' / ')}</Link>
+          <ServiceLink service={one} />
         </span>
       ))}
     </p>

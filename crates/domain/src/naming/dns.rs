@@ -4,6 +4,8 @@
 //! 1. `SERVICE.GROUP.NAMESPACE`
 //! 2. `SERVICE.GROUP`, in the default namespace
 //! 3. `SERVICE`, in the default group of the default namespace
+//!
+//! `default_group` is not valid in a host name. So a name that means no service is tried again with `default-group` replaced by it.
 
 mod index;
 mod targets;
@@ -21,6 +23,10 @@ use super::registry::Registry;
 /// What stands before the name of a service in a question for SRV records (RFC 2782), and the name between the two.
 const SERVICE_AND_PROTOCOL: &str = "_http._tcp.";
 const PROTOCOL: &str = "_tcp.";
+
+/// The default group in a name, and its spelling for host names (RFC 1123).
+const DEFAULT_GROUP: &str = "default_group";
+const DEFAULT_GROUP_ALIAS: &str = "default-group";
 
 /// What a name means.
 #[derive(Clone, Debug)]
@@ -85,6 +91,17 @@ impl Registry {
     }
 
     fn plain_entry(&mut self, name: &str) -> DnsEntry {
+        let entry = self.literal_entry(name);
+        if matches!(entry, DnsEntry::Service(_)) {
+            return entry;
+        }
+        match without_alias(name).map(|name| self.literal_entry(&name)) {
+            None | Some(DnsEntry::Missing) => entry,
+            Some(aliased) => aliased,
+        }
+    }
+
+    fn literal_entry(&mut self, name: &str) -> DnsEntry {
         let (services, index) = (&self.services, self.listed.dns.as_deref_mut());
         let Some(index) = index.filter(|_| dns::below_addresses(name).is_none()) else {
             return DnsEntry::Missing;
@@ -138,11 +155,59 @@ impl Registry {
         Err(why)
     }
 
+    /// The name with group and namespace, if it means this service and has at most `length_max` bytes. The default group is
+    /// written as `default-group`, unless that name means another service.
+    pub fn dns_full_name(&self, key: &ServiceKey, length_max: usize) -> Option<String> {
+        let index = self.listed.dns.as_deref()?;
+        let full = Form::Full.name_of(key).filter(|name| name.len() <= length_max)?;
+        if index.owner(&full) != Some(key)
+            || dns::below_addresses(&full).is_some()
+            || full.starts_with(SERVICE_AND_PROTOCOL)
+        {
+            return None;
+        }
+        let aliased = with_group(&full, DEFAULT_GROUP, DEFAULT_GROUP_ALIAS);
+        let is_free =
+            |name: &String| index.owner(name).is_none() && without_alias(name).as_ref() == Some(&full);
+        Some(aliased.filter(is_free).unwrap_or(full))
+    }
+
+    /// The service that the shortest form of this one's name means, if it is another one and differs in more than case.
+    pub fn dns_shadow(&self, key: &ServiceKey) -> Option<&ServiceKey> {
+        let index = self
+            .listed
+            .dns
+            .as_deref()
+            .filter(|index| index.admits(key).is_ok())?;
+        let shortest = Form::ALL.into_iter().rev().find_map(|form| form.name_of(key))?;
+        index
+            .owner(&shortest)
+            .filter(|owner| !owner.as_bytes().eq_ignore_ascii_case(key.as_bytes()))
+    }
+
     /// The other services whose names differ from that of this one only in case.
     pub fn dns_rivals<'a>(&'a self, key: &'a ServiceKey) -> impl Iterator<Item = &'a ServiceKey> {
         let same = self.listed.dns.iter().flat_map(|index| index.with_name_of(key));
         same.filter(move |other| *other != key && other.as_bytes().eq_ignore_ascii_case(key.as_bytes()))
     }
+}
+
+fn without_alias(name: &str) -> Option<String> {
+    with_group(name, DEFAULT_GROUP_ALIAS, DEFAULT_GROUP)
+}
+
+/// Replaces a label in the place of a group: the last but one, or else the last.
+fn with_group(name: &str, group: &str, replacement: &str) -> Option<String> {
+    if !name.contains(group) {
+        return None;
+    }
+    let mut labels: Vec<&str> = name.split('.').collect();
+    let places = labels.len().saturating_sub(2)..labels.len();
+    *labels
+        .get_mut(places)?
+        .iter_mut()
+        .find(|label| **label == group)? = replacement;
+    Some(labels.join("."))
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 /// Time within which connections count as having ended together.
 const WINDOW: Duration = Duration::from_secs(2);
-/// Fewer connections than this are never taken for the failure of a proxy.
+/// Fewer connections than this are taken for the failure of a proxy only if no other one is left, as on a small site.
 const ENDED_MIN: usize = 50;
 /// Longest time for which instances are kept after a failure.
 const KEPT: Duration = Duration::from_secs(60);
@@ -49,7 +49,8 @@ impl Proxies {
         let Some(connection) = lost else { return };
         proxy.ended.push_back(self.now);
         proxy.held.push_back((self.now, connection));
-        if proxy.ended.len() >= ENDED_MIN && proxy.ended.len() > proxy.open {
+        let (ended, open) = (proxy.ended.len(), proxy.open);
+        if (ended >= ENDED_MIN && ended > open) || (ended > 1 && open == 0) {
             proxy.kept.append(&mut proxy.held);
         }
     }

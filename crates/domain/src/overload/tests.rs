@@ -332,7 +332,7 @@ fn removed_within(proxies: &mut Proxies, seconds: u32) -> usize {
 
 #[test]
 fn instances_are_kept_only_if_most_connections_of_a_proxy_end_together() {
-    for (open, lost, left) in [(49, 49, 0), (100, 50, 0), (100, 1, 99)] {
+    for (open, lost, left) in [(50, 49, 0), (1, 1, 0), (100, 50, 0), (100, 1, 99)] {
         let mut proxies = proxy(open, lost, left);
         assert_eq!(removed_within(&mut proxies, 1), 0);
         assert_eq!(removed_within(&mut proxies, 1), lost, "{lost} of {open}");
@@ -343,6 +343,7 @@ fn instances_are_kept_only_if_most_connections_of_a_proxy_end_together() {
     assert_eq!(removed_within(&mut proxies, 1), 51);
     assert_eq!(proxies.failed().count(), 0);
     assert_eq!(proxy(60, 60, 0).give_up().len(), 60);
+    assert_eq!(proxy(2, 2, 0).kept().count(), 2, "a small site");
 }
 
 #[test]

@@ -38,6 +38,34 @@ pub enum Form {
     Http,
     /// For gRPC: `name` is the service name without its group.
     Grpc,
+    /// For gRPC clients of Nacos 3, which spells `allIPs` as `allIps`.
+    Grpc3,
+}
+
+impl Form {
+    /// The form for a gRPC client with this version, such as `Nacos-Java-Client:v3.0.3`. The versions of other clients than
+    /// the official SDKs say nothing about Nacos: `Nacos-Hyperf-Client:v3.0` throws on a field that Nacos 2 does not send.
+    pub fn of_grpc_client(version: &str) -> Form {
+        let sdks = [
+            "Nacos-Java-Client:v",
+            "Nacos-Python-Client:v",
+            "Nacos-Go-Client:v",
+        ];
+        let number = sdks.iter().find_map(|sdk| version.strip_prefix(sdk));
+        match number.and_then(|number| number.split('.').next()?.parse::<u32>().ok()) {
+            Some(3..) => Form::Grpc3,
+            _ => Form::Grpc,
+        }
+    }
+
+    /// A service with default values in exactly the fields of this form.
+    pub fn empty_service(self) -> wire::ServiceInfo<'static> {
+        wire::ServiceInfo {
+            all_ips_2x: (self != Form::Grpc3).then_some(false),
+            all_ips: (self != Form::Grpc).then_some(false),
+            ..wire::ServiceInfo::default()
+        }
+    }
 }
 
 /// Cache of rendered answers.
@@ -155,7 +183,7 @@ impl Job {
                 };
                 let json = render(&self.service, &self.filter, self.form, &view);
                 let shared_bytes = match self.form {
-                    Form::Grpc => stamp_name_at(&json).unwrap_or_default(),
+                    Form::Grpc | Form::Grpc3 => stamp_name_at(&json).unwrap_or_default(),
                     Form::Http => 0,
                 };
                 SharedJson::new(json, shared_bytes)
@@ -426,7 +454,7 @@ fn render(service: &ServiceKey, filter: &Filter, form: Form, view: &View) -> Byt
     let info = wire::ServiceInfo {
         name: match form {
             Form::Http => service.grouped().into(),
-            Form::Grpc => service.name().into(),
+            Form::Grpc | Form::Grpc3 => service.name().into(),
         },
         group_name: service.group().into(),
         clusters: (&*filter.clusters).into(),
@@ -438,7 +466,7 @@ fn render(service: &ServiceKey, filter: &Filter, form: Form, view: &View) -> Byt
             .collect(),
         last_ref_time: i64::try_from(view.stamp.0).unwrap_or(i64::MAX),
         reach_protection_threshold: view.reach_protection,
-        ..wire::ServiceInfo::default()
+        ..form.empty_service()
     };
     // Cannot fail: all map keys are strings.
     serde_json::to_vec(&info).unwrap_or_default().into()

@@ -446,7 +446,7 @@ pub const SETTINGS: &[Setting] = &[
         "naming-keep-lost",
         "LIST",
         "none",
-        "Networks of the proxies in front of the gRPC port, such as `10.0.9.0/24`. If most connections of such a proxy end at once, and at least 50, their instances are kept for up to 60 s, until their clients have returned. Other instances behind it are removed 2 s after their connection has ended.",
+        "Networks of the proxies in front of the gRPC port, such as `10.0.9.0/24`. If all connections of such a proxy end at once, or most of them and at least 50, their instances are kept for up to 60 s, until their clients have returned. Other instances behind it are removed 2 s after their connection has ended.",
     ),
     row(
         NAMING,

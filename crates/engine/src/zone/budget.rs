@@ -14,10 +14,11 @@ const BYTES: Rate = Rate {
     per_second: 32_000,
     at_once: 64_000,
 };
-/// Questions under pressure. One busy client can cause it for hours, and a proxy that asks now and then must go on.
+/// Questions under pressure. One address is often the resolver of a whole site, so only a rate that itself loads the node is
+/// limited. This one takes a few percent of a processor.
 const QUESTIONS: Rate = Rate {
-    per_second: 20,
-    at_once: 20,
+    per_second: 2_000,
+    at_once: 2_000,
 };
 /// Number of budgets of each kind. Addresses share them by a secret hash, so that forged addresses take no memory.
 const BUDGETS: usize = 4_096;

@@ -245,25 +245,25 @@ fn an_address_gets_large_answers_only_at_a_rate() {
 }
 
 #[test]
-fn under_pressure_an_address_has_20_questions_a_second() {
+fn under_pressure_an_address_has_2000_questions_a_second() {
     let mut budgets = Budgets::default();
     let mut admitted = |now_ms, asker: &str| {
         let asker = asker.parse().unwrap();
-        (0..100)
+        (0..10_000)
             .filter(|_| budgets.admit_under_pressure(now_ms, asker))
             .count()
     };
     assert_eq!(
         [admitted(0, "192.0.2.1"), admitted(0, "::ffff:192.0.2.1")],
-        [20, 0]
+        [2_000, 0]
     );
     assert_eq!(
         [admitted(500, "192.0.2.1"), admitted(9_000, "192.0.2.1")],
-        [10, 20]
+        [1_000, 2_000]
     );
     assert_eq!(
         [admitted(20_000, "2001:db8::1"), admitted(20_000, "2001:db8::2")],
-        [20, 0]
+        [2_000, 0]
     );
 }
 

@@ -10,6 +10,7 @@ use super::connected::Connected;
 use super::{SERVICE_INFO, ready_for, service};
 use crate::grpc::dispatch::{Call, EncodedAnswer, Failure, Row, bad_body};
 use crate::grpc::guard;
+use crate::service::naming::client::Form;
 use crate::service::naming::filter;
 use domain::model::ServiceKey;
 use domain::naming::Filter;
@@ -73,14 +74,16 @@ async fn answer<R: ServiceRequest>(call: &Call, request: &R) -> EncodedAnswer {
         }
         Err(failure) => failure,
     };
-    EncodedAnswer::failed(match failure.into_response::<R::Response<'_>>() {
+    let is_temporary = failure.is_temporary();
+    let frame = match failure.into_response::<R::Response<'_>>() {
         Ok(answer) => nacos::frame_with(
             &answer.answering(id),
             SERVICE_INFO,
-            &request.asked().without_hosts(),
+            &request.asked().without_hosts(form(call)),
         ),
         Err(error) => nacos::frame(&error.answering(id)),
-    })
+    };
+    EncodedAnswer::failed(frame, is_temporary)
 }
 
 impl ServiceRequest for ServiceQueryRequest<'_> {
@@ -129,7 +132,7 @@ impl ServiceRequest for SubscribeServiceRequest<'_> {
         let filter = filter(&self.clusters, false);
         if let (Err(refused), Ok(key), Ok(filter)) = (&admitted, &key, &filter) {
             return withhold(call, self, key, filter)
-                .then(|| Bytes::from(self.asked().without_hosts()).into())
+                .then(|| Bytes::from(self.asked().without_hosts(form(call))).into())
                 .ok_or_else(|| refused.clone());
         }
         admitted?;
@@ -159,9 +162,13 @@ impl ServiceRequest for SubscribeServiceRequest<'_> {
     }
 }
 
+fn form(call: &Call) -> Form {
+    Form::of_grpc_client(&call.client.setup.version)
+}
+
 /// The present list of a service.
 async fn list(call: &Call, key: &ServiceKey, filter: &Filter) -> Result<SharedJson, Failure> {
-    let json = call.services().naming.subscribers.list(key, filter)?;
+    let json = call.services().naming.subscribers.list(key, filter, form(call))?;
     call.compress(&json).await;
     Ok(json)
 }
@@ -196,13 +203,13 @@ struct RequestedService<'r> {
 
 impl RequestedService<'_> {
     /// JSON of the service without hosts.
-    fn without_hosts(&self) -> Vec<u8> {
+    fn without_hosts(&self, form: Form) -> Vec<u8> {
         let info = ServiceInfo {
             name: self.name.into(),
             group_name: self.group.into(),
             clusters: self.clusters.into(),
             last_ref_time: NO_NEWS,
-            ..ServiceInfo::default()
+            ..form.empty_service()
         };
         // Cannot fail: all names are texts.
         serde_json::to_vec(&info).unwrap_or_default()

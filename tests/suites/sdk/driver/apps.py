@@ -18,7 +18,8 @@ class App(Sdk):
     def build(self):
         source = os.path.join(APPS, self.name)
         pom, program = os.path.join(source, "pom.xml"), os.path.join(source, "Application.java")
-        if self.current(pom, program):
+        protocol = os.path.join(APPS, "LineProtocol.java")
+        if self.current(pom, program, protocol):
             return
         library, classes = os.path.join(self.folder, "lib"), os.path.join(self.folder, "classes")
         shutil.rmtree(self.folder, ignore_errors=True)
@@ -33,8 +34,12 @@ class App(Sdk):
             "-DincludeScope=runtime",
             f"-DoutputDirectory={library}",
         )
-        self.run("javac", "-parameters", "-d", classes, "-cp", os.path.join(library, "*"), program)
+        self.run("javac", "-parameters", "-d", classes, "-cp", os.path.join(library, "*"), program, *self.shared(protocol))
         self.done()
+
+    def shared(self, protocol: str) -> list[str]:
+        """Further source files."""
+        return [protocol]
 
     def java(self, scratch):
         return [
@@ -79,6 +84,10 @@ class Spring(App):
 class Dubbo(App):
     configured = False
 
+    def shared(self, protocol: str) -> list[str]:
+        """Dubbo has its own JSON library."""
+        return []
+
     def start(self, scratch, role, name, service, servers):
         registry = f"nacos://{servers[0]}"
         if servers[1:]:
@@ -86,4 +95,34 @@ class Dubbo(App):
         return [*self.java(scratch), role, name, registry]
 
 
-ALL = [Spring("spring", "2025.0.0.0"), Dubbo("dubbo", "3.3.5")]
+class Gateway(Spring):
+    """The consumer is Spring Cloud Gateway. It creates a route for each service of the registry."""
+
+    configured = False
+
+    def start(self, scratch: str, role: str, name: str, service: str, servers: list[str]) -> list[str]:
+        command = [word for word in super().start(scratch, role, name, service, servers) if ".import=" not in word]
+        return [
+            *command,
+            f"--spring.cloud.gateway.server.webflux.discovery.locator.enabled={str(role == 'consumer').lower()}",
+        ]
+
+
+class Library(App):
+    """A program that takes its role, the name of its config or service, and the servers."""
+
+    def __init__(self, name: str, version: str) -> None:
+        super().__init__(name, version)
+        self.domains = (name,)
+
+    def start(self, scratch: str, role: str, name: str, service: str, servers: list[str]) -> list[str]:
+        return [*self.java(scratch), role, service, ",".join(servers)]
+
+
+ALL = [
+    Spring("spring", "2025.0.0.0"),
+    Dubbo("dubbo", "3.3.5"),
+    Gateway("gateway", "4.3.0"),
+    Library("sentinel", "1.8.9"),
+    Library("seata", "2.0.0"),
+]

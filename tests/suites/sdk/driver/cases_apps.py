@@ -1,5 +1,6 @@
 """Cases with applications: a consumer calls providers by name, and finds them only through the server."""
 
+import json
 import time
 
 from client import Client, SdkError
@@ -104,8 +105,49 @@ def lose(run):
     office.until(consumer, {*wanted, greeting("third")})
 
 
+def rules(run):
+    """Sentinel takes its flow rules from a config, and follows changes, also after a restart of all nodes."""
+    office = Office(run)
+
+    def allow(count):
+        rule = {"resource": "greet", "count": count, "grade": 1}
+        run.cluster.publish(office.service, "DEFAULT_GROUP", json.dumps([rule]), type="json")
+
+    allow(5)
+    consumer = office.hire("consumer", "consumer")
+    office.until(consumer, {5})
+    allow(0)
+    office.until(consumer, {0})
+    restart_all(run)
+    allow(12)
+    run.note(f"after a restart {office.until(consumer, {12}, 45):.1f} s")
+
+
+def transactions(run):
+    """A Seata server registers itself. A client reads from a config which cluster to use, finds it, and commits."""
+    office = Office(run)
+    run.cluster.publish("seata.properties", "SEATA_GROUP", "service.vgroupMapping.shop=default", type="properties")
+    coordinator = office.hire("provider", "coordinator")
+    consumer = office.hire("consumer", "consumer")
+    office.until(consumer, {"Committed"}, 30)
+    restart_all(run)
+    # The next server has another port, which the client can only learn from the registry.
+    coordinator.kill()
+    office.hire("provider", "successor")
+    run.note(f"successor found {office.until(consumer, {'Committed'}, 60):.1f} s")
+
+
+def restart_all(run):
+    for node in run.cluster.nodes:
+        node.stop()
+        node.start()
+        run.cluster.wait_ready()
+
+
 # Name, function, part of the run that includes the case, required number of nodes (0: any).
 CASES = [
     ("meet", meet, "full", 0),
     ("lose", lose, "full", 3),
 ]
+SENTINEL = [("rules", rules, "full", 0)]
+SEATA = [("transactions", transactions, "full", 0)]

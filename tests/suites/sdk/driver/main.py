@@ -22,6 +22,7 @@ import cases_naming
 import cases_naming_faults
 import cases_naming_growth
 import idle
+import refusals
 import sdks
 from client import Client, Gone, SdkError
 from cluster import Cluster
@@ -34,6 +35,8 @@ DOMAINS = {
     "naming": cases_naming.CASES + cases_naming_faults.CASES + cases_naming_growth.CASES,
     "ai": cases_ai.CASES,
     "app": cases_apps.CASES,
+    "sentinel": cases_apps.SENTINEL,
+    "seata": cases_apps.SEATA,
     "maintainer": cases_maintainer.CASES,
 }
 CASES = [case for cases in DOMAINS.values() for case in cases]
@@ -96,6 +99,11 @@ def arguments():
         metavar="SECONDS",
         help="instead of cases: applications idle so long before each step of an operator (60)",
     )
+    parser.add_argument(
+        "--refusals",
+        action="store_true",
+        help="instead of cases: applications recover from " + ", ".join(name for name, _ in refusals.REFUSALS),
+    )
     parser.add_argument("--need", action="store_true", help="an SDK that must be skipped is a failure")
     options = parser.parse_args()
     options.idles = options.idle is not None
@@ -106,13 +114,14 @@ def arguments():
 
 def main():
     options = arguments()
-    usual = ",".join(idle.USUAL) if options.idles else None
+    usual = ",".join(idle.USUAL) if options.idles else ",".join(refusals.USUAL) if options.refusals else None
+    steps = idle.STEPS if options.idles else refusals.REFUSALS if options.refusals else CASES
     known = [sdk for sdk in sdks.ALL if "naming" in sdk.domains] if options.idles else ALL
     chosen = choose(options.only or usual, {sdk.name: sdk for sdk in known})
-    cases = choose(options.case, {case[0]: case for case in (idle.STEPS if options.idles else CASES)})
+    cases = choose(options.case, {case[0]: case for case in steps})
     if options.domain:
         cases = [case for case in cases if case in DOMAINS[options.domain]]
-    if not options.case and not options.idles:
+    if not options.case and steps is CASES:
         cases = [case for case in cases if PARTS.index(case[2]) <= PARTS.index(options.part)]
     # The path must be absolute, since each client has its own working directory.
     options.build = os.path.abspath(options.build)
@@ -127,8 +136,8 @@ def main():
     os.makedirs(scratch, exist_ok=True)
     if options.together:
         return arrival.run([sdk for sdk in ready if "config" in sdk.domains], scratch, options)
-    if options.idles:
-        failed = idle.run(ready, cases, scratch, options)
+    if steps is not CASES:
+        failed = (idle if options.idles else refusals).run(ready, cases, scratch, options)
         if not failed and not options.keep:
             shutil.rmtree(scratch, ignore_errors=True)
         return failed or bool(unbuilt) or (bool(skipped) and options.need)

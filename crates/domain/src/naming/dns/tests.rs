@@ -335,3 +335,48 @@ fn names_follow_the_model_through_random_histories() {
         );
     }
 }
+
+#[test]
+fn default_group_has_an_alias_that_takes_no_existing_name() {
+    let (orders, real) = (key("b", DEFAULT, "orders"), key("b", "default-group", "orders"));
+    let mut registry = with(&[&orders, &key("", DEFAULT, "pay")]);
+    assert_eq!(
+        meaning(&mut registry, "orders.default-group.b"),
+        orders.to_string()
+    );
+    assert_eq!(
+        meaning(&mut registry, "_http._tcp.orders.default-group.b"),
+        format!("ports of {orders}")
+    );
+    assert_eq!(
+        meaning(&mut registry, "pay.default-group"),
+        key("", DEFAULT, "pay").to_string()
+    );
+    assert_eq!(meaning(&mut registry, "default-group.b"), "above");
+    assert_eq!(meaning(&mut registry, "other.default-group.b"), "missing");
+    assert_eq!(
+        registry.dns_full_name(&orders, 200).unwrap(),
+        "orders.default-group.b"
+    );
+
+    registry.set_service(0, &real, Some(ServiceMetadata::default()));
+    assert_eq!(meaning(&mut registry, "orders.default-group.b"), real.to_string());
+    assert_eq!(
+        registry.dns_full_name(&orders, 200).unwrap(),
+        "orders.default_group.b"
+    );
+}
+
+#[test]
+fn a_shadowed_service_keeps_its_full_name() {
+    let (dotted, grouped) = (key("", DEFAULT, "pay.shop"), key("", "shop", "pay"));
+    let registry = with(&[&dotted, &grouped]);
+    assert_eq!(
+        (registry.dns_shadow(&dotted), registry.dns_shadow(&grouped)),
+        (Some(&grouped), None)
+    );
+    assert_eq!(
+        registry.dns_full_name(&dotted, 200).unwrap(),
+        "pay.shop.default-group.public"
+    );
+}

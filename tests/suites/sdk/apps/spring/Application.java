@@ -1,12 +1,5 @@
 package app;
 
-import com.fasterxml.jackson.databind.JsonNode;
-import com.fasterxml.jackson.databind.ObjectMapper;
-import java.io.PrintStream;
-import java.nio.charset.StandardCharsets;
-import java.util.LinkedHashMap;
-import java.util.Map;
-import java.util.Scanner;
 import org.springframework.beans.factory.annotation.Value;
 import org.springframework.boot.WebApplicationType;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
@@ -27,39 +20,18 @@ import org.springframework.web.client.RestTemplate;
  */
 @SpringBootApplication
 public class Application {
-    private static final ObjectMapper JSON = new ObjectMapper();
-    private static final PrintStream OUT = System.out;
-
     public static void main(String[] arguments) throws Exception {
-        System.setOut(System.err); // Spring's log must not be mixed with the line protocol.
+        LineProtocol protocol = new LineProtocol();
         boolean provides = arguments[0].equals("provider");
         ConfigurableApplicationContext context = new SpringApplicationBuilder(Application.class)
                 .web(provides ? WebApplicationType.SERVLET : WebApplicationType.NONE)
                 .run(arguments);
-        say(Map.of("event", "ready", "sdk", "spring-cloud-alibaba 2025.0.0.0"));
-        Scanner in = new Scanner(System.in, StandardCharsets.UTF_8);
-        while (in.hasNextLine()) {
-            JsonNode command = JSON.readTree(in.nextLine());
-            if (command.get("op").asText().equals("quit")) {
-                break;
-            }
-            Map<String, Object> answer = new LinkedHashMap<>();
-            answer.put("id", command.get("id").asInt());
-            try {
-                String url = "http://" + command.get("service").asText() + "/greet";
-                answer.put("ok", context.getBean(RestTemplate.class).getForObject(url, String.class));
-            } catch (RuntimeException error) {
-                answer.put("error", String.valueOf(error));
-            }
-            say(answer);
-        }
+        protocol.serve("spring-cloud-alibaba 2025.0.0.0", command -> {
+            String url = "http://" + command.get("service").asText() + "/greet";
+            return context.getBean(RestTemplate.class).getForObject(url, String.class);
+        });
         context.close(); // Deregisters, like an application that ends regularly.
         Runtime.getRuntime().halt(0);
-    }
-
-    private static void say(Map<String, Object> line) throws Exception {
-        OUT.println(JSON.writeValueAsString(line));
-        OUT.flush();
     }
 
     @Bean

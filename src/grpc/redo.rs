@@ -1,0 +1,265 @@
+//! Repeats registrations and subscriptions that were refused for a temporary reason.
+//!
+//! The Go SDK sends them once for each connection, and takes a 503 for done. Its application would stay out of the registry
+//! without an error. So the node keeps the newest refused request for each service, and handles it again as if the client had
+//! sent it: admission and permissions are checked anew. A later request for the service, or the end of the connection, cancels it.
+
+use std::collections::HashMap;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::Poll;
+use std::time::Duration;
+
+use proto::nacos::naming::{BatchInstanceRequest, InstanceRequest, SubscribeServiceRequest};
+use proto::nacos::{Message as _, Payload, Text};
+use rand::seq::SliceRandom as _;
+use serde::Deserialize;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
+
+use super::connection::Client;
+use super::dispatch::{EncodedAnswer, Row};
+use super::handlers;
+use domain::model::ServiceKey;
+
+/// SDKs that repeat refused requests by themselves.
+const RETRYING_SDKS: [&str; 2] = ["Nacos-Java-Client", "Nacos-Python-Client"];
+
+/// Pause before the first round of attempts. It doubles with each round, and has a random part.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(8);
+
+/// Maximum size of the kept requests of one connection, and of this process.
+const CONNECTION_BYTES_MAX: usize = 8 << 20;
+static PROCESS_BYTES: Semaphore = Semaphore::const_new(64 << 20);
+/// Memory of a kept request in addition to its message.
+const OVERHEAD_BYTES: usize = 512;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Kind {
+    Registration,
+    Subscription,
+}
+
+/// Requests with the same key replace each other.
+type Key = (Kind, ServiceKey);
+
+/// The requests of one connection that are being handled or were refused.
+#[derive(Debug)]
+struct Redo {
+    state: Mutex<State>,
+    bytes: Arc<Semaphore>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    last_id: u64,
+    /// The id of the newest request for each key, and the request once it was refused.
+    requests: HashMap<Key, (u64, Option<Refused>)>,
+    /// A refused request did not fit.
+    has_overflowed: bool,
+    is_retrying: bool,
+}
+
+#[derive(Debug)]
+struct Refused {
+    row: &'static Row,
+    payload: Payload,
+    _charges: (OwnedSemaphorePermit, SemaphorePermit<'static>),
+}
+
+/// A request that is being handled. It is forgotten when this is dropped, unless it was kept.
+#[derive(Debug)]
+pub(super) struct Tracked {
+    redo: Arc<Redo>,
+    key: Key,
+    id: u64,
+    row: &'static Row,
+    payload: Payload,
+}
+
+/// Cancels earlier requests for the same service. `None` for a request that is never repeated.
+pub(super) fn track(client: &Client, row: &'static Row, payload: &Payload) -> Option<Tracked> {
+    #[derive(Default, Deserialize)]
+    #[serde(rename_all = "camelCase", default)]
+    struct Named<'a> {
+        namespace: Option<Text<'a>>,
+        group_name: Option<Text<'a>>,
+        service_name: Text<'a>,
+    }
+    let kind = match row.name {
+        InstanceRequest::TYPE | BatchInstanceRequest::TYPE => Kind::Registration,
+        SubscribeServiceRequest::TYPE => Kind::Subscription,
+        _ => return None,
+    };
+    if RETRYING_SDKS
+        .iter()
+        .any(|sdk| client.setup.version.starts_with(sdk))
+    {
+        return None;
+    }
+    let named: Named<'_> = payload.read().ok()?;
+    let (namespace, group) = (
+        named.namespace.unwrap_or_default(),
+        named.group_name.unwrap_or_default(),
+    );
+    let key = (
+        kind,
+        handlers::service_key(&namespace, &group, &named.service_name).ok()?,
+    );
+    let redo = client.extension(|| Redo {
+        state: Mutex::default(),
+        bytes: Arc::new(Semaphore::new(CONNECTION_BYTES_MAX)),
+    })?;
+    let id = {
+        let mut state = redo.state();
+        state.last_id += 1;
+        let id = state.last_id;
+        state.requests.insert(key.clone(), (id, None));
+        id
+    };
+    Some(Tracked {
+        redo,
+        key,
+        id,
+        row,
+        payload: payload.clone(),
+    })
+}
+
+impl Tracked {
+    /// Keeps the request after its refusal. Returns the task that repeats requests, unless one is running.
+    pub(super) fn keep(self) -> Option<Retries> {
+        let mut state = self.redo.state();
+        let (_, slot) = state
+            .requests
+            .get_mut(&self.key)
+            .filter(|(id, _)| *id == self.id)?;
+        let bytes = u32::try_from(self.payload.size_bytes() + OVERHEAD_BYTES).unwrap_or(u32::MAX);
+        let own = Arc::clone(&self.redo.bytes).try_acquire_many_owned(bytes).ok();
+        *slot = own
+            .zip(PROCESS_BYTES.try_acquire_many(bytes).ok())
+            .map(|charges| Refused {
+                row: self.row,
+                payload: self.payload.detached(),
+                _charges: charges,
+            });
+        state.has_overflowed |= slot.is_none();
+        let is_running = std::mem::replace(&mut state.is_retrying, true);
+        (!is_running).then(|| Retries(Arc::clone(&self.redo)))
+    }
+}
+
+impl Drop for Tracked {
+    fn drop(&mut self) {
+        let mut state = self.redo.state();
+        if matches!(state.requests.get(&self.key), Some((id, None)) if *id == self.id) {
+            state.requests.remove(&self.key);
+        }
+    }
+}
+
+/// The task that repeats the refused requests of a connection.
+#[derive(Debug)]
+pub(super) struct Retries(Arc<Redo>);
+
+impl Retries {
+    /// Returns when no refused request is left, or the client is gone. `handle` handles a request of the client.
+    pub(super) async fn run<F: Future<Output = EncodedAnswer>>(
+        self,
+        client: &Client,
+        handle: impl Fn(&'static Row, Payload) -> F,
+    ) {
+        let mut pause = PAUSE_MIN;
+        loop {
+            tokio::time::sleep(pause.mul_f64(rand::random_range(1.0..1.5))).await;
+            pause = (pause * 2).min(PAUSE_MAX);
+            if client.is_gone() {
+                return;
+            }
+            // One refusal ends the round for its kind, so that a round costs an overloaded node little.
+            let mut blocked = Vec::new();
+            for (key, id) in self.0.refused_in_random_order() {
+                if !blocked.contains(&key.0)
+                    && self
+                        .repeat(client, &key, id, &handle)
+                        .await
+                        .is_some_and(|answer| answer.is_temporary)
+                {
+                    blocked.push(key.0);
+                }
+            }
+            let mut state = self.0.state();
+            if state.requests.values().all(|(_, refused)| refused.is_none()) {
+                state.is_retrying = false;
+                state.requests.shrink_to_fit();
+                if std::mem::take(&mut state.has_overflowed) {
+                    // On a new connection, the SDK sends all its registrations and subscriptions.
+                    handlers::moving(client);
+                    client.close();
+                }
+                return;
+            }
+        }
+    }
+
+    /// Handles a request again. `None` if it was cancelled.
+    async fn repeat<F: Future<Output = EncodedAnswer>>(
+        &self,
+        client: &Client,
+        key: &Key,
+        id: u64,
+        handle: &impl Fn(&'static Row, Payload) -> F,
+    ) -> Option<EncodedAnswer> {
+        let (row, payload) = self
+            .0
+            .state()
+            .refused(key, id)
+            .map(|refused| (refused.row, refused.payload.clone()))?;
+        let mut attempt = pin!(handle(row, payload));
+        poll_fn(|context| {
+            // The lock is held while the handler runs, so that it cannot take effect after a deregistration has cancelled it.
+            let mut state = self.0.state();
+            if state.refused(key, id).is_none() {
+                return Poll::Ready(None);
+            }
+            let answer = std::task::ready!(attempt.as_mut().poll(context));
+            if !answer.is_temporary {
+                state.requests.remove(key);
+            }
+            if answer.succeeded && key.0 == Kind::Subscription {
+                // The client does not get the answer.
+                handlers::push_service(client, &key.1);
+            }
+            Poll::Ready(Some(answer))
+        })
+        .await
+    }
+}
+
+impl Redo {
+    fn refused_in_random_order(&self) -> Vec<(Key, u64)> {
+        let state = self.state();
+        let refused = state
+            .requests
+            .iter()
+            .filter(|(_, (_, refused))| refused.is_some());
+        let mut refused: Vec<_> = refused.map(|(key, (id, _))| (key.clone(), *id)).collect();
+        refused.shuffle(&mut rand::rng());
+        refused
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl State {
+    fn refused(&self, key: &Key, id: u64) -> Option<&Refused> {
+        self.requests
+            .get(key)
+            .filter(|(newest, _)| *newest == id)?
+            .1
+            .as_ref()
+    }
+}

@@ -1,0 +1,108 @@
+//! Registrations and subscriptions that were refused for a temporary reason take effect without another request.
+
+use proto::nacos::naming::{Instance, InstanceRequest, SubscribeServiceRequest};
+use serde_json::Value;
+use support::door::Door;
+use support::grpc_client;
+use support::grpc_node::Client;
+use support::wait::until;
+
+const LIMITS: &str = "/nacos/v3/console/rnacos/limits";
+
+/// A server that refuses all requests for now, and a client that calls itself the Go SDK.
+async fn refusing() -> (Door, Client) {
+    let server = Door::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let client = Client::at(server.grpc_address()).await;
+    until("the registry is ready", async || {
+        server
+            .get("/nacos/v1/ns/instance/list?serviceName=a")
+            .await
+            .status
+            == 200
+    })
+    .await;
+    until("the limit is set", async || {
+        server.post(LIMITS, "address=127.0.0.1&requests=0").await.status == 200
+    })
+    .await;
+    until("the limit holds", async || {
+        server
+            .get("/nacos/v1/ns/instance/list?serviceName=a")
+            .await
+            .status
+            == 503
+    })
+    .await;
+    (server, client)
+}
+
+async fn end_refusal(server: &Door) {
+    assert_eq!(
+        server
+            .raw(format!("DELETE {LIMITS}?number=1 HTTP/1.1\r\nhost: x\r\n\r\n"))
+            .await
+            .status,
+        200
+    );
+}
+
+fn instance(kind: &'static str, service: &'static str) -> InstanceRequest<'static> {
+    InstanceRequest {
+        service_name: service.into(),
+        kind: kind.into(),
+        instance: Instance {
+            ip: "10.0.0.1".into(),
+            port: 80,
+            ..Instance::default()
+        },
+        ..InstanceRequest::default()
+    }
+}
+
+async fn is_listed(server: &Door, service: &str) -> bool {
+    let list = server
+        .get(&format!("/nacos/v1/ns/instance/list?serviceName={service}"))
+        .await;
+    list.body.contains("10.0.0.1")
+}
+
+#[tokio::test]
+async fn a_refused_registration_and_subscription_take_effect_later() {
+    let (server, mut client) = refusing().await;
+    let subscribe = SubscribeServiceRequest {
+        service_name: "shop".into(),
+        subscribe: true,
+        ..SubscribeServiceRequest::default()
+    };
+    assert_eq!(
+        client.ask(&instance("registerInstance", "shop")).await.body["errorCode"],
+        503
+    );
+    assert_eq!(client.ask(&subscribe).await.body["errorCode"], 503);
+    end_refusal(&server).await;
+    let mut hosts = Value::Null;
+    while hosts[0]["ip"] != "10.0.0.1" {
+        let push = client.pushed().await;
+        hosts = grpc_client::json(&push)["serviceInfo"]["hosts"].take();
+        client.acknowledge(&push, "NotifySubscriberResponse").await;
+    }
+    server.close().await;
+}
+
+#[tokio::test]
+async fn a_deregistration_and_a_disconnect_cancel_a_refused_registration() {
+    let (server, mut client) = refusing().await;
+    let mut leaving = Client::at(server.grpc_address()).await;
+    leaving.ask(&instance("registerInstance", "disconnected")).await;
+    drop(leaving);
+    client.ask(&instance("registerInstance", "deregistered")).await;
+    client.ask(&instance("deregisterInstance", "deregistered")).await;
+    client.ask(&instance("registerInstance", "wanted")).await;
+    end_refusal(&server).await;
+    until("the last one is listed", async || {
+        is_listed(&server, "wanted").await
+    })
+    .await;
+    assert!(!is_listed(&server, "deregistered").await && !is_listed(&server, "disconnected").await);
+    server.close().await;
+}
