@@ -9,6 +9,7 @@ use bytes::Bytes;
 use h2::server::SendResponse;
 use h2::{Reason, RecvStream, SendStream};
 use http::{HeaderMap, HeaderValue, Request, Response, header};
+use proto::nacos::config::{ConfigBatchListenRequest, ConfigChangeBatchListenResponse};
 use proto::nacos::remote::{HealthCheckRequest, ServerCheckRequest, ServerCheckResponse};
 use proto::nacos::{self, Message as _, Payload, Response as _, code};
 use tokio::sync::{Notify, Semaphore};
@@ -35,6 +36,9 @@ pub(super) const STREAM_PATH: &str = "/BiRequestStream/requestBiStream";
 /// Maximum time for which a request waits for the registration of its connection. SDKs send their first requests a few
 /// milliseconds after the setup, on streams that may overtake it.
 const REGISTRATION_WITHIN: Duration = Duration::from_millis(200);
+/// Maximum time for which a starting node holds a listen request of the Python SDK. After an outage, that SDK often connects twice
+/// within a second. If it closes the first connection with such a request in flight, it never listens again.
+const PYTHON_LISTEN_WITHIN: Duration = Duration::from_millis(100);
 /// Maximum time to send an answer to a client that reads slowly. After it the stream is reset.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 /// Maximum size of a connection's answers that wait to be sent. Beyond it, the stream is reset.
@@ -241,9 +245,9 @@ impl Conversation {
         client.heard();
         if !is_full
             && is_about_configs(name)
-            && self.gateway.readiness.wait_until_log_readable().await.is_err()
+            && let Some(refusal) = self.wait_for_log(name, sender).await
         {
-            return EncodedAnswer::starting();
+            return refusal;
         }
         let tracked = redo::track(&client, row, &payload);
         let answer = self
@@ -261,6 +265,21 @@ impl Conversation {
             });
         }
         answer
+    }
+
+    /// Waits briefly until a starting node can serve configs. Returns the refusal if it still cannot.
+    async fn wait_for_log(&self, name: &str, sender: Sender) -> Option<EncodedAnswer> {
+        let readable = self.gateway.readiness.wait_until_log_readable();
+        if !(sender.is_python && name == ConfigBatchListenRequest::TYPE) {
+            return readable.await.err().map(|_| EncodedAnswer::starting());
+        }
+        if matches!(timeout(PYTHON_LISTEN_WITHIN, readable).await, Ok(Ok(()))) {
+            return None;
+        }
+        // After an `ErrorResponse`, it would send the next request at once.
+        let refusal =
+            ConfigChangeBatchListenResponse::failed(code::STARTING, "Server is starting,please try later.");
+        Some(EncodedAnswer::failed(nacos::frame(&refusal), true))
     }
 
     /// Admits a request of a registered client, and runs its handler.

@@ -70,11 +70,17 @@ fn object(parameter: &'static str, json: &Json<'_>) -> Result<Object, Failure> {
     Ok(ai::object(parameter, value.get())?)
 }
 
+/// A lagging node would answer "not found" for what it has missed.
+async fn ready_to_read(call: &Call) -> Result<(), Failure> {
+    call.services().ai.wait_until_ready().await?;
+    Ok(call.services().cluster.readiness.check_not_lagging()?)
+}
+
 async fn query_mcp<'a>(
     call: &'a Call,
     request: QueryMcpServerRequest<'a>,
 ) -> Result<QueryMcpServerResponse<'a>, Failure> {
-    call.services().ai.wait_until_ready().await?;
+    ready_to_read(call).await?;
     let namespace = ai::namespace(Some(&request.namespace))?;
     let (name, version) = (named("mcpName", &request.name)?, given(&request.version));
     let servers = &call.services().ai.mcp;
@@ -217,7 +223,7 @@ async fn query_agent<'a>(
     call: &'a Call,
     request: QueryAgentCardRequest<'a>,
 ) -> Result<QueryAgentCardResponse<'a>, Failure> {
-    call.services().ai.wait_until_ready().await?;
+    ready_to_read(call).await?;
     let namespace = ai::namespace(Some(&request.namespace))?;
     let card = call.services().ai.agents.card(
         &namespace,
@@ -330,7 +336,7 @@ async fn query_prompt<'a>(
     request: QueryPromptRequest<'a>,
 ) -> Result<QueryPromptResponse<'a>, Failure> {
     let services = call.services();
-    services.ai.wait_until_ready().await?;
+    ready_to_read(call).await?;
     let key = key(
         Kind::Prompt,
         &ai::namespace(Some(&request.namespace))?,

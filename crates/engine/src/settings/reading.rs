@@ -194,11 +194,11 @@ fn storage(sources: &mut Sources) -> Storage {
     Storage {
         dir: PathBuf::from(dir),
         disk_reserve_bytes: sources.take_optional("RNACOS_DISK_RESERVE", value::bytes),
-        retention_interval: Duration::from_millis(
-            sources
-                .take("RNACOS_RETENTION_INTERVAL_MS", value::positive, || 3_600_000)
-                .into(),
-        ),
+        retention_interval: Duration::from_millis(sources.take(
+            "RNACOS_RETENTION_INTERVAL_MS",
+            value::positive,
+            || 3_600_000,
+        )),
         backups: backups(sources),
         backup_token,
     }

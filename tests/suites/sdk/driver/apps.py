@@ -1,6 +1,8 @@
 """Builds and starts applications that find each other through the server."""
 
+import glob
 import os
+import re
 import shutil
 
 from sdks import HERE, Sdk
@@ -34,7 +36,9 @@ class App(Sdk):
             "-DincludeScope=runtime",
             f"-DoutputDirectory={library}",
         )
-        self.run("javac", "-parameters", "-d", classes, "-cp", os.path.join(library, "*"), program, *self.shared(protocol))
+        self.run(
+            "javac", "-parameters", "-d", classes, "-cp", os.path.join(library, "*"), program, *self.shared(protocol)
+        )
         self.done()
 
     def shared(self, protocol: str) -> list[str]:
@@ -119,10 +123,21 @@ class Library(App):
         return [*self.java(scratch), role, service, ",".join(servers)]
 
 
+class Seata(Library):
+    """The provider is the Seata server, and the consumer a client without Spring."""
+
+    def start(self, scratch: str, role: str, name: str, service: str, servers: list[str]) -> list[str]:
+        command = super().start(scratch, role, name, service, servers)
+        if role == "consumer":
+            jars = [jar for jar in glob.glob(f"{self.folder}/lib/*") if not re.search("seata-(server|spring)", jar)]
+            command[command.index("-cp") + 1] = ":".join([f"{self.folder}/classes", *sorted(jars)])
+        return command
+
+
 ALL = [
     Spring("spring", "2025.0.0.0"),
     Dubbo("dubbo", "3.3.5"),
     Gateway("gateway", "4.3.0"),
     Library("sentinel", "1.8.9"),
-    Library("seata", "2.0.0"),
+    Seata("seata", "2.0.0"),
 ]

@@ -200,11 +200,10 @@ fn rows_go_by_age_in_days_and_in_bounded_steps() {
     assert_eq!(trimmed, 6);
     assert_eq!(contents(&node), ["4", "3", "2"]);
     assert!(
-        !node
-            .reader()
+        node.reader()
             .oldest_history_day_end_ms()
             .expect("reads")
-            .is_some_and(|end_ms| end_ms <= cutoff)
+            .is_none_or(|end_ms| end_ms > cutoff)
     );
     let mut node = node.restart(&log);
     assert_eq!(contents(&node), ["4", "3", "2"]);

@@ -37,6 +37,7 @@ public class Application {
         Files.writeString(Path.of("application.properties"), """
                 server.address=127.0.0.1
                 server.port=0
+                logging.file.path=log
                 console.user.username=seata
                 console.user.password=seata
                 seata.security.secretKey=SeataSecretKeyOfThisTestAloneSeataSecretKeyOfThisTestAlone00

@@ -9,11 +9,23 @@
       <groupId>io.seata</groupId>
       <artifactId>seata-server</artifactId>
       <version>2.0.0</version>
+      <exclusions>
+        <exclusion>
+          <groupId>org.slf4j</groupId>
+          <artifactId>slf4j-log4j12</artifactId>
+        </exclusion>
+      </exclusions>
     </dependency>
     <dependency>
       <groupId>io.seata</groupId>
       <artifactId>seata-tm</artifactId>
       <version>2.0.0</version>
+    </dependency>
+    <!-- The version that its Logback needs. -->
+    <dependency>
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-api</artifactId>
+      <version>1.7.36</version>
     </dependency>
   </dependencies>
   <build>
