@@ -259,8 +259,7 @@ impl Conversation {
         {
             let conversation = Arc::clone(self);
             self.gateway.stopping.spawn_while_running(async move {
-                let handle =
-                    |row, payload| conversation.dispatch(row, Arc::clone(&client), payload, false, false);
+                let handle = |row, payload| conversation.repeat(row, Arc::clone(&client), payload);
                 retries.run(&client, handle).await;
             });
         }
@@ -280,6 +279,19 @@ impl Conversation {
         let refusal =
             ConfigChangeBatchListenResponse::failed(code::STARTING, "Server is starting,please try later.");
         Some(EncodedAnswer::failed(nacos::frame(&refusal), true))
+    }
+
+    /// Handles a refused request again. It counts as in flight, as the admission expects of every request.
+    fn repeat(
+        &self,
+        row: &'static dispatch::Row,
+        client: Arc<Client>,
+        payload: Payload,
+    ) -> BoxFuture<'_, EncodedAnswer> {
+        Box::pin(async move {
+            let (_under_way, is_full) = RequestGuard::begin(&self.gateway);
+            self.dispatch(row, client, payload, false, is_full).await
+        })
     }
 
     /// Admits a request of a registered client, and runs its handler.

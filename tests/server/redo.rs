@@ -90,6 +90,24 @@ async fn a_refused_registration_and_subscription_take_effect_later() {
 }
 
 #[tokio::test]
+async fn a_repeated_request_that_waits_does_not_make_the_node_full() {
+    let (server, mut client) = refusing().await;
+    client.ask(&instance("registerInstance", "shop")).await;
+    until("the repeated request is refused too", async || {
+        let metrics = server.get("/metrics").await.body;
+        let value = |name: &str| -> u64 {
+            let value = metrics.lines().find_map(|line| line.strip_prefix(name));
+            value.expect("the metric").trim().parse().expect("a number")
+        };
+        assert!(value("rnacos_grpc_requests_in_flight ") <= 1);
+        // One refusal each for the check of the limit, the request, and its repetition.
+        value("rnacos_requests_shed_total{reason=\"limit\"} ") >= 3
+    })
+    .await;
+    server.close().await;
+}
+
+#[tokio::test]
 async fn a_deregistration_and_a_disconnect_cancel_a_refused_registration() {
     let (server, mut client) = refusing().await;
     let mut leaving = Client::at(server.grpc_address()).await;
