@@ -38,7 +38,7 @@ pub struct Dns {
 pub struct Reach {
     /// Its shortest name with the suffix, or why it has none.
     pub name: Result<String, Unreachable>,
-    /// Its name with group and namespace, which no shorter form can take. A valid host name if it has one.
+    /// Its name with group and namespace. A valid host name if it has one.
     pub full_name: Option<String>,
     /// The service that its shortest form means instead.
     pub shadowed_by: Option<ServiceKey>,

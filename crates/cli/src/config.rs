@@ -128,6 +128,10 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
                 .unwrap_or_else(|| format!("back to version {version}"));
             rollback(open(server)?, name, *version, Way::new(&message, &route.route())).await
         }
+        // `--prune` deletes files, which stale data must not decide.
+        ConfigCommand::Pull { dir, options } if options.prune => {
+            folder::pull(open(&options.server)?, dir, options).await
+        }
         ConfigCommand::Pull { dir, options } => folder::pull(read(&options.server)?, dir, options).await,
         ConfigCommand::Push {
             dir,

@@ -13,7 +13,7 @@ use crate::http::request::Request;
 use crate::http::routes::Call;
 use crate::service::Services;
 use crate::service::config::Reading;
-use domain::config::{Client, Gray, RuleKind};
+use domain::config::{Client, Detail, Gray, RuleKind};
 use domain::model::{Attributes, ConfigKey, HttpDate, Md5Hex};
 use engine::error::{Error, Result};
 use engine::settings::Consistency;
@@ -108,13 +108,22 @@ fn reading(
         tag: client.tag.as_deref(),
         labels: None,
     };
-    match services.configs.read(key, tag, &client) {
-        // A client that receives "not found" deletes its own copy of the config, so the answer must be certain.
+    unless_uncertain(services, services.configs.read(key, tag, &client))
+}
+
+/// All details of a config. Must be called where blocking is allowed.
+pub(super) fn detail(services: &Services, key: &ConfigKey) -> Result<Option<Detail>> {
+    unless_uncertain(services, services.configs.detail(key)?)
+}
+
+/// A client that receives "not found" deletes its own copy of the config, so that answer must be certain.
+fn unless_uncertain<T>(services: &Services, found: Option<T>) -> Result<Option<T>> {
+    match found {
         None if !services.cluster.readiness.is_current() => Err(Error::Unavailable(
             "server is STARTING now: it has not caught up with a leader and may not know this config, please try again later!"
                 .to_owned(),
         )),
-        read => Ok(read),
+        found => Ok(found),
     }
 }
 

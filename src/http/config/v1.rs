@@ -133,7 +133,7 @@ fn search(call: &Call<'_>, mode: &str) -> Result<Answer> {
 fn show_all(call: &Call<'_>) -> Result<Answer> {
     let (key, dialect, spelling) = (call.config()?, call.route.dialect, call.params.spelling());
     Ok(Answer::blocking(call.services, move |services| {
-        Ok(match services.configs.detail(&key)? {
+        Ok(match super::reading::detail(services, &key)? {
             None => reply::reply(StatusCode::OK, None, ""),
             Some(detail) => dialect.reply(DetailJson::of(&detail, spelling)),
         })
@@ -144,7 +144,7 @@ fn show_all(call: &Call<'_>) -> Result<Answer> {
 fn catalog(call: Call<'_>) -> Result<Answer> {
     let (key, dialect) = (call.config()?, call.route.dialect);
     Ok(Answer::blocking(call.services, move |services| {
-        let detail = services.configs.detail(&key)?;
+        let detail = super::reading::detail(services, &key)?;
         let data = detail.as_ref().map(AdvanceJson::from);
         Ok(dialect.reply(RestResult::ok(data)))
     }))

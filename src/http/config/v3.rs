@@ -102,7 +102,7 @@ fn detail(detail: &Detail) -> Value {
 /// GET: a config. If it does not exist, consoles get an empty answer instead of an error.
 fn get(call: Call<'_>) -> Result<Answer> {
     let (key, console) = (call.config()?, call.is_for_console());
-    call.reply_blocking(move |services| match services.configs.detail(&key)? {
+    call.reply_blocking(move |services| match super::reading::detail(services, &key)? {
         Some(found) => Ok(detail(&found)),
         None if console => Ok(Value::Null),
         None => Err(Error::NotFound(
