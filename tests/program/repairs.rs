@@ -60,7 +60,7 @@ fn a_node_without_its_log_and_members_keeps_its_state() {
 
 #[test]
 fn recover_fails_if_the_node_would_be_empty() {
-    for repair in ["accept-loss", "force-single"] {
+    for (repair, reason) in [("accept-loss", "EMPTY"), ("force-single", "nothing was changed")] {
         let directory = tempfile::tempdir().unwrap();
         with_config(directory.path());
         for name in ["db/wal", "db/state", "db/snapshots"] {
@@ -69,7 +69,7 @@ fn recover_fails_if_the_node_would_be_empty() {
         let repaired = run(directory.path(), &["recover", repair, "--yes"]);
         assert_eq!(repaired.status.code(), Some(1), "{repaired:?}");
         assert!(
-            String::from_utf8_lossy(&repaired.stderr).contains("EMPTY"),
+            String::from_utf8_lossy(&repaired.stderr).contains(reason),
             "{repaired:?}"
         );
     }

@@ -325,7 +325,11 @@ async fn other_methods_are_told_by_every_path() {
                 true => &["GET", "POST", "PUT", "DELETE", "PATCH"][..],
                 false => &known,
             };
-            if known.contains(&method) {
+            // Health routes answer OPTIONS like GET.
+            let is_probe = ["/health", "/liveness", "/readiness", "/health/server"]
+                .iter()
+                .any(|end| path.ends_with(end));
+            if known.contains(&method) || (is_probe && method == "OPTIONS") {
                 continue;
             }
             let answer = send(
