@@ -76,7 +76,7 @@ impl World {
             id: id.into(),
             ip: "10.9.9.9".into(),
             port: 1,
-            agent: "".into(),
+            agent: "Nacos-Go-Client:v2.3.5".into(),
             app: "".into(),
         };
         Arc::new(NamingClient::new(
