@@ -28,7 +28,7 @@ const NOT_READY = 30000;
 function useReadiness() {
   const { isSuccess, error } = useQuery({
     queryKey: ['readiness'],
-    queryFn: () => get<string>('v3/console/health/readiness'),
+    queryFn: () => get<string>('v3/console/health/readiness', { probe: 'health' }),
     refetchInterval: 5_000,
     retry: false,
   });
