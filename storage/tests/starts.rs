@@ -177,7 +177,7 @@ fn stray_files_are_kept_and_stop_nothing() {
 }
 
 #[test]
-fn an_operator_is_told_before_and_after_a_loss_of_everything() {
+fn total_loss_is_predicted_and_leaves_an_empty_log() {
     let dir = sample(LONE, true);
     std::fs::remove_file(largest_table(&dir.path().join("state"))).unwrap();
     assert!(
@@ -186,12 +186,8 @@ fn an_operator_is_told_before_and_after_a_loss_of_everything() {
             .to_string()
             .contains("gives up ALL configs")
     );
-    assert!(
-        accept_loss(dir.path(), storage::StateLayout::default())
-            .unwrap()
-            .to_string()
-            .contains("is EMPTY now")
-    );
+    let recovery = accept_loss(dir.path(), storage::StateLayout::default()).unwrap();
+    assert_eq!(recovery.last.index, Index(0));
 }
 
 #[test]
