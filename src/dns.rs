@@ -25,8 +25,7 @@ use engine::zone::{Lookup, Scratch, Transport, Zone};
 /// Pause after an error of a socket that may last, such as a lack of files or memory.
 const ERROR_PAUSE: Duration = Duration::from_millis(10);
 
-/// Interval at which a starting node checks whether it can answer, and at which it tries to open a port that is in use.
-const OPEN_EVERY: Duration = Duration::from_millis(10);
+/// Retry interval for a port that is in use.
 const REOPEN_EVERY: Duration = Duration::from_secs(1);
 
 /// The port before it is opened.
@@ -79,9 +78,13 @@ impl DnsPort {
         } = self;
         let (services, tasks) = (Arc::clone(services), stopping.clone());
         stopping.spawn_while_running(async move {
-            while services.cluster.readiness.check_log_readable().is_err() {
-                sleep(OPEN_EVERY).await;
-            }
+            while services
+                .cluster
+                .readiness
+                .wait_until_log_readable()
+                .await
+                .is_err()
+            {}
             let failures = FailureLog::new("opening the DNS port");
             let (socket, listener) = loop {
                 match failures.check(bind(address).await) {

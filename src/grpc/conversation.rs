@@ -276,8 +276,7 @@ impl Conversation {
             return None;
         }
         // After an `ErrorResponse`, it would send the next request at once.
-        let refusal =
-            ConfigChangeBatchListenResponse::failed(code::STARTING, "Server is starting,please try later.");
+        let refusal = ConfigChangeBatchListenResponse::failed(code::STARTING, dispatch::STARTING);
         Some(EncodedAnswer::failed(nacos::frame(&refusal), true))
     }
 

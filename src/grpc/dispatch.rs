@@ -437,7 +437,7 @@ pub(super) fn bad_body(call: &Call, error: &nacos::ReadError) -> EncodedAnswer {
 }
 
 /// Text sent by a node that has not loaded its data yet.
-const STARTING: &str = "Server is starting,please try later.";
+pub(super) const STARTING: &str = "Server is starting,please try later.";
 
 /// Returns whether the request needs data from the log. Such requests are only answered after this node has caught up.
 pub(super) fn is_about_configs(name: &str) -> bool {

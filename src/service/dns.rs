@@ -123,7 +123,7 @@ impl Dns {
         }
         let suffix = &self.settings.suffix;
         self.with_names(|registry| {
-            let (length_max, qualified) = (NAME_MAX - 1 - suffix.len(), |name| format!("{name}.{suffix}"));
+            let (length_max, qualified) = (self.prefix_length_max(), |name| format!("{name}.{suffix}"));
             Reach {
                 name: registry.dns_name(service, length_max).map(qualified),
                 full_name: registry.dns_full_name(service, length_max).map(qualified),
@@ -135,9 +135,13 @@ impl Dns {
 
     /// True if a service has no name although its namespace is served.
     pub fn is_unreachable(&self, service: &ServiceKey) -> bool {
-        let name =
-            self.with_names(|registry| registry.dns_name(service, NAME_MAX - 1 - self.settings.suffix.len()));
+        let name = self.with_names(|registry| registry.dns_name(service, self.prefix_length_max()));
         !self.is_closed() && !matches!(name, Ok(_) | Err(Unreachable::Namespace | Unreachable::Unknown))
+    }
+
+    /// Maximum length of a name without the suffix and its dot.
+    fn prefix_length_max(&self) -> usize {
+        NAME_MAX - 1 - self.settings.suffix.len()
     }
 
     /// Where this node answers, and for what. For operators.

@@ -7,13 +7,13 @@ use std::path::Path;
 
 use raft::{EntryId, Index, LogBase, Term};
 
+use crate::StateLayout;
 use crate::database::Survey;
 use crate::dir::{self, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::folder::Folder;
 use crate::journal::{self, Database};
 use crate::log::{Wal, WalChange, base_of};
-use crate::{Options, StateLayout};
 
 /// File in a quarantined log with the index and the term of its last intact entry. Opening the database would change it.
 pub(super) const LAST_ENTRY: &str = "LAST";
@@ -101,10 +101,7 @@ pub fn append_log(dir: impl AsRef<Path>, source: &Path, layout: StateLayout) -> 
     let Some((_, base)) = other.records()? else {
         return Err(unusable("its first record is missing or damaged".to_owned()));
     };
-    let opened = folder.start(Options {
-        layout,
-        ..Options::default()
-    })?;
+    let opened = folder.start(super::options(layout))?;
     let (own, last) = (&opened.writer.state, opened.recovered.last);
     // Entries above the commit index of this node may be replaced, as a leader would replace them.
     let joint = opened.recovered.hard_state.commit.max(base.base.id.index);
