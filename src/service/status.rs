@@ -6,7 +6,7 @@ use super::access::Area;
 use super::services::Services;
 use engine::discovery;
 
-/// What a readiness route is asked.
+/// The kind of a readiness probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Probe {
     /// Should new clients come to this node?

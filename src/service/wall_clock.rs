@@ -46,7 +46,7 @@ impl Reading {
     }
 }
 
-/// What the clocks of the members say about that of this node.
+/// The result of comparing this node's clock with those of the members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// A majority of the voters agrees with it.
@@ -92,7 +92,7 @@ impl WallClock {
         self.history().members.extend(readings);
     }
 
-    /// What the members say about the clock now.
+    /// The current result of the clock comparison.
     pub fn verdict(&self) -> Verdict {
         self.check().verdict
     }

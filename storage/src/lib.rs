@@ -134,14 +134,14 @@ pub struct Options {
     /// Verify all tables of the state, and replace them if one is damaged. Without this, tables that can be opened are
     /// only replaced if the log can rebuild them.
     pub repairs_state: bool,
-    /// What a repair must know about the state tables.
+    /// Description of the state tables for repairs.
     pub layout: StateLayout,
 }
 
 /// Reads the membership from the state tables.
 pub type ReadMembership = fn(&TablesView) -> Result<Option<raft::Configuration>, StorageError>;
 
-/// What a repair must know about the content of the state tables.
+/// Description of the content of the state tables for repairs.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct StateLayout {
     /// The tables that may lose damaged rows if an operator accepts it, with names for the report.

@@ -115,7 +115,7 @@ async fn into_running(
     prunes: bool,
     settings: &Settings,
 ) -> CommandResult {
-    // What a stale node is missing would be deleted there.
+    // Pruning from a stale node would delete its missing configs on the target.
     let open = if prunes { Context::open } else { Context::read_only };
     let mut context = open(&how.server, settings)?;
     let client =

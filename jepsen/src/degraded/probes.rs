@@ -1,4 +1,4 @@
-//! What operators and orchestrators see: the metric, the probes and `cluster status`.
+//! Health reporting: the metric, the probes and `cluster status`.
 
 use std::time::Duration;
 

@@ -19,7 +19,7 @@ const ROLES: &str = "/nacos/v1/auth/roles";
 const PERMISSIONS: &str = "/nacos/v1/auth/permissions";
 const TOKENS: &str = "/nacos/v3/console/rnacos/access/tokens";
 
-/// What gives the user its permission: paths and parameters. Each can be deleted with the same request.
+/// Requests that grant the user its permission: paths and parameters. Each can be deleted with the same request.
 const GRANTS: [(&str, &[(&str, &str)]); 3] = [
     (USERS, &[("username", USER), ("password", PASSWORD)]),
     (ROLES, &[("username", USER), ("role", ROLE)]),

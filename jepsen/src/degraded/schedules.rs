@@ -1,4 +1,4 @@
-//! What depends on the wall clock: scheduled releases, retention, and the rotation of backups.
+//! Jobs that depend on the wall clock: scheduled releases, retention, and the rotation of backups.
 
 use std::ffi::OsString;
 use std::fs;

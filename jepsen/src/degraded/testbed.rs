@@ -24,7 +24,7 @@ const VOLUME_BYTES: u64 = 200 << 20;
 const LOW_BYTES: u64 = 16 << 20;
 const FILLER: &str = "filler";
 
-/// What all trials start from.
+/// Initial data of all trials.
 #[derive(Debug)]
 pub(super) struct Template {
     server: PathBuf,

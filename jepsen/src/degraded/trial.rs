@@ -31,7 +31,7 @@ pub(super) struct Findings {
     pub(super) recovery: Duration,
 }
 
-/// What all operations of a trial share.
+/// State shared by all operations of a trial.
 #[derive(Debug)]
 pub(super) struct Trial {
     pub(super) condition: Condition,

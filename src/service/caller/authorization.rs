@@ -112,7 +112,7 @@ impl Authorization {
     }
 }
 
-/// What a caller may do under one revision of the access data.
+/// The permissions of a caller under one revision of the access data.
 struct Permissions<'a> {
     who: &'a Identity,
     directory: &'a Directory,

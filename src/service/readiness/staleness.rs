@@ -28,7 +28,7 @@ pub(crate) enum Staleness {
     Lagging,
 }
 
-/// What a node sees in one round of questions to its peers.
+/// The result of one round of status requests to the peers.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Observation {
     /// Its applied index, read after the answers.

@@ -72,7 +72,7 @@ pub(super) use crate::kinds::tables::{
     CONFIGS, GRAYS, HISTORY, HISTORY_DAYS, HISTORY_HEADS, LEVEL, MEMBERSHIP, NAMESPACES, OUTCOMES, SESSIONS,
 };
 
-/// What repairs of the storage must know about these tables.
+/// Description of these tables for storage repairs.
 pub const LAYOUT: StateLayout = StateLayout {
     dispensable: DISPENSABLE,
     membership: Some(|tables| {

@@ -500,7 +500,7 @@ pub const SETTINGS: &[Setting] = &[
         "dns-host",
         "IP",
         "127.0.0.1",
-        "Address that the DNS port listens on. Whoever reaches it can look up the served namespaces without a login.",
+        "Address that the DNS port listens on. Any client that reaches it can look up the served namespaces without a login.",
     ),
     row(
         DNS,
