@@ -153,9 +153,11 @@ impl Server {
         let counters = Arc::clone(&services.operation.metrics.grpc);
         ports.certificates.follow(&clients);
         listener.serve(Some(door), gateway.clone(), counters, &clients, &network);
-        let starting = parts::start(&services, &foundation, committed);
-        let is_repair_due = ports.during(starting).await?;
+        let is_repair_due = ports
+            .during(parts::start(&services, &foundation, committed))
+            .await?;
         let (http_address, grpc_address) = (ports.http_address, ports.grpc_address);
+        local_commands::store_address(&settings, &ports).await;
         ports.serve(&services, &clients);
         tracing::info!(http = %http_address, grpc = %grpc_address, node = identity.id.0, boot = identity.boot.0, "serving");
         service_manager::say_ready();

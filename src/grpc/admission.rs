@@ -78,7 +78,7 @@ pub(super) const TOO_MANY: &str = "too many requests at a time, nothing was done
 /// Whoever is charged for a request.
 pub(super) fn client(call: &Call) -> Client {
     let address = guard::address(call);
-    let mut proxies = call.services().node.trusted_proxies.iter();
+    let mut proxies = call.services().node.trusted.proxies.iter();
     Client {
         address,
         connection: proxies

@@ -8,6 +8,7 @@
 mod answer;
 mod content;
 mod cookie;
+mod cross_site;
 mod dialect;
 mod door;
 mod expensive;

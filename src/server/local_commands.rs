@@ -5,9 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::blocking;
+use super::ports::Ports;
 use crate::service::access::Access;
 use engine::error::Error;
-use engine::local_command::{Arrivals, LocalAnswer, LocalCommand};
+use engine::local_command::{Arrivals, LocalAnswer, LocalCommand, NodeAddress};
+use engine::settings::Settings;
 
 /// Pause after a request that could not be carried out.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
@@ -55,4 +57,17 @@ async fn run_next(access: &Access, folder: &Path) -> Result<(), String> {
     let answered = blocking(move || answer.give(&command, &to)).await;
     let answered = answered.map_err(|error| error.to_string())?;
     answered.map_err(|error| error.to_string())
+}
+
+/// Records the ports of this node for commands that select it by its data directory. A full disk must not prevent the start.
+pub(super) async fn store_address(settings: &Settings, ports: &Ports) {
+    let (directory, http, grpc) = (
+        settings.storage.dir.clone(),
+        ports.http_address,
+        ports.grpc_address,
+    );
+    let stored = blocking(move || NodeAddress::store(&directory, http, grpc.port())).await;
+    if let Err(error) = stored.and_then(|stored| Ok(stored?)) {
+        tracing::warn!(%error, "cannot store the address of this node; commands need --http-port to find it");
+    }
 }

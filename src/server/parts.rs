@@ -81,13 +81,14 @@ pub(super) fn services(from: &Foundation<'_>, company: CompanyLogins) -> Arc<Ser
     let push = Arc::clone(&observers.config_push);
     let configs = Arc::new(Configs::new(&shared, push, releases, settings.config));
     let ai = ai_registry(from, &shared, &configs, &registry);
-    let importer = Arc::new(Importer {
-        access: Arc::clone(&access),
+    let follower = FollowerParts {
+        follow: Arc::new(Follow::new(&shared, Arc::clone(&observers.followed))),
         configs: Arc::clone(&configs),
         namespaces: Namespaces::new(&shared),
         registry: Arc::clone(&registry),
         resources: Arc::clone(&ai.resources),
-    });
+    };
+    let migration = migration(&shared, &access, follower);
     Arc::new(Services {
         ai,
         cluster: Arc::new(Cluster::new(
@@ -97,11 +98,7 @@ pub(super) fn services(from: &Foundation<'_>, company: CompanyLogins) -> Arc<Ser
             ServerList::new(settings.cluster.client_address.clone()),
         )),
         locks: Locks::new(&shared, Arc::clone(&observers.locks)),
-        migration: Migration {
-            follow: Arc::new(Follow::new(&shared, Arc::clone(&observers.followed))),
-            imports: Jobs::new(&shared, Arc::clone(&importer)),
-            importer,
-        },
+        migration,
         namespaces: Namespaces::new(&shared),
         naming: Naming {
             dns: dns(from, &shared, &access, &registry),
@@ -229,6 +226,23 @@ fn subscribers(from: &Foundation<'_>, shared: &Shared, registry: &Arc<ServiceReg
     ))
 }
 
+fn migration(shared: &Shared, access: &Arc<Access>, follower: FollowerParts) -> Migration {
+    let importer = Arc::new(Importer {
+        access: Arc::clone(access),
+        configs: Arc::clone(&follower.configs),
+        namespaces: follower.namespaces.clone(),
+        registry: Arc::clone(&follower.registry),
+        resources: Arc::clone(&follower.resources),
+        follow: Arc::clone(&follower.follow),
+    });
+    Migration {
+        follow: Arc::clone(&follower.follow),
+        follower: Arc::new(follower),
+        imports: Jobs::new(shared, Arc::clone(&importer)),
+        importer,
+    }
+}
+
 fn ai_registry(
     from: &Foundation<'_>,
     shared: &Shared,
@@ -272,13 +286,7 @@ pub(super) async fn start(
     stopping.spawn_while_running(async move { subscribers.explain_losses(&clients).await });
     let (logins, others) = (Arc::clone(&services.access), services.cluster.others.clone());
     stopping.spawn_while_running(async move { logins.with_others(&others).learn_ended_logins().await });
-    stopping.spawn_while_running(follow::run(Arc::new(FollowerParts {
-        follow: Arc::clone(&services.migration.follow),
-        configs: Arc::clone(&services.configs),
-        namespaces: services.namespaces.clone(),
-        registry: Arc::clone(&services.naming.registry),
-        resources: Arc::clone(&services.ai.resources),
-    })));
+    stopping.spawn_while_running(follow::run(Arc::clone(&services.migration.follower)));
     stopping.spawn_while_running(Arc::clone(&services.ai.mcp).keep_services());
     start_by_wall_clock(services, from);
     start_webhooks(services, from);

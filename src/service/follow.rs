@@ -17,6 +17,8 @@
 //! | `progress` | stores the report |
 
 mod alive;
+mod attributes;
+mod base;
 mod beginning;
 mod check;
 mod claim;
@@ -34,6 +36,7 @@ mod namespaces;
 pub mod notices;
 mod plans;
 mod pool;
+mod preview;
 mod progress;
 mod relisting;
 mod report;
@@ -50,9 +53,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::Serialize;
 
+pub use self::beginning::Options;
 pub use self::follower::FollowerParts;
 pub use self::leader::run;
 use self::notices::Changes;
+pub use self::preview::{PlannedWrite, Preview};
 pub use self::report::{Removing, Report};
 pub use self::site::Site;
 pub(in crate::service) use self::site::is_cluster;
@@ -113,6 +118,10 @@ pub struct Status {
     pub report: Report,
     /// Configs for which one side has won. The content of the other one is in the history.
     pub lost: Vec<LostContent>,
+    /// Persistent instances that both sides have changed, each with its service.
+    pub instance_conflicts: Vec<String>,
+    /// Whether the task began with a sync base. Without one, any difference at the start counts as a conflict.
+    pub has_base: bool,
 }
 
 /// A content that has lost against that of the other side.
@@ -170,7 +179,7 @@ impl Follow {
     pub async fn dismiss_lost(&self) -> Result<()> {
         let mut notes = Vec::new();
         self.for_each_lost(|about, agreed, _| {
-            notes.push((about, Some(Note::Agreed { agreed, lost: None })));
+            notes.push((about, Some(Note::followed(agreed, None))));
         })?;
         self.note(notes).await
     }
@@ -184,16 +193,18 @@ impl Follow {
         let Some((task, mut report)) = self.task()? else {
             return Ok(None);
         };
-        let mut lost = Vec::new();
-        self.for_each_lost(|about, _, md5| {
-            if let Followed::Config(key) = about {
-                lost.push(LostContent {
-                    namespace_id: key.namespace_id().to_string(),
-                    group_name: key.group().to_owned(),
-                    data_id: key.data_id().to_owned(),
-                    md5: md5.to_string(),
-                });
+        let (mut lost, mut instance_conflicts) = (Vec::new(), Vec::new());
+        self.for_each_lost(|about, _, md5| match about {
+            Followed::Config(key) => lost.push(LostContent {
+                namespace_id: key.namespace_id().to_string(),
+                group_name: key.group().to_owned(),
+                data_id: key.data_id().to_owned(),
+                md5: md5.to_string(),
+            }),
+            Followed::Persistent(service, at) => {
+                instance_conflicts.push(format!("{at} of {}", keys::named(&service)))
             }
+            Followed::Copy(..) | Followed::Namespace(_) => {}
         })?;
         let now_ms = clock::wall_ms();
         Ok(Some(Status {
@@ -212,6 +223,8 @@ impl Follow {
             is_stale: report.stale(task.is_read_only, now_ms) > 0,
             report,
             lost,
+            instance_conflicts,
+            has_base: !task.bases.is_empty(),
         }))
     }
 
@@ -223,6 +236,7 @@ impl Follow {
             if let Note::Agreed {
                 agreed,
                 lost: Some(md5),
+                ..
             } = note
             {
                 found(about, agreed, md5);

@@ -11,6 +11,7 @@ mod source;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
+use migration::base::{Drift, subject};
 use migration::item::{Item, Name, Namespace};
 use migration::notice::Topic;
 pub use migration::report::{Imported, Outcome};
@@ -22,9 +23,11 @@ use super::access::{Access, Area};
 use super::ai::resources::Resources;
 use super::caller::Caller;
 use super::config::Configs;
+use super::follow::Follow;
 use super::namespace::Namespaces;
 use super::naming::ServiceRegistry;
-use domain::model::NamespaceId;
+use domain::follow::{Agreed, BaseEntry, Followed, RegistryId, instance_md5};
+use domain::model::{Md5, NamespaceId};
 use domain::state::LEVEL_4;
 use engine::error::{Error, Result};
 use engine::settings::HealthChecks;
@@ -39,6 +42,10 @@ pub struct ImportOptions {
     pub overwrites: bool,
     /// Message for the history of each config.
     pub message: String,
+    /// The registry with which the import records a sync base; `None` for a source that is no registry, such as a zip file.
+    pub registry: Option<RegistryId>,
+    /// Whether changes that were made here since the base are treated like any other difference.
+    pub ignores_base: bool,
     /// Who asks, and whether it is a dry run.
     pub caller: Caller,
     /// The users and roles that a dry run would have made so far.
@@ -78,7 +85,7 @@ impl ImportOptions {
 }
 
 /// The config to which an item belongs. Items of one config are written one after the other.
-fn config_of(item: &Item) -> Option<&Name> {
+fn config_of((item, _): &(Item, Option<Agreed>)) -> Option<&Name> {
     match item {
         Item::Config(it) => Some(&it.name),
         Item::Variant(it) => Some(&it.config.name),
@@ -99,6 +106,8 @@ pub struct Importer {
     pub registry: Arc<ServiceRegistry>,
     /// For prompts and skills.
     pub resources: Arc<Resources>,
+    /// For the sync base.
+    pub follow: Arc<Follow>,
 }
 
 impl Importer {
@@ -122,6 +131,66 @@ impl Importer {
     /// A write failed that may succeed later, for example because there is no leader. Some items may have been written; the
     /// import can be repeated.
     pub async fn import(&self, items: Vec<Item>, options: &ImportOptions) -> Result<Vec<Imported>> {
+        let Some(registry) = options.registry.filter(|_| self.follow.stores_base()) else {
+            return self
+                .import_all(items.into_iter().map(|item| (item, None)).collect(), options)
+                .await;
+        };
+        let subjects: Vec<_> = items.iter().map(subject).collect();
+        let keys = subjects.iter().map(|it| Some(it.as_ref()?.0.clone()));
+        let bases = self.follow.bases_of(keys.collect()).await?;
+        let used = bases
+            .into_iter()
+            .map(|base| base.filter(|_| !options.ignores_base));
+        let done = self
+            .import_all(items.into_iter().zip(used).collect(), options)
+            .await?;
+        if options.caller.routing.is_dry_run {
+            return Ok(done);
+        }
+        let agreed = subjects.into_iter().zip(&done).filter_map(|(subject, done)| {
+            let (about, md5) = subject?;
+            let is_written = matches!(done.outcome, Outcome::Created | Outcome::Changed);
+            let is_agreed =
+                done.outcome != Outcome::Refused && (is_written || self.md5_here(&about) == Some(md5));
+            let agreed = Agreed::on(md5);
+            is_agreed.then(|| {
+                (
+                    about.clone(),
+                    Some(BaseEntry {
+                        about,
+                        agreed,
+                        registry,
+                    }),
+                )
+            })
+        });
+        self.follow.store_base(agreed.collect()).await?;
+        Ok(done)
+    }
+
+    /// The MD5 by which the sync base would record the version here; `None` if there is none.
+    fn md5_here(&self, about: &Followed) -> Option<Md5> {
+        match about {
+            Followed::Config(key) => self.configs.state.get(key).map(|entry| entry.md5),
+            Followed::Namespace(id) => self
+                .namespaces
+                .get(id.as_public_str())
+                .ok()
+                .map(|_| Agreed::EXISTS.ours),
+            Followed::Persistent(service, at) | Followed::Copy(service, at) => {
+                let it = self.registry.instance(service, at).ok()?.instance;
+                Some(instance_md5(it.weight, it.enabled, it.metadata.iter()))
+            }
+        }
+    }
+
+    /// Imports items, each with its base.
+    async fn import_all(
+        &self,
+        items: Vec<(Item, Option<Agreed>)>,
+        options: &ImportOptions,
+    ) -> Result<Vec<Imported>> {
         let mut done = Vec::with_capacity(items.len());
         let mut items = items.into_iter().peekable();
         while let Some(first) = items.next() {
@@ -140,8 +209,8 @@ impl Importer {
             }
             let groups = groups.into_iter().map(|group| async {
                 let mut done = Vec::with_capacity(group.len());
-                for item in group {
-                    done.push(self.import_one(item, options).await);
+                for (item, base) in group {
+                    done.push(self.import_one(item, base, options).await);
                 }
                 done
             });
@@ -152,7 +221,24 @@ impl Importer {
         Ok(done)
     }
 
-    async fn import_one(&self, item: Item, options: &ImportOptions) -> Result<Imported> {
+    async fn import_one(
+        &self,
+        item: Item,
+        base: Option<Agreed>,
+        options: &ImportOptions,
+    ) -> Result<Imported> {
+        let drift = base.and_then(|base| {
+            let (about, md5) = subject(&item)?;
+            Some(Drift::between(
+                md5,
+                self.md5_here(&about),
+                Some((base.theirs, base.ours)),
+            ))
+        });
+        let drift = drift.unwrap_or(Drift::None);
+        if let Some(kept) = drift.kept(options.overwrites) {
+            return Ok(kept);
+        }
         let done = match item {
             Item::Namespace(it) => self.import_namespace(it, options).await,
             Item::Config(it) => self.configs.import_config(*it, options).await,
@@ -170,7 +256,7 @@ impl Importer {
         match done {
             Err(error) if is_about_this_moment(&error) => Err(error),
             Err(error) => Ok(Imported::new(Outcome::Refused, error.to_string())),
-            done => done,
+            Ok(done) => Ok(drift.annotate(done)),
         }
     }
 
@@ -179,6 +265,7 @@ impl Importer {
             id,
             name,
             description,
+            ..
         } = it;
         let known = NamespaceId::new(&id);
         if known.is_default() {

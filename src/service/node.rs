@@ -37,8 +37,19 @@ pub struct ThisNode {
     pub(super) started: Instant,
     /// Maximum number of HTTP connections.
     pub connections_max: usize,
-    /// Proxies and address translators whose information about the client of a request is trusted.
-    pub trusted_proxies: Vec<Subnet>,
+    /// The proxies and web sites that this node trusts.
+    pub trusted: Trusted,
+}
+
+/// The proxies, origins and host names that a node trusts.
+#[derive(Debug)]
+pub struct Trusted {
+    /// Proxies and NAT gateways that may report the client address of a request.
+    pub proxies: Vec<Subnet>,
+    /// Origins of other sites whose pages may write without a login.
+    pub origins: Vec<String>,
+    /// Domain names under which the HTTP server responds; empty for all.
+    pub hosts: Vec<String>,
 }
 
 /// What distinguishes a cluster from others.
@@ -82,7 +93,11 @@ impl ThisNode {
             writer,
             started: clock::now(),
             connections_max: settings.network.connections_max,
-            trusted_proxies: settings.network.trusted_proxies.clone(),
+            trusted: Trusted {
+                proxies: settings.network.trusted_proxies.clone(),
+                origins: settings.network.allowed_origins.clone(),
+                hosts: settings.network.allowed_hosts.clone(),
+            },
         }
     }
 

@@ -25,6 +25,10 @@ use engine::error::{Error, Result};
 
 /// Maximum length of reasons and comments, in bytes.
 const TEXT_MAX: usize = 4_096;
+/// Maximum number of comments of one user on a proposal.
+const COMMENTS_OF_USER_MAX: usize = 50;
+/// Number of comments on a proposal beyond which only its author, and users who may publish it, can add more.
+const COMMENTS_OF_READERS_MAX: usize = 80;
 /// Maximum length of the patterns in a rule, in bytes.
 const PATTERN_MAX: usize = 256;
 /// Maximum number of approvals that a rule asks for.
@@ -116,6 +120,7 @@ impl Proposals {
             known.check(change.edit.of().1).map_err(refused)?;
         }
         match &mut change.edit {
+            Edit::Comment { .. } => self.check_comment(caller, &known),
             Edit::Revise { .. } if known.rules.is_some() => {
                 Err(Error::Invalid("open another proposal for other rules".to_owned()))
             }
@@ -159,6 +164,25 @@ impl Proposals {
         };
         permit_all(&self.access, caller, proposed, of_new)?;
         known.map_or(Ok(()), |known| permit(&self.access, caller, known, of_known))
+    }
+
+    /// No single user, and no number of readers, can use up the comments of those who decide.
+    fn check_comment(&self, caller: &Caller, known: &Proposal) -> Result<()> {
+        let own = known
+            .comments
+            .iter()
+            .filter(|it| !it.user.is_empty() && it.user == caller.user());
+        let decides =
+            || known.author == caller.user() || permit(&self.access, caller, known, Action::Write).is_ok();
+        if own.count() >= COMMENTS_OF_USER_MAX
+            || (known.comments.len() >= COMMENTS_OF_READERS_MAX && !decides())
+        {
+            let id = known.id;
+            return Err(Error::Invalid(format!(
+                "proposal {id} has too many comments; the rest are reserved for other users"
+            )));
+        }
+        Ok(())
     }
 
     fn check_owner(&self, caller: &Caller, all: &[Proposed]) -> Result<()> {

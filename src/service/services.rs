@@ -44,6 +44,8 @@ pub struct Services {
 pub struct Migration {
     /// Another registry that this cluster follows.
     pub follow: Arc<follow::Follow>,
+    /// The parts that the follower reads and writes.
+    pub follower: Arc<follow::FollowerParts>,
     /// Imports that this node carries out by itself.
     pub imports: imports::Jobs,
     /// Writes what an import brings.

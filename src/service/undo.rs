@@ -89,7 +89,8 @@ impl Services {
             Target::Ids(ids) => ids,
             Target::Reason(reason) => {
                 let of_resources = self.ai.resources.with_reason(namespace, &reason)?;
-                self.configs.last_with_reason(namespace, &reason, of_resources)?
+                self.configs
+                    .last_with_reason(caller, namespace, &reason, of_resources)?
             }
         };
         // Older changes have the id 0.

@@ -11,9 +11,13 @@ mod moving;
 mod nacos;
 mod nacos_habits;
 mod pipes;
+mod results;
 mod rules;
 mod run;
+mod sync_base;
+mod targets;
 mod tls;
+mod with_users;
 
 use std::fs;
 use std::path::Path;
@@ -313,13 +317,13 @@ fn a_release_is_promoted_and_a_machine_taken_out() {
     }
     // Another machine whose address begins in the same way.
     run(folder, &["service", "register", "cart", "10.0.0.12:80"]);
-    assert!(run(folder, &["machine", "take-out", "10.0.0.1"]).contains("1 instances"));
+    assert!(run(folder, &["machine", "take-out", "10.0.0.1"]).contains("took 1 instance offline"));
     assert!(run(folder, &["machine", "get", "10.0.0.1"]).contains("out"));
     let told = refused(folder, &["machine", "take-out", "10.0.0.2"]);
     assert!(told.contains("shop has nobody else"), "{told}");
     run(folder, &["machine", "put-back", "10.0.0.1"]);
     let told = run(folder, &["machine", "take-out", "10.0.0.1", "--for", "30m"]);
-    assert!(told.contains("not called for 30 minutes"), "{told}");
+    assert!(told.contains("offline for 30 minutes"), "{told}");
     run(folder, &["machine", "put-back", "10.0.0.1"]);
     let there = run(folder, &["service", "get", "shop"]);
     assert_eq!(there.matches("healthy").count(), 2, "{there}");

@@ -49,8 +49,11 @@ const ARROWS: &[(&str, &[&str])] = &[
         ],
     ),
     ("identity", &["client", "settings", "access", "clock", "error"]),
-    ("migration", &["ai", "kinds", "client", "archive", "model"]),
-    ("client", &["ai", "model", "clock", "error"]),
+    (
+        "migration",
+        &["ai", "follow", "kinds", "client", "archive", "model"],
+    ),
+    ("client", &["ai", "model", "clock", "error", "terminal"]),
     ("backup", &["clock", "state", "config", "access"]),
     ("local_command", &[]),
     (
@@ -88,6 +91,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "http",
         &[
+            "follow",
             "listener",
             "shared_json",
             "ai",

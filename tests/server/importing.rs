@@ -105,13 +105,13 @@ async fn the_console_takes_over_what_another_registry_holds() {
     );
     assert_eq!(content(&door, shop).await.as_deref(), Some("size: 1"));
 
-    // What is equal is only counted. What was changed here stays, unless somebody wants it replaced.
+    // What is equal is only counted. A local change stays, unless the sync base is ignored.
     publish(&door, shop, "size: 9").await;
     let again = import(&door, &from).await;
     assert_eq!(with(&again, "kept"), ["config public/g/shop.yaml"], "{again:#}");
     assert_eq!(again["report"]["differing"], json!(["public/g/shop.yaml"]));
     assert!(with(&again, "created").is_empty(), "{again:#}");
-    let replaced = import(&door, &format!("{from}&policy=OVERWRITE")).await;
+    let replaced = import(&door, &format!("{from}&policy=OVERWRITE&ignoreBase=true")).await;
     assert_eq!(
         with(&replaced, "changed"),
         ["config public/g/shop.yaml"],

@@ -15,6 +15,7 @@ mod capacity;
 mod company;
 mod conformance;
 mod copies;
+mod cross_site;
 mod dns;
 mod documents;
 mod feature_level;

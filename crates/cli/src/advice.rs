@@ -3,10 +3,32 @@
 use crate::Failure;
 use client::ClientError;
 
+const NO_LOGIN: &str = "login required; set RNACOS_USER and RNACOS_PASSWORD, or RNACOS_TOKEN";
+const BAD_TOKEN: &str = "the access token is invalid or has expired; check --token and RNACOS_TOKEN";
+
+/// Parts of the texts that servers have for SDKs, each with the message for people.
+const LOGIN_ERRORS: [(&str, &str); 6] = [
+    (
+        "were wrong at the login",
+        "wrong user name or password; check --user and --password, or RNACOS_USER and RNACOS_PASSWORD",
+    ),
+    ("User not found!", NO_LOGIN),
+    ("user not found!", NO_LOGIN),
+    ("token invalid!", BAD_TOKEN),
+    ("token expired!", BAD_TOKEN),
+    ("Invalid signature", BAD_TOKEN),
+];
+
 /// The text of an error, with the flags that may help.
 pub(crate) fn advised(error: &ClientError) -> String {
     let text = error.to_string();
     let has = |part: &str| text.contains(part);
+    if let (ClientError::NotAllowed(_), Some((_, why))) =
+        (error, LOGIN_ERRORS.iter().find(|(part, _)| has(part)))
+    {
+        return (*why).to_owned();
+    }
+    let text = without_codes(&text);
     let advice = match error {
         // Another login does not help: the change itself needs approvals.
         ClientError::NotAllowed(_) if has("others must approve") => "",
@@ -35,6 +57,11 @@ pub(crate) fn advised(error: &ClientError) -> String {
         "" => text,
         advice => text.trim_end_matches(['.', '!']).to_owned() + advice,
     }
+}
+
+/// Removes the prefix that API v3 has for SDKs.
+fn without_codes(text: &str) -> String {
+    text.replace("Code: 403, Message: ", "")
 }
 
 /// Replaces the server's advice to propose a change. For commands that have no `--propose`.

@@ -77,8 +77,22 @@ impl Kind {
     }
 }
 
+impl Place {
+    async fn open(&self, settings: &Settings) -> Result<Context, Failure> {
+        Context::open(&self.server, settings)?
+            .in_namespaces(&[&self.namespace])
+            .await
+    }
+
+    async fn read_only(&self, settings: &Settings) -> Result<Context, Failure> {
+        Context::read_only(&self.server, settings)?
+            .in_namespaces(&[&self.namespace])
+            .await
+    }
+}
+
 async fn list(kind: Kind, pattern: &str, place: &Place, settings: &Settings) -> CommandResult {
-    let mut context = Context::read_only(&place.server, settings)?;
+    let mut context = place.read_only(settings).await?;
     let params = [
         ("namespaceId", place.namespace.as_str()),
         ("search", "blur"),
@@ -180,7 +194,7 @@ async fn remove(
     place: &Place,
     settings: &Settings,
 ) -> CommandResult {
-    let (mut context, route) = (Context::open(&place.server, settings)?, way.route.route());
+    let (mut context, route) = (place.open(settings).await?, way.route.route());
     let (whole, kept) = (
         format!("the {} {name}", kind.noun()),
         deleted.keep.map(|kept| kept.to_string()),
@@ -197,7 +211,7 @@ async fn remove(
     if kind != Kind::Mcp
         && let Ok(Some(why)) = missing(&mut context, kind, name, deleted.release.as_deref(), place).await
     {
-        return Err(Failure::NotDone(why));
+        return Output::already_gone(context.json, deleted.existence.must_exist, why);
     }
     confirm(&context, "delete", &what, &route)?;
     let mut params = vec![
@@ -232,7 +246,7 @@ pub(super) async fn document(kind: Kind, command: &DocumentCommand, settings: &S
     match command {
         DocumentCommand::Ls { pattern, place } => list(kind, pattern, place, settings).await,
         DocumentCommand::Get { name, release, place } => {
-            let mut context = Context::read_only(&place.server, settings)?;
+            let mut context = place.read_only(settings).await?;
             let mut params = vec![
                 ("namespaceId", place.namespace.as_str()),
                 (kind.parameter(), name),
@@ -251,12 +265,14 @@ pub(super) async fn document(kind: Kind, command: &DocumentCommand, settings: &S
         DocumentCommand::Rm {
             name,
             release,
+            existence,
             way,
             place,
         } => {
             let deleted = Deleted {
                 release: release.clone(),
                 keep: None,
+                existence: *existence,
             };
             remove(kind, name, &deleted, way, place, settings).await
         }
@@ -279,7 +295,7 @@ pub(super) async fn prompt(command: &PromptCommand, settings: &Settings) -> Comm
             label,
             place,
         } => {
-            let mut context = Context::read_only(&place.server, settings)?;
+            let mut context = place.read_only(settings).await?;
             let mut params = vec![("namespaceId", place.namespace.as_str()), ("promptKey", name)];
             params.extend(release.as_deref().map(|version| ("version", version)));
             params.extend(label.as_deref().map(|label| ("label", label)));
@@ -316,7 +332,7 @@ async fn put_prompt(
         let why = format!("{}: it is empty, and a prompt cannot be", file.display());
         return Err(Failure::NotDone(why));
     }
-    let mut context = Context::open(&place.server, settings)?;
+    let mut context = place.open(settings).await?;
     let variables = match variables(&mut context, name, &template, place).await {
         Ok(variables) => variables,
         Err(ClientError::NotFound(_)) => None,
@@ -425,14 +441,7 @@ pub(super) async fn skill(command: &SkillCommand, settings: &Settings) -> Comman
             let mut chosen = Vec::new();
             chosen.extend(release.as_deref().map(|version| ("version", version)));
             chosen.extend(label.as_deref().map(|label| ("label", label)));
-            skills::get(
-                Context::read_only(&place.server, settings)?,
-                name,
-                &chosen,
-                dir,
-                place,
-            )
-            .await
+            skills::get(place.read_only(settings).await?, name, &chosen, dir, place).await
         }
         SkillCommand::Push(pushed) => skills::push(pushed, settings).await,
     }

@@ -17,6 +17,7 @@ mod tests;
 mod time;
 pub(crate) mod webhook;
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io;
@@ -37,6 +38,8 @@ use self::limit::LimitCommand;
 use self::naming::{MachineCommand, NamespaceCommand, ServiceCommand};
 use self::server::Server;
 use self::webhook::WebhookCommand;
+use crate::profile;
+use crate::selection::Selection;
 use engine::settings::{self, Loaded, Mistakes, SETTINGS, Setting, interval};
 
 /// The command line besides the settings.
@@ -119,23 +122,19 @@ pub(crate) enum Command {
     /// Manage users, and reset their passwords.
     ///
     /// This works on the machine of a running node, and needs write access to its data folder instead of a login.
-    #[command(subcommand)]
-    User(UserCommand),
+    User(Local<UserCommand>),
     /// Manage roles and their users.
     ///
     /// This works on the machine of a running node, and needs write access to its data folder instead of a login.
-    #[command(subcommand)]
-    Role(RoleCommand),
+    Role(Local<RoleCommand>),
     /// Manage the permissions of roles.
     ///
     /// This works on the machine of a running node, and needs write access to its data folder instead of a login.
-    #[command(subcommand)]
-    Permission(PermissionCommand),
+    Permission(Local<PermissionCommand>),
     /// Show or change the members of a running cluster.
     Cluster(ClusterCommand),
     /// Inspect or repair the data folder of a stopped node.
-    #[command(subcommand)]
-    Recover(RecoverCommand),
+    Recover(Local<RecoverCommand>),
     /// Print a completion script for a shell.
     Completions {
         /// The shell.
@@ -143,6 +142,25 @@ pub(crate) enum Command {
     },
     /// Print the manual page.
     Man,
+}
+
+/// A command that works through a data directory.
+#[derive(Clone, Debug, PartialEq, Eq, Args)]
+#[command(arg_required_else_help = true)]
+pub(crate) struct Local<C: Subcommand> {
+    #[command(subcommand)]
+    pub(crate) command: C,
+    /// Print JSON.
+    #[arg(long, global = true)]
+    pub(crate) json: bool,
+}
+
+/// The flag of commands for which a missing object is no failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Args)]
+pub(crate) struct Existence {
+    /// Exit with code 1 if it does not exist. Otherwise there is only a warning.
+    #[arg(long)]
+    pub(crate) must_exist: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
@@ -156,6 +174,9 @@ pub(crate) struct ChangesCommand {
     /// Only changes by this user.
     #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true)]
     pub(crate) by: String,
+    /// Show at most this number of changes.
+    #[arg(long, value_name = "NUMBER", default_value_t = 5_000)]
+    pub(crate) limit: usize,
     #[command(flatten)]
     pub(crate) server: Server,
 }
@@ -223,6 +244,9 @@ pub(crate) enum Action {
 pub(crate) struct Parsed {
     pub(crate) action: Action,
     pub(crate) loaded: Loaded,
+    pub(crate) selection: Selection,
+    /// Whether the command has `--json`.
+    pub(crate) json: bool,
 }
 
 /// Reason why the command line or the settings were refused.
@@ -250,25 +274,75 @@ pub(crate) fn read<A>(
 where
     A: Into<OsString> + Clone,
 {
-    let matches = grammar()
-        .try_get_matches_from(arguments)
-        .map_err(Refusal::CommandLine)?;
+    let arguments: Vec<OsString> = arguments.into_iter().map(Into::into).collect();
+    let parse = |grammar: clap::Command| {
+        grammar
+            .try_get_matches_from(&arguments)
+            .map_err(Refusal::CommandLine)
+    };
+    let mut matches = parse(grammar())?;
+    let profile = deepest::<String>(&matches, "profile");
+    // An invalid profile is reported when the command creates its client.
+    if let Some(namespace) = profile
+        .as_ref()
+        .and_then(|name| profile::read(name).ok()?.remove(NAMESPACE))
+    {
+        matches = parse(with_default_namespace(grammar(), namespace.leak()))?;
+    }
     let arguments = Arguments::from_arg_matches(&matches).map_err(Refusal::CommandLine)?;
     let flags = SETTINGS.iter().filter_map(|setting| {
         let value = deepest(&matches, setting.name)?;
         Some((setting.name.to_owned(), value))
     });
-    let file = arguments.env_file.as_deref();
+    let (flags, file): (BTreeMap<_, _>, _) = (flags.collect(), arguments.env_file.as_deref());
     if let Some(Command::Dev(command)) = arguments.command {
-        return read_dev(command, flags.collect(), file);
+        return read_dev(command, flags, file);
     }
-    let loaded = settings::read(flags.collect(), environment, file, read_file).map_err(Refusal::Mistakes)?;
+    // The file may be a pipe, so it is read only once.
+    let (path, in_file) = (file.unwrap_or(Path::new(".env")), OnceCell::new());
+    let read_file = |wanted: &Path| {
+        read_file(wanted).inspect(|text| {
+            if wanted == path {
+                in_file.get_or_init(|| {
+                    settings::parse_env_file(text)
+                        .map(|file| file.values)
+                        .unwrap_or_default()
+                });
+            }
+        })
+    };
+    let loaded =
+        settings::read(flags.clone(), environment.clone(), file, read_file).map_err(Refusal::Mistakes)?;
+    let selection = Selection {
+        url: deepest(&matches, "url"),
+        profile,
+        flags,
+        environment,
+        file: (path.to_owned(), in_file.into_inner().unwrap_or_default()),
+    };
+    let json = deepest(&matches, "json").unwrap_or_default();
     let action = match arguments.command {
         Some(command) => Action::Run(command),
         None if arguments.print_settings => Action::PrintSettings,
         None => Action::Serve,
     };
-    Ok(Parsed { action, loaded })
+    Ok(Parsed {
+        action,
+        loaded,
+        selection,
+        json,
+    })
+}
+
+/// The variable for the default of `--namespace`.
+const NAMESPACE: &str = "RNACOS_NAMESPACE";
+
+fn with_default_namespace(command: clap::Command, namespace: &'static str) -> clap::Command {
+    let command = command.mut_args(|arg| match arg.get_env().is_some_and(|name| name == NAMESPACE) {
+        true => arg.default_value(namespace),
+        false => arg,
+    });
+    command.mut_subcommands(|command| with_default_namespace(command, namespace))
 }
 
 /// A test must get the same server on every machine, so neither the environment nor a file has a say.
@@ -286,7 +360,12 @@ fn read_dev(command: DevCommand, flags: crate::dev::Flags, file: Option<&Path>) 
     let no_file = |_: &Path| Err(io::ErrorKind::NotFound.into());
     let loaded = settings::read(flags.clone(), BTreeMap::new(), None, no_file).map_err(Refusal::Mistakes)?;
     let action = Action::Dev(command, flags);
-    Ok(Parsed { action, loaded })
+    Ok(Parsed {
+        action,
+        loaded,
+        selection: Selection::default(),
+        json: false,
+    })
 }
 
 /// The commands, and one flag for each setting. Commands accept all settings, but their help only shows the relevant ones.
@@ -351,9 +430,9 @@ fn relevant_settings(command: &str) -> &'static [&'static str] {
 }
 
 /// The value of a flag, which may be given before or after a subcommand.
-fn deepest(matches: &ArgMatches, name: &str) -> Option<String> {
+fn deepest<T: Clone + Send + Sync + 'static>(matches: &ArgMatches, name: &str) -> Option<T> {
     let below = matches
         .subcommand()
         .and_then(|(_, matches)| deepest(matches, name));
-    below.or_else(|| matches.try_get_one::<String>(name).ok().flatten().cloned())
+    below.or_else(|| matches.try_get_one::<T>(name).ok().flatten().cloned())
 }

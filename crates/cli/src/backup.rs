@@ -28,7 +28,7 @@ pub(super) async fn run(command: &BackupCommand, settings: &Settings) -> Command
     match (&command.query, &command.file) {
         (Some(BackupQuery::Verify { file, json }), _) => verify(file, *json),
         (Some(BackupQuery::Ls { file, json }), _) => list(file, *json),
-        (Some(BackupQuery::Cat { file, name }), _) => {
+        (Some(BackupQuery::Cat { file, name, json }), _) => {
             let namespace = NamespaceId::from(Some(name.place.namespace.as_str()));
             let key = ConfigKey::new(&namespace, &name.place.group, &name.data_id);
             let mut content = None;
@@ -43,7 +43,11 @@ pub(super) async fn run(command: &BackupCommand, settings: &Settings) -> Command
                     crate::config::full_name(name)
                 ))
             };
-            Ok(Output::text(content.ok_or_else(none)?))
+            let content = content.ok_or_else(none)?;
+            Ok(match json {
+                true => Output::json(&serde_json::json!({"content": String::from_utf8_lossy(&content)})),
+                false => Output::text(content),
+            })
         }
         (None, Some(file)) => make(command, file, settings).await,
         (None, None) => Err(Failure::NotDone("a file is expected".to_owned())),
@@ -287,18 +291,21 @@ async fn restore_configs(
     if wanted.is_empty() {
         return Err(Failure::NotDone("the backup has no such config".to_owned()));
     }
-    let context = Context::open(&command.server, settings)?;
+    let target = command.into.as_deref().unwrap_or(namespace);
+    let context = Context::open(&command.server, settings)?
+        .in_namespaces(&[target])
+        .await?;
     complain(
         "variants, prompts and skills are not restored; only a restore of the whole backup brings them back",
     );
     let message = format!("from the backup of {} UTC", date_time(backup.manifest.made_ms));
     let how = How {
         message: &message,
-        prune: false,
+        prune: None,
         route: &command.approval.route(command.dry_run),
         yes: command.yes,
     };
-    publish(context, command.into.as_deref().unwrap_or(namespace), wanted, how).await
+    publish(context, target, wanted, how).await
 }
 
 impl From<storage::OpenError> for Failure {

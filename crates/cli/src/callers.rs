@@ -3,7 +3,7 @@
 use http::Method;
 use serde_json::Value;
 
-use crate::output::field;
+use crate::output::{field, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::model::date_time;
 
@@ -11,6 +11,7 @@ use domain::model::date_time;
 pub(super) async fn callers(
     mut context: Context,
     (namespace, group, service): client::Key<'_>,
+    must_exist: bool,
 ) -> CommandResult {
     let params = [
         ("namespaceId", namespace),
@@ -50,9 +51,11 @@ pub(super) async fn callers(
     if rows.is_empty() {
         let like = context.client.services(namespace, service).await?;
         if !like.iter().any(|it| it.name == service && it.group == group) {
-            return Err(Failure::NotDone(format!(
-                "there is no service {namespace}/{group}/{service}, and nobody calls it"
-            )));
+            let why = crate::hints::missing_service(&mut context.client, (namespace, group, service)).await;
+            if must_exist {
+                return Err(Failure::NotDone(why));
+            }
+            warn(why);
         }
     }
     Ok(Output::table(

@@ -5,14 +5,17 @@ use http::Method;
 use serde_json::Value;
 
 use crate::arguments::ChangesCommand;
-use crate::output::field;
+use crate::output::{counted, field, warn};
 use crate::{CommandResult, Context, Output};
+use client::ClientError;
 use domain::model::date_time;
 use engine::clock;
 use engine::settings::Settings;
 
-/// Maximum number of rows shown.
-const ROWS_MAX: usize = 5_000;
+/// The audit log, which only administrators may read.
+const AUDIT: &str = "/v3/console/rnacos/audit";
+/// The part of it that a user's permissions cover.
+const ACTIVITY: &str = "/v3/console/rnacos/activity";
 
 /// Shows who changed what.
 pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> CommandResult {
@@ -20,7 +23,7 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
     let since_ms = i64::try_from(command.since.as_millis()).unwrap_or(i64::MAX);
     let from_ms = clock::wall_ms().saturating_sub(since_ms).to_string();
     let mut items = Vec::new();
-    let mut below = String::new();
+    let (mut below, mut path) = (String::new(), AUDIT);
     loop {
         let params = [
             ("fromMs", from_ms.as_str()),
@@ -29,18 +32,29 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
             ("pageSize", "1000"),
             ("below", &below),
         ];
-        let mut page = context
-            .client
-            .own(Method::GET, "/v3/console/rnacos/audit", &params)
-            .await?;
+        let mut page = match context.client.own(Method::GET, path, &params).await {
+            Err(ClientError::NotAllowed(why)) if path == AUDIT && why.contains("authorization failed") => {
+                path = ACTIVITY;
+                warn("you are not an administrator, so only changes within your permissions are shown");
+                continue;
+            }
+            page => page?,
+        };
         if let Some(Value::Array(rows)) = page.get_mut("items").map(Value::take) {
             items.extend(rows);
         }
         // A page may contain fewer rows than requested, so this continues up to the maximum.
         match page.get("next").and_then(Value::as_u64) {
-            Some(next) if items.len() < ROWS_MAX => below = next.to_string(),
+            Some(next) if items.len() <= command.limit => below = next.to_string(),
             _ => break,
         }
+    }
+    if items.len() > command.limit {
+        items.truncate(command.limit);
+        warn(format_args!(
+            "only the newest {} are shown; raise --limit, or filter with --since, --of or --by",
+            counted(command.limit, "change")
+        ));
     }
     let rows: Vec<_> = items
         .iter()

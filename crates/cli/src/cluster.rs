@@ -48,9 +48,8 @@ pub(crate) async fn run(command: &ClusterCommand, settings: &Cluster) -> Command
         Err(Failure::Unknown(sentence)) => return Err(crate::Failure::Unknown(sentence)),
     };
     Ok(Output {
-        release: None,
-        text: text.into_bytes(),
         exit,
+        ..Output::text(text)
     })
 }
 

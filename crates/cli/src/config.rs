@@ -21,7 +21,8 @@ use self::write::{Way, put_file, remove, rollback};
 use crate::ai::promotion::{Promotion, content_for};
 use crate::arguments::config::{ConfigCommand, ConfigName, PromoteCommand};
 use crate::arguments::server::Server;
-use crate::output::table_of;
+use crate::hints::missing_config;
+use crate::output::{table_of, warn};
 use crate::watch;
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Config, Route};
@@ -30,92 +31,116 @@ use engine::settings::Settings;
 use engine::terminal::complain;
 
 pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> CommandResult {
-    let open = |server: &Server| Context::open(server, settings);
-    let read = |server: &Server| Context::read_only(server, settings);
+    let namespaces = command.namespaces();
+    let open = async |server: &Server| Context::open(server, settings)?.in_namespaces(&namespaces).await;
+    let read = async |server: &Server| {
+        Context::read_only(server, settings)?
+            .in_namespaces(&namespaces)
+            .await
+    };
     let text = |text: &Option<String>| text.clone().unwrap_or_default();
     match command {
-        ConfigCommand::Get { name, server } => get(read(server)?, name).await,
-        ConfigCommand::Put(command) => put_file(command, settings).await,
+        ConfigCommand::Get { name, server } => get(read(server).await?, name).await,
+        ConfigCommand::Put(command) => put_file(open(&command.server).await?, command).await,
         ConfigCommand::Propose {
             name,
             file,
             message,
             delete,
+            at,
             server,
         } => {
             let route = Route {
                 is_proposed: true,
+                at_ms: *at,
                 ..Route::default()
             };
             let how = Way::new(message, &route);
             match delete {
-                true => remove(open(server)?, name, how).await,
-                false => write::propose_file(open(server)?, name, file, how).await,
+                true => remove(open(server).await?, name, how).await,
+                false => write::propose_file(open(server).await?, name, file, how).await,
             }
         }
         ConfigCommand::Proposals { number, server } => match number {
-            Some(number) => proposals::show(read(server)?, *number).await,
-            None => proposals::list(read(server)?).await,
+            Some(number) => proposals::show(read(server).await?, *number).await,
+            None => proposals::list(read(server).await?).await,
         },
         ConfigCommand::Approve {
             number,
             revision,
             server,
-        } => proposals::approve(open(server)?, *number, *revision).await,
+        } => proposals::approve(open(server).await?, *number, *revision).await,
         ConfigCommand::Reject {
             number,
             message,
             server,
-        } => proposals::reject(open(server)?, *number, message).await,
-        ConfigCommand::Withdraw { number, server } => proposals::withdraw(open(server)?, *number).await,
+        } => proposals::reject(open(server).await?, *number, message).await,
+        ConfigCommand::Withdraw { number, server } => proposals::withdraw(open(server).await?, *number).await,
         ConfigCommand::Publish {
             number,
             revision,
             server,
-        } => proposals::publish(open(server)?, *number, *revision).await,
-        ConfigCommand::Promote(command) => promote(open(&command.server)?, command).await,
-        ConfigCommand::Undo(command) => undo::undo(open(&command.server)?, command).await,
+        } => proposals::publish(open(server).await?, *number, *revision).await,
+        ConfigCommand::Promote(command) => promote(open(&command.server).await?, command).await,
+        ConfigCommand::Undo(command) => undo::undo(open(&command.server).await?, command).await,
         ConfigCommand::Edit {
             name,
             message,
             route,
             server,
-        } => edit(open(server)?, name, Way::new(&text(message), &route.route())).await,
+        } => {
+            edit(
+                open(server).await?,
+                name,
+                Way::new(&text(message), &route.route()),
+            )
+            .await
+        }
         ConfigCommand::Diff {
             name,
             file,
             with,
             server,
-        } => diff(read(server)?, name, file.as_deref(), &text(with)).await,
-        ConfigCommand::Watch { name, count, server } => watch::config(read(server)?, key(name), *count).await,
+        } => diff(read(server).await?, name, file.as_deref(), &text(with)).await,
+        ConfigCommand::Watch { name, count, server } => {
+            watch::config(read(server).await?, key(name), *count).await
+        }
         ConfigCommand::Rm {
             name,
             message,
             route,
             server,
-        } => remove(open(server)?, name, Way::new(&text(message), &route.route())).await,
+        } => {
+            remove(
+                open(server).await?,
+                name,
+                Way::new(&text(message), &route.route()),
+            )
+            .await
+        }
         ConfigCommand::Ls {
             pattern,
             namespace,
             group,
             server,
-        } => list(read(server)?, namespace, group, pattern).await,
+        } => list(read(server).await?, namespace, group, pattern).await,
         ConfigCommand::Search {
             text: part,
             namespace,
             server,
-        } => search(read(server)?, part, &text(namespace)).await,
+        } => search(read(server).await?, part, &text(namespace)).await,
         ConfigCommand::Stages {
             namespaces,
             name,
             all,
             server,
-        } => stages::list(read(server)?, namespaces, name, *all).await,
+        } => stages::list(read(server).await?, namespaces, name, *all).await,
         ConfigCommand::History {
             name,
             version,
+            existence,
             server,
-        } => history(read(server)?, name, *version).await,
+        } => history(read(server).await?, name, *version, existence.must_exist).await,
         ConfigCommand::Rollback {
             name,
             version,
@@ -126,13 +151,21 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             let message = message
                 .clone()
                 .unwrap_or_else(|| format!("back to version {version}"));
-            rollback(open(server)?, name, *version, Way::new(&message, &route.route())).await
+            rollback(
+                open(server).await?,
+                name,
+                *version,
+                Way::new(&message, &route.route()),
+            )
+            .await
         }
         // `--prune` deletes files, which stale data must not decide.
         ConfigCommand::Pull { dir, options } if options.prune => {
-            folder::pull(open(&options.server)?, dir, options).await
+            folder::pull(open(&options.server).await?, dir, options).await
         }
-        ConfigCommand::Pull { dir, options } => folder::pull(read(&options.server)?, dir, options).await,
+        ConfigCommand::Pull { dir, options } => {
+            folder::pull(read(&options.server).await?, dir, options).await
+        }
         ConfigCommand::Push {
             dir,
             message,
@@ -140,7 +173,7 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             options,
         } => {
             let route = approval.route(options.dry_run);
-            folder::push(open(&options.server)?, dir, &text(message), &route, options).await
+            folder::push(open(&options.server).await?, dir, &text(message), &route, options).await
         }
     }
 }
@@ -175,7 +208,7 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
     let message = command.message.clone().unwrap_or_else(|| format!("from {from}"));
     let how = How {
         message: &message,
-        prune: false,
+        prune: None,
         route: &command.route.route(),
         yes: command.yes,
     };
@@ -215,18 +248,33 @@ async fn diff(mut context: Context, name: &ConfigName, file: Option<&Path>, with
             find(&mut context, &name).await?.content
         }
     };
-    Ok(Output::text(difference(&there, &other)).no_if(there != other))
+    let diff = difference(&there, &other);
+    let output = match context.json {
+        true => Output::json(&serde_json::json!({"isEqual": diff.is_empty(), "diff": diff})),
+        false => Output::text(diff),
+    };
+    Ok(output.no_if(there != other))
 }
 
 async fn list(mut context: Context, namespace: &str, group: &str, pattern: &str) -> CommandResult {
     let found = context.client.find_configs(namespace, group, pattern).await?;
-    if context.json {
-        return Ok(Output::json(&found));
-    }
     let head = ["GROUP", "DATA ID", "TYPE", "MD5"];
-    Ok(Output::text(table_of(head, &found, |it| {
-        [&it.group, &it.data_id, &it.kind, it.md5()]
-    })))
+    let output = match context.json {
+        true => Output::json(&found),
+        false => Output::text(table_of(head, &found, |it| {
+            [&it.group, &it.data_id, &it.kind, it.md5()]
+        })),
+    };
+    let matching = if group.is_empty() && pattern.is_empty() {
+        ""
+    } else {
+        "matching "
+    };
+    Ok(output.noting(
+        found
+            .is_empty()
+            .then(|| format!("no {matching}configs found in namespace {namespace}")),
+    ))
 }
 
 pub(super) fn key(name: &ConfigName) -> client::Key<'_> {
@@ -239,8 +287,12 @@ pub(super) fn full_name(name: &ConfigName) -> String {
 }
 
 async fn find(context: &mut Context, name: &ConfigName) -> Result<Config, Failure> {
-    let found = context.client.config(key(name)).await?;
-    found.ok_or_else(|| Failure::NotDone(format!("there is no config {}", full_name(name))))
+    match context.client.config(key(name)).await? {
+        Some(config) => Ok(config),
+        None => Err(Failure::NotDone(
+            missing_config(&mut context.client, key(name)).await,
+        )),
+    }
 }
 
 async fn get(mut context: Context, name: &ConfigName) -> CommandResult {
@@ -281,20 +333,31 @@ async fn search(mut context: Context, text: &str, namespace: &str) -> CommandRes
         })
         .collect();
     let output = Output::table(context.json, &items, ["CONFIG", "LINE", "TEXT"], &rows);
-    Ok(output.no_if(items.is_empty()))
+    Ok(output
+        .noting(items.is_empty().then(|| format!("no config contains {text:?}")))
+        .no_if(items.is_empty()))
 }
 
-async fn history(mut context: Context, name: &ConfigName, version: Option<u64>) -> CommandResult {
+async fn history(
+    mut context: Context,
+    name: &ConfigName,
+    version: Option<u64>,
+    must_exist: bool,
+) -> CommandResult {
     if let Some(version) = version {
         let (content, _) = context.client.version(key(name), version).await?;
-        return Ok(Output::text(content));
+        return Ok(match context.json {
+            true => Output::json(&serde_json::json!({"version": version.to_string(), "content": content})),
+            false => Output::text(content),
+        });
     }
     let versions = context.client.history(key(name)).await?;
     if versions.is_empty() && context.client.config(key(name)).await?.is_none() {
-        return Err(Failure::NotDone(format!(
-            "there is no config {}, and no history of one",
-            full_name(name)
-        )));
+        let why = missing_config(&mut context.client, key(name)).await;
+        if must_exist {
+            return Err(Failure::NotDone(why));
+        }
+        warn(why);
     }
     let rows: Vec<_> = versions
         .iter()

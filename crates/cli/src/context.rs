@@ -5,11 +5,12 @@ use std::path::PathBuf;
 
 use crate::arguments::server::Server;
 use crate::confirm::{Confirmer, confirm};
+use crate::output::warn;
+use crate::selection::reachable;
 use crate::{Failure, profile, users};
 use client::{Client, Login, Reads, TlsFiles, Transport};
 use domain::model::address;
 use engine::settings::{self, Settings};
-use engine::terminal::complain;
 
 /// A client for a server, and the format of the output.
 pub(crate) struct Context {
@@ -19,6 +20,8 @@ pub(crate) struct Context {
     pub(crate) is_protected: bool,
     /// Whether the user is told how to take a release back.
     pub(crate) offers_undo: bool,
+    /// Whether namespace IDs are used without a check.
+    pub(crate) forces_namespace: bool,
 }
 
 impl Context {
@@ -33,10 +36,12 @@ impl Context {
     }
 
     fn with_reads(server: &Server, settings: &Settings, reads: Reads) -> Result<Context, Failure> {
+        // RNACOS_URL in the environment may be left over from the work with another server.
+        let has_url_flag = server.url.is_some() && server.url != profile::url_variable();
         let known = server
             .profile
             .as_deref()
-            .map(profile::read)
+            .map(|name| profile::read_checked(name, has_url_flag))
             .transpose()
             .map_err(Failure::NotDone)?
             .unwrap_or_default();
@@ -46,9 +51,7 @@ impl Context {
             .get("RNACOS_URL")
             .is_some_and(|own| Some(own) != url.as_ref())
         {
-            complain(
-                "warning: the server of the profile is not used, because --url or RNACOS_URL names another",
-            );
+            warn("the server of the profile is not used, because --url or RNACOS_URL names another");
         }
         let grpc_port = url.is_none().then_some(settings.network.grpc_port);
         let login = match login {
@@ -56,12 +59,7 @@ impl Context {
             login => login,
         };
         let own = || {
-            let host = settings.network.host;
-            let host = if host.is_unspecified() {
-                "127.0.0.1".to_owned()
-            } else {
-                host.to_string()
-            };
+            let host = reachable(settings.network.host).to_string();
             format!("http://{}", address::join(&host, settings.network.http_port))
         };
         let url = url.unwrap_or_else(own);
@@ -78,11 +76,20 @@ impl Context {
             .with_grpc_port(grpc_port)
             .with_reads(reads);
         Ok(Context {
-            client: Client::new(transport.with_warnings(|warning| complain(warning))),
+            client: Client::new(transport.with_warnings(|warning| warn(warning))),
             json: server.json,
             offers_undo: true,
+            forces_namespace: server.force_namespace,
             is_protected: known.get("RNACOS_PROTECTED").is_some_and(|value| value == "true"),
         })
+    }
+
+    /// Checks the namespaces of a command; see [`crate::hints::check_namespace`].
+    pub(crate) async fn in_namespaces(mut self, ids: &[&str]) -> Result<Context, Failure> {
+        for id in ids.iter().filter(|_| !self.forces_namespace) {
+            crate::hints::check_namespace(&mut self.client, id).await?;
+        }
+        Ok(self)
     }
 
     /// Asks for confirmation before a write if the server is marked as protected. `shown` describes the write.

@@ -14,6 +14,7 @@ use tokio::sync::oneshot;
 use crate::arguments::HealthCommand;
 use crate::arguments::dev::DevCommand;
 use crate::arguments::server::Server;
+use crate::selection::Selection;
 use crate::{Context, Failure, config, health};
 use engine::clock;
 use engine::error::with_causes;
@@ -22,7 +23,8 @@ use engine::settings::{self, Settings};
 use engine::terminal::{complain, print};
 
 /// Settings that differ from those of a normal server, unless a flag gives them.
-const DEFAULTS: [(&str, &str); 4] = [
+const DEFAULTS: [(&str, &str); 5] = [
+    ("RNACOS_HTTP_ALLOWED_HOSTS", "localhost"),
     ("RNACOS_SDK_HOST", "127.0.0.1"),
     ("RNACOS_HTTP_CONSOLE_PORT", "0"),
     ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
@@ -173,7 +175,7 @@ impl Dev {
             wait: READY_WITHIN_S,
             server: Server::default(),
         };
-        health::run(&ready, settings).await?;
+        health::run(&ready, settings, &Selection::default()).await?;
         for load in &self.command.load {
             let context = Context::open(&ready.server, settings)?;
             config::load(context, &load.folder, &load.namespace).await?;

@@ -17,6 +17,7 @@ use tokio::sync::mpsc::{self, Receiver};
 use self::surplus::{Ours, Search};
 use self::target::Target;
 use crate::arguments::import::{ExportCommand, How, Policy, Remote};
+use crate::base::ExportBase;
 use crate::import::report::output;
 use crate::import::sources::{login, route};
 use crate::import::{configs_of, stopped, with_end_of};
@@ -25,10 +26,11 @@ use crate::{CommandResult, Context, Failure, Output};
 use client::{Client, ClientError, Streamed, Transport, is_cipher};
 use domain::kinds::{Copier, Copying, Place, StoredKind};
 use engine::settings::Settings;
+use engine::terminal::complain;
 use migration::intake::Wanted;
 use migration::item::{Found, Item, Left};
 use migration::left_behind;
-use migration::report::Report;
+use migration::report::{Outcome, Report};
 use migration::running::{self, Kind};
 
 /// Number of items that are read ahead.
@@ -41,7 +43,9 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
             namespace,
             server,
         } => {
-            let mut context = Context::read_only(&server, settings)?;
+            let mut context = Context::read_only(&server, settings)?
+                .in_namespaces(&[&namespace])
+                .await?;
             crate::namespace::must_exist(&mut context, &namespace).await?;
             let params = [("namespaceId", namespace.as_str()), ("exportV2", "true")];
             let streamed = context
@@ -52,6 +56,13 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
             let mut sentence = format!("the configs of {namespace} are in {}", file.display());
             for left in not_in_zip(&mut context.client, &namespace).await? {
                 sentence.push_str(&format!("\n- {left}"));
+            }
+            if ["/dev/stdout", "/dev/fd/1"]
+                .map(Path::new)
+                .contains(&file.as_path())
+            {
+                complain(sentence);
+                return Ok(Output::default());
             }
             Ok(Output::done(server.json, sentence))
         }
@@ -88,7 +99,10 @@ async fn save(mut streamed: Streamed, file: &Path) -> Result<(), Failure> {
     while let Some(part) = streamed.next().await? {
         out.write_all(&part).map_err(Failure::file(file))?;
     }
-    out.sync_all().map_err(Failure::file(file))?;
+    // fsync(2) refuses pipes and devices.
+    if out.metadata().map_err(Failure::file(file))?.is_file() {
+        out.sync_all().map_err(Failure::file(file))?;
+    }
     let Some(beside) = beside else { return Ok(()) };
     let replaced = file.metadata().and_then(|before| {
         out.set_permissions(before.permissions())?;
@@ -118,9 +132,15 @@ async fn into_running(
     // Pruning from a stale node would delete its missing configs on the target.
     let open = if prunes { Context::open } else { Context::read_only };
     let mut context = open(&how.server, settings)?;
-    let client =
+    let mut client =
         Client::new(Transport::by(route(remote)?, login(remote)?)?.with_reads(client::Reads::Linearizable));
-    let mut target = Target::open(client, context.client.clone(), kind).await?;
+    let base = ExportBase::open(&mut context.client, &mut client, &remote.at, how.ignore_base).await?;
+    if !base.exists() && !how.ignore_base && how.policy == Policy::Overwrite {
+        complain(
+            "warning: there is no sync base with that registry, so everything that differs there is replaced, even if it is newer",
+        );
+    }
+    let mut target = Target::open(client, context.client.clone(), kind, base).await?;
     if how.policy == Policy::Abort {
         let planned = pass(&mut context.client, &mut target, how, prunes, true).await?;
         if how.dry_run || planned.has_obstacles() || planned.is_incomplete() {
@@ -130,6 +150,7 @@ async fn into_running(
     }
     let mut report = pass(&mut context.client, &mut target, how, prunes, how.dry_run).await?;
     if !how.dry_run {
+        target.base.store(&mut context.client).await;
         compare(&mut target.client, &mut report).await?;
     }
     let is_incomplete = report.is_incomplete();
@@ -170,10 +191,19 @@ async fn pass(
     let taking = take(receiver, target, &mut ours, how, dry_run);
     let (read, taken) = tokio::join!(Box::pin(reading), Box::pin(taking));
     let mut report = with_end_of(read, taken?)?;
+    for (label, done) in report.items() {
+        if let Some((about, md5)) = ours
+            .subject(label)
+            .filter(|_| !matches!(done.outcome, Outcome::Kept | Outcome::Refused))
+        {
+            target.base.update(about.clone(), Some(*md5));
+        }
+    }
     if report.broken_off.is_none() {
         let search = Search {
             own,
             other: &mut target.client,
+            base: &mut target.base,
             kind: target.kind,
             prunes,
             dry_run,

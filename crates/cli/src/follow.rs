@@ -1,14 +1,16 @@
 //! `rnacos follow …`
 
+mod preview;
+
 use http::Method;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::arguments::follow::{FollowCommand, Remote};
-use crate::output::one_line;
+use crate::output::{one_line, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::follow::address_to_store;
 use engine::settings::Settings;
-use engine::terminal::complain;
+use engine::terminal::{complain, print};
 
 /// The route for all of it.
 const ROUTE: &str = "/v3/console/rnacos/follow";
@@ -21,6 +23,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
             namespaces,
             take_over,
             decrypt,
+            ignore_base,
             server,
         } => {
             let mut context = Context::open(server, settings)?;
@@ -28,6 +31,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
                 ("configs", configs.as_str()),
                 ("namespaces", namespaces),
                 ("decrypt", if *decrypt { "true" } else { "false" }),
+                ("ignoreBase", if *ignore_base { "true" } else { "false" }),
                 ("takeOver", if *take_over { "true" } else { "false" }),
             ];
             begin(&mut context, remote, &more).await
@@ -85,16 +89,53 @@ async fn begin(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) ->
     if remote.registry.contains('@') && remote.remote_user.is_empty() {
         complain("the login in the address is not used: give --remote-user and RNACOS_REMOTE_PASSWORD");
     }
-    context.confirm_write(&format!("follow {registry}"))?;
     let login = [
         ("url", registry.as_str()),
         ("remoteUser", &remote.remote_user),
         ("remotePassword", &remote.remote_password),
     ];
     let params = [&login[..], more].concat();
+    let plan = match context
+        .client
+        .own(Method::POST, &format!("{ROUTE}/plan"), &params)
+        .await
+    {
+        Err(error) if error.is_unsupported() && !remote.dry_run => {
+            complain(
+                "warning: the server is older than 0.5, and cannot list what it will write to the other registry",
+            );
+            Value::Null
+        }
+        plan => plan?,
+    };
+    plan["warnings"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_str)
+        .for_each(warn);
+    let listed = preview::text(&plan, &registry, more.contains(&("readOnly", "true")));
+    let document = |sentence: &str| {
+        Output::json(&json!({"done": true, "message": sentence, "dryRun": remote.dry_run, "plan": plan}))
+    };
+    if remote.dry_run {
+        return Ok(match context.json {
+            true => document("nothing was written"),
+            false => Output::text(listed + "Nothing was written.\n"),
+        });
+    }
+    // The list comes before the first write, so that it is there even if the command fails.
+    match context.json {
+        true => complain(listed.trim_end()),
+        false => drop(print(&listed).map_err(|error| Failure::NotDone(error.to_string()))?),
+    }
+    context.confirm_write(&format!("follow {registry}"))?;
     context.client.own(Method::POST, ROUTE, &params).await?;
-    let sentence = format!("following {registry}; `rnacos follow status` shows how far it is");
-    Ok(Output::done(context.json, sentence))
+    let sentence = format!("following {registry}; `rnacos follow status` shows the progress");
+    Ok(match context.json {
+        true => document(&sentence),
+        false => Output::done(false, sentence),
+    })
 }
 
 /// Ends following, or lists who still uses the other registry.
@@ -266,9 +307,20 @@ fn named(status: &Value) -> Vec<(&'static str, String)> {
     for left in list("leftOut") {
         lines.push(("never copied", one_line(left.as_str().unwrap_or_default())));
     }
+    // Without a base, a difference at the start is all that is known.
+    let conflict = match status["hasBase"] == false {
+        true => "conflict, different at the start or changed on both sides",
+        false => "conflict, changed on both sides",
+    };
+    for instance in list("instanceConflicts") {
+        lines.push((
+            conflict,
+            format!("instance {}", one_line(instance.as_str().unwrap_or_default())),
+        ));
+    }
     for lost in list("lost") {
         let parts = ["namespaceId", "groupName", "dataId"].map(|name| text(&lost, name));
-        lines.push(("changed on both sides", parts.join("/")));
+        lines.push((conflict, parts.join("/")));
     }
     lines
 }

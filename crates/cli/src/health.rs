@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::arguments::HealthCommand;
+use crate::selection::Selection;
 use crate::{CommandResult, Context, Failure, Output};
 use engine::clock;
 use engine::settings::Settings;
@@ -11,19 +12,30 @@ use engine::settings::Settings;
 const POLL_EVERY: Duration = Duration::from_millis(200);
 
 /// Asks whether the server is healthy, until it is or the time limit has passed.
-pub(super) async fn run(command: &HealthCommand, settings: &Settings) -> CommandResult {
+pub(super) async fn run(
+    command: &HealthCommand,
+    settings: &Settings,
+    selection: &Selection,
+) -> CommandResult {
     let until = clock::now() + Duration::from_secs(command.wait);
     loop {
         // A new connection for each attempt, because the server may still be starting.
-        let mut context = Context::read_only(&command.server, settings)?;
-        match context.client.health(command.ready).await {
+        let mut settings = settings.clone();
+        let health = match selection.select_server(&mut settings) {
+            Ok(()) => {
+                let mut context = Context::read_only(&command.server, &settings)?;
+                context.client.health(command.ready).await.map_err(Failure::from)
+            }
+            stopped => stopped,
+        };
+        match health {
             Ok(()) => {
                 return Ok(Output::done(
-                    context.json,
+                    command.server.json,
                     if command.ready { "ready" } else { "well" },
                 ));
             }
-            Err(error) if clock::now() >= until => return Err(Failure::from(error)),
+            Err(error) if clock::now() >= until => return Err(error),
             Err(_) => tokio::time::sleep(POLL_EVERY).await,
         }
     }

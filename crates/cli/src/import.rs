@@ -18,6 +18,8 @@ use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure};
 use client::{Client, ClientError};
 use engine::settings::Settings;
+use engine::terminal::complain;
+use migration::base;
 use migration::intake::{Batch, Intake, Wanted};
 use migration::item::{Found, Item, Name, default_as_public};
 use migration::notice::Topic;
@@ -33,13 +35,27 @@ const ATTEMPTS: u32 = 5;
 
 pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandResult {
     let (origin, how, wanted) = asked(command)?;
-    let context = Context::open(&how.server, settings)?;
+    let mut context = Context::open(&how.server, settings)?;
+    if let Origin::Zip { namespace, .. } = &origin {
+        context = context.in_namespaces(&[namespace]).await?;
+    }
+    if !context.forces_namespace {
+        origin.check_namespaces(&wanted).await?;
+    }
     if !how.dry_run {
         context.confirm_write(&format!("import {origin}"))?;
     }
     let mut import = Import {
         client: context.client,
         message: format!("from {origin}"),
+        // A zip file is often a copy for another environment, so its configs say nothing about a registry.
+        source: if matches!(origin, Origin::Zip { .. }) {
+            String::new()
+        } else {
+            origin.to_string()
+        },
+        ignores_base: how.ignore_base,
+        stores_base: true,
         wanted,
         met: Vec::new(),
     };
@@ -50,7 +66,10 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
             return Ok(output(&planned, context.json, true).no_if(is_no));
         }
     }
-    let mut report = import.pass(&origin, &how, how.dry_run).await?;
+    let mut report = match how.dry_run || import.source.is_empty() {
+        true => import.pass(&origin, &how, how.dry_run).await?,
+        false => import.pass_with_base(&origin, &how).await?,
+    };
     let is_whole = matches!(origin, Origin::Running(..)) && report.broken_off.is_none();
     if is_whole || !how.dry_run {
         let here = configs_of(&mut import.client, &report).await?;
@@ -78,9 +97,10 @@ fn asked(command: ImportCommand) -> Result<(Origin, How, Wanted), Failure> {
             database,
             remote_user,
             remote_password,
+            timezone,
             how,
         } => (
-            Origin::mysql(database, remote_user, remote_password)?,
+            Origin::mysql(database, remote_user, remote_password, timezone.as_deref())?,
             how,
             Vec::new(),
             false,
@@ -100,6 +120,11 @@ fn asked(command: ImportCommand) -> Result<(Origin, How, Wanted), Failure> {
 struct Import {
     client: Client,
     message: String,
+    /// The address under which the server records the sync base; empty for none.
+    source: String,
+    ignores_base: bool,
+    /// Whether the server has recorded it.
+    stores_base: bool,
     wanted: Wanted,
     /// Topics of notices for which the settings of the server need no change.
     met: Vec<Topic>,
@@ -111,9 +136,31 @@ struct Results {
     /// A newer server may name topics that this program does not know.
     #[serde(default)]
     met: Vec<serde_json::Value>,
+    #[serde(default, rename = "storesBase")]
+    stores_base: bool,
 }
 
 impl Import {
+    /// Imports from a registry, and adopts the base that was stored under its other addresses.
+    async fn pass_with_base(&mut self, origin: &Origin, how: &How) -> Result<Report, Failure> {
+        let before = crate::base::read(&mut self.client).await?.unwrap_or_default();
+        let report = self.pass(origin, how, false).await?;
+        let aliases: Vec<_> = base::aliases(&before, &report.md5s)
+            .iter()
+            .map(ToString::to_string)
+            .collect();
+        if report.broken_off.is_none() && !aliases.is_empty() {
+            let params = [("source", self.source.as_str()), ("aliases", &aliases.join(","))];
+            self.client.own(http::Method::PUT, base::ROUTE, &params).await?;
+        }
+        if !self.stores_base {
+            complain(
+                "warning: the cluster is below feature level 5 and stores no sync base; repeat the import after the upgrade, or `follow` cannot tell which side has changed",
+            );
+        }
+        Ok(report)
+    }
+
     /// Reads the source from its beginning to its end.
     async fn pass(&mut self, origin: &Origin, how: &How, dry_run: bool) -> Result<Report, Failure> {
         let (sender, receiver) = mpsc::channel(AHEAD);
@@ -142,6 +189,7 @@ impl Import {
         };
         let how = [
             ("policy", policy),
+            ("ignoreBase", if self.ignores_base { "true" } else { "false" }),
             ("dryRun", if dry_run { "true" } else { "false" }),
         ];
         // While the server writes a batch, the next one is read.
@@ -193,7 +241,11 @@ impl Import {
     ) -> Result<(Vec<String>, Vec<Imported>), Failure> {
         let (items, shown) = batch.into_parts();
         let json = serde_json::to_vec(&items).map_err(|error| Failure::NotDone(error.to_string()))?;
-        let params = [how, &[("message", self.message.as_str())]].concat();
+        let params = [
+            how,
+            &[("message", self.message.as_str()), ("source", &self.source)],
+        ]
+        .concat();
         let mut attempt = 1;
         let answer = loop {
             match self.client.own_json(ROUTE, &params, json.clone()).await {
@@ -212,6 +264,7 @@ impl Import {
         };
         let answer: Results = serde_json::from_value(answer)
             .map_err(|error| Failure::NotDone(format!("the answer cannot be read: {error}")))?;
+        self.stores_base = answer.stores_base;
         let met = answer.met.into_iter();
         self.met = met
             .filter_map(|topic| serde_json::from_value(topic).ok())

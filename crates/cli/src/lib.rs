@@ -9,6 +9,7 @@ mod advice;
 mod ai;
 mod arguments;
 mod backup;
+mod base;
 mod callers;
 mod changes;
 mod clients;
@@ -21,6 +22,7 @@ mod exit;
 mod export;
 mod follow;
 mod health;
+mod hints;
 mod import;
 pub mod invocation;
 mod limit;
@@ -32,6 +34,7 @@ mod profile;
 mod progress;
 mod recover;
 mod release;
+mod selection;
 mod service;
 mod users;
 mod watch;
@@ -46,10 +49,11 @@ pub use self::dev::{Dev, Endings};
 use self::exit::fail;
 pub use self::exit::{Exit, exit_codes_markdown, refuse};
 use self::output::Output;
+use self::selection::Selection;
 use client::ClientError;
 use engine::backup::BackupError;
 use engine::settings::{Loaded, Settings};
-use engine::terminal::print;
+use engine::terminal::{complain, print};
 
 /// The next step of the program, after the command line has been read.
 #[derive(Debug)]
@@ -77,9 +81,14 @@ pub fn start() -> Start {
         },
         Action::PrintSettings => {
             let printed = Ok(Output::text(loaded.printed + "\n"));
-            Start::End(end(printed, Exit::NotDone))
+            Start::End(end(printed, Exit::NotDone, false))
         }
-        Action::Run(command) => Start::End(run(command, &loaded.settings)),
+        Action::Run(command) => Start::End(run(
+            command,
+            loaded.settings,
+            &invocation.selection,
+            invocation.json,
+        )),
     }
 }
 
@@ -118,7 +127,7 @@ impl Failure {
 
 type CommandResult = Result<Output, Failure>;
 
-fn run(command: Command, settings: &Settings) -> ExitCode {
+fn run(mut command: Command, mut settings: Settings, selection: &Selection, json: bool) -> ExitCode {
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return refuse(error),
@@ -128,13 +137,41 @@ fn run(command: Command, settings: &Settings) -> ExitCode {
         Command::Cluster(_) => Exit::Unknown,
         _ => Exit::NotDone,
     };
-    let result = runtime.block_on(carry_out(command, settings));
+    // Standard output is the data itself, and a document must not be appended to a part of it.
+    let is_streamed = match &command {
+        Command::Backup(command) => command.file.as_deref() == Some(Path::new("-")),
+        _ => false,
+    };
+    let selected = select(&mut command, &mut settings, selection);
+    let result = selected.and_then(|()| runtime.block_on(carry_out(command, &settings, selection)));
     // Does not wait for blocking tasks, such as the resolution of a host name.
     runtime.shutdown_background();
-    end(result, without_output)
+    end(result, without_output, json && !is_streamed)
 }
 
-async fn carry_out(command: Command, settings: &Settings) -> CommandResult {
+/// Finds the server of a command.
+fn select(command: &mut Command, settings: &mut Settings, selection: &Selection) -> Result<(), Failure> {
+    let directory = format!("the data directory {}", settings.storage.dir.display());
+    match command {
+        Command::User(_) | Command::Role(_) | Command::Permission(_) => {
+            selection.select_directory(settings)?
+        }
+        Command::Recover(_) => selection.warn_of_unused_url(&directory),
+        Command::Restore(restore) if restore.configs_of.is_none() => selection.warn_of_unused_url(&directory),
+        Command::Cluster(cluster) if cluster.at.is_none() => {
+            cluster.at = selection.select_member(settings)?;
+            let member = cluster.at.as_ref().unwrap_or(&settings.cluster.node_address);
+            selection.warn_of_unused_url(&format!("the gRPC address {member}; --at selects another"));
+        }
+        Command::Backup(backup) if backup.query.is_some() => {}
+        // `health` selects its server for each attempt.
+        Command::Cluster(_) | Command::Health(_) | Command::Completions { .. } | Command::Man => {}
+        _ => selection.select_server(settings)?,
+    }
+    Ok(())
+}
+
+async fn carry_out(command: Command, settings: &Settings, selection: &Selection) -> CommandResult {
     match command {
         Command::Config(command) => Box::pin(config::run(&command, settings)).await,
         Command::Service(command) => service::run(&command, settings).await,
@@ -149,7 +186,7 @@ async fn carry_out(command: Command, settings: &Settings) -> CommandResult {
         Command::Changes(command) => changes::run(&command, settings).await,
         Command::Clients(command) => clients::run(&command, settings).await,
         Command::Limit(command) => limit::run(&command, settings).await,
-        Command::Health(command) => health::run(&command, settings).await,
+        Command::Health(command) => health::run(&command, settings, selection).await,
         Command::Backup(command) => backup::run(&command, settings).await,
         Command::Restore(command) => backup::restore(&command, settings).await,
         Command::Export(command) => Box::pin(export::run(*command, settings)).await,
@@ -158,7 +195,7 @@ async fn carry_out(command: Command, settings: &Settings) -> CommandResult {
         Command::Role(command) => users::role(command, settings),
         Command::Permission(command) => users::permission(command, settings),
         Command::Cluster(command) => cluster::run(&command, &settings.cluster).await,
-        Command::Recover(command) => recover::run(command, &settings.storage.dir),
+        Command::Recover(local) => recover::run(local.command, &settings.storage.dir, local.json),
         Command::Completions { shell } => Ok(manual::completions(shell)),
         Command::Dev(_) => unreachable!("it is an action of its own"),
         Command::Man => manual::page(),
@@ -166,14 +203,25 @@ async fn carry_out(command: Command, settings: &Settings) -> CommandResult {
 }
 
 /// Prints the result of a command, and returns its exit code. `without_output` is the code if the output cannot be written.
-fn end(result: CommandResult, without_output: Exit) -> ExitCode {
-    match result {
-        Ok(output) => match print(&output.text) {
-            Ok(_) => output.exit.into(),
-            Err(error) => fail(without_output, format!("the output cannot be written: {error}")),
+/// With `json`, a failure also prints a document.
+fn end(result: CommandResult, without_output: Exit, json: bool) -> ExitCode {
+    let output = result.unwrap_or_else(|failure| Output {
+        exit: if matches!(failure, Failure::Unknown(_)) {
+            Exit::Unknown
+        } else {
+            Exit::NotDone
         },
-        Err(failure @ Failure::Unknown(_)) => fail(Exit::Unknown, failure),
-        Err(failure) => refuse(failure),
+        note: Some(format!("rnacos: {failure}")),
+        ..match json {
+            true => Output::json(&output::result_json(false, &failure.to_string())),
+            false => Output::default(),
+        }
+    });
+    let printed = print(&output.text);
+    output.note.into_iter().for_each(complain);
+    match printed {
+        Ok(_) => output.exit.into(),
+        Err(error) => fail(without_output, format!("the output cannot be written: {error}")),
     }
 }
 

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::arguments::naming::MachineCommand;
+use crate::output::counted;
 use crate::{CommandResult, Context, Output};
 use client::Placed;
 use engine::settings::Settings;
@@ -14,7 +15,12 @@ pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> Comman
             let found = context.client.instances_at(address).await?;
             let rows: Vec<_> = found.iter().map(row).collect();
             let head = ["SERVICE", "ADDRESS", "STATE", "OTHERS"];
-            Ok(Output::table(context.json, &found, head, &rows).no_if(found.is_empty()))
+            let note = found
+                .is_empty()
+                .then(|| format!("no instance has the address {address}"));
+            Ok(Output::table(context.json, &found, head, &rows)
+                .noting(note)
+                .no_if(found.is_empty()))
         }
         MachineCommand::TakeOut {
             address,
@@ -61,15 +67,23 @@ async fn set(
     time: Option<Duration>,
 ) -> CommandResult {
     if found.is_empty() {
-        return Ok(
-            Output::done(context.json, format!("{address}: no instance has this address")).no_if(true),
-        );
+        let why = format!("{address}: no instance has this address");
+        return Ok(Output::done(context.json, &why)
+            .noting(Some(format!("rnacos: {why}")))
+            .no_if(true));
     }
     // With a new duration, instances that are taken out already are included, to change their end time.
     let differ = |it: &&Placed| it.is_taken_out == is_enabled || time.is_some();
     let chosen: Vec<_> = found.iter().filter(differ).collect();
     let mut count = context.client.enable(&chosen, is_enabled, time).await?;
     let mut others = String::new();
+    let unchanged = (chosen.len() as u64).saturating_sub(count);
+    if unchanged > 0 {
+        others.push_str(&format!(
+            "; {} could not be changed",
+            counted(unchanged, "instance")
+        ));
+    }
     if is_enabled {
         for it in context
             .client
@@ -88,13 +102,22 @@ async fn set(
             ));
         }
     }
-    let what = match (is_enabled, time) {
-        (true, _) => "called again".to_owned(),
-        (false, None) => "not called any more".to_owned(),
-        (false, Some(time)) => format!("not called for {} minutes", time.as_secs() / 60),
+    let (instances, state) = (
+        counted(count, "instance"),
+        if is_enabled { "online" } else { "offline" },
+    );
+    let done = match (is_enabled, time) {
+        _ if chosen.is_empty() && others.is_empty() => format!("all instances are {state} already"),
+        (true, _) => format!("brought {instances} online"),
+        (false, None) => format!("took {instances} offline"),
+        (false, Some(time)) if time.as_secs() % 60 == 0 => format!(
+            "took {instances} offline for {}",
+            counted(time.as_secs() / 60, "minute")
+        ),
+        (false, Some(time)) => format!(
+            "took {instances} offline for {}",
+            counted(time.as_secs(), "second")
+        ),
     };
-    Ok(Output::done(
-        context.json,
-        format!("{address}: {count} instances are {what}{others}"),
-    ))
+    Ok(Output::done(context.json, format!("{address}: {done}{others}")).no_if(unchanged > 0))
 }

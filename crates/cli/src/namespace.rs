@@ -6,12 +6,14 @@ use serde_json::{Value, json};
 use crate::advice::instead_of_proposing;
 use crate::arguments::naming::{MoreOfRules, NamespaceCommand};
 use crate::config::plan::is_known;
-use crate::output::field;
+use crate::output::{counted, field, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::proposal::AI_GROUPS;
 use engine::settings::Settings;
 
 pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> CommandResult {
+    let writer = async |server, id: &str| Context::open(server, settings)?.in_namespaces(&[id]).await;
+    let reader = async |server, id: &str| Context::read_only(server, settings)?.in_namespaces(&[id]).await;
     match command {
         NamespaceCommand::Ls { server } => list(Context::read_only(server, settings)?).await,
         NamespaceCommand::Add {
@@ -21,6 +23,13 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
             server,
         } => {
             let mut context = Context::open(server, settings)?;
+            let all = context.client.namespaces().await.unwrap_or_default();
+            if let Some(other) = all.iter().find(|it| it.name == *id && it.id != *id) {
+                warn(format_args!(
+                    "{id} is also the display name of the namespace {}",
+                    other.id
+                ));
+            }
             context.confirm_write(&format!("make the namespace {id}"))?;
             let name = name.as_deref().unwrap_or(id);
             context.client.add_namespace(id, name, description).await?;
@@ -32,8 +41,8 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
             except,
             server,
         } => match mode {
-            Some(mode) => set_syntax(Context::open(server, settings)?, id, mode, except).await,
-            None => syntax(Context::read_only(server, settings)?, id).await,
+            Some(mode) => set_syntax(writer(server, id).await?, id, mode, except).await,
+            None => syntax(reader(server, id).await?, id).await,
         },
         NamespaceCommand::Approvals {
             id,
@@ -44,18 +53,11 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
             server,
         } => match count {
             Some(count) => {
-                set_approvals(
-                    Context::open(server, settings)?,
-                    id,
-                    *count,
-                    (of_group, of_name),
-                    more,
-                )
-                .await
+                set_approvals(writer(server, id).await?, id, *count, (of_group, of_name), more).await
             }
-            None => approvals(Context::read_only(server, settings)?, id).await,
+            None => approvals(reader(server, id).await?, id).await,
         },
-        NamespaceCommand::Rm { id, server } => remove(Context::open(server, settings)?, id).await,
+        NamespaceCommand::Rm { id, server } => remove(writer(server, id).await?, id).await,
     }
 }
 
@@ -91,7 +93,7 @@ async fn remove(mut context: Context, id: &str) -> CommandResult {
         return Err(Failure::NotDone(format!("there is no namespace {id}")));
     };
     context.confirm_write(&format!("delete the namespace {id}"))?;
-    let advice = format!("lower the rule first, with `rnacos namespace approvals {id} 0`");
+    let advice = format!("remove its rules first; `rnacos namespace approvals {id}` lists them");
     let deleted = context.client.delete_namespace(id).await;
     deleted.map_err(|error| instead_of_proposing(error.into(), &advice))?;
     let mut done = format!("deleted the namespace {id}");
@@ -148,12 +150,19 @@ async fn set_approvals(
     let params = [("namespaceId", id)];
     let found = context.client.own(Method::GET, APPROVALS, &params).await?;
     let mut rules = found["rules"].as_array().cloned().unwrap_or_default();
+    let before = rules.clone();
     let with_ai = if more.with_ai { AI_GROUPS } else { &[] };
     for group in [group].iter().chain(with_ai) {
         rules.retain(|rule| (&rule["groupName"], &rule["dataId"]) != (&json!(group), &json!(name)));
         if count > 0 {
             rules.push(json!({"groupName": group, "dataId": name, "approvals": count}));
         }
+    }
+    if count == 0 && rules.len() == before.len() && !rules.is_empty() {
+        return Err(Failure::NotDone(format!(
+            "nothing was changed: no rule has exactly this group and data ID; {}. Select a rule with --of-group and --of-name",
+            requirements(id, &rules)
+        )));
     }
     let listed = Value::from(rules.clone()).to_string();
     let mut params = vec![("namespaceId", id), ("rules", &listed)];
@@ -162,7 +171,10 @@ async fn set_approvals(
         0 => String::new(),
         _ => outlook(&meant, rules.len() - 1 - with_ai.len(), &format!("{id} {count}")),
     };
-    context.confirm_write(&format!("have {count} others approve changes in {id}{outlook}"))?;
+    context.confirm_write(&format!(
+        "set the rules so that {}{outlook}",
+        requirements(id, &rules)
+    ))?;
     if let Some(reason) = &more.propose {
         let body = json!({"reason": reason, "rules": {"namespaceId": id, "rules": rules}});
         let made = context
@@ -182,12 +194,32 @@ async fn set_approvals(
             .map(|reason| ("emergencyReason", reason)),
     );
     context.client.own(Method::PUT, APPROVALS, &params).await?;
-    let done = match count {
-        0 => format!("changes in {id} need no approval"),
-        1 => format!("one other must approve changes in {id}"),
-        _ => format!("{count} others must approve changes in {id}"),
+    let stored = context
+        .client
+        .own(Method::GET, APPROVALS, &[("namespaceId", id)])
+        .await?;
+    let stored = stored["rules"].as_array().map(Vec::as_slice).unwrap_or_default();
+    Ok(Output::done(context.json, requirements(id, stored) + &outlook))
+}
+
+/// Describes all rules of a namespace.
+fn requirements(id: &str, rules: &[Value]) -> String {
+    let describe = |rule: &Value| {
+        let scope = match (&*field(rule, "groupName"), &*field(rule, "dataId")) {
+            ("", "") => String::new(),
+            (group, "") => format!(" for group {group}"),
+            ("", data_id) => format!(" for data ID {data_id}"),
+            (group, data_id) => format!(" for {group}/{data_id}"),
+        };
+        counted(&rule["approvals"], "approval") + &scope
     };
-    Ok(Output::done(context.json, done + &outlook))
+    match rules {
+        [] => format!("changes in {id} need no approval"),
+        rules => format!(
+            "changes in {id} require {}",
+            Vec::from_iter(rules.iter().map(describe)).join(", ")
+        ),
+    }
 }
 
 /// Who could approve the rule at this position, what no rule covers, and the warnings. Servers of version 0.3 tell none of it.

@@ -1,10 +1,15 @@
 //! Output of commands: sentences, tables and JSON.
 
+use std::fmt::Display;
+use std::sync::{Mutex, PoisonError};
+
 use serde::Serialize;
 use serde_json::Value;
 use unicode_width::UnicodeWidthStr as _;
 
 use crate::exit::Exit;
+use crate::{CommandResult, Failure};
+use engine::terminal::complain;
 
 /// Output of a successful command.
 #[derive(Debug, Default)]
@@ -14,14 +19,39 @@ pub(crate) struct Output {
     pub(crate) exit: Exit,
     /// Id of the release that the command has made.
     pub(crate) release: Option<u64>,
+    /// A line for standard error that explains an empty result.
+    pub(crate) note: Option<String>,
+}
+
+/// The warnings of this process.
+static WARNINGS: Mutex<Vec<String>> = Mutex::new(Vec::new());
+
+/// Prints a warning on standard error, unless it was printed before. The JSON result of a write repeats it.
+pub(crate) fn warn(warning: impl Display) {
+    let warning = warning.to_string();
+    let warning = one_line(warning.strip_prefix("warning: ").unwrap_or(&warning));
+    let mut printed = WARNINGS.lock().unwrap_or_else(PoisonError::into_inner);
+    if !printed.contains(&warning) {
+        complain(format_args!("warning: {warning}"));
+        printed.push(warning);
+    }
+}
+
+/// The JSON result of a command that prints no data.
+pub(crate) fn result_json(is_done: bool, message: &str) -> Value {
+    let mut result = serde_json::json!({"done": is_done, "message": message});
+    let warnings = WARNINGS.lock().unwrap_or_else(PoisonError::into_inner);
+    if !warnings.is_empty() {
+        result["warnings"] = warnings.clone().into();
+    }
+    result
 }
 
 impl Output {
     pub(crate) fn text(text: impl Into<Vec<u8>>) -> Output {
         Output {
             text: text.into(),
-            exit: Exit::Done,
-            release: None,
+            ..Output::default()
         }
     }
 
@@ -29,7 +59,7 @@ impl Output {
     pub(crate) fn done(json: bool, sentence: impl Into<String>) -> Output {
         let sentence = sentence.into();
         if json {
-            return Output::json(&serde_json::json!({"done": true, "message": sentence}));
+            return Output::json(&result_json(true, &sentence));
         }
         Output::text(sentence + "\n")
     }
@@ -54,10 +84,25 @@ impl Output {
         head: [&str; N],
         rows: &[[impl AsRef<str>; N]],
     ) -> Output {
-        if json {
-            return Output::json(value);
+        let output = match json {
+            true => Output::json(value),
+            false => Output::text(table_of(head, rows, |row| row.each_ref().map(AsRef::as_ref))),
+        };
+        output.noting(rows.is_empty().then(|| "no entries found".to_owned()))
+    }
+
+    /// Sets the line for standard error.
+    pub(crate) fn noting(self, note: Option<String>) -> Output {
+        Output { note, ..self }
+    }
+
+    /// The result of removing something that is already gone: success with a warning, unless it must exist.
+    pub(crate) fn already_gone(json: bool, must_exist: bool, why: String) -> CommandResult {
+        if must_exist {
+            return Err(Failure::NotDone(why));
         }
-        Output::text(table_of(head, rows, |row| row.each_ref().map(AsRef::as_ref)))
+        warn(why);
+        Ok(Output::done(json, "nothing to remove"))
     }
 }
 

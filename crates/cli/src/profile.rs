@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::PathBuf;
 
+use crate::output::warn;
+use domain::model::nearest;
 use engine::platform::{self, HOME_VARIABLE};
-use engine::settings::parse_env_file;
+use engine::settings::{boolean, parse_env_file};
 
 /// The folder of the profiles: `$XDG_CONFIG_HOME/rnacos`, else `~/.config/rnacos`.
 fn folder() -> Option<PathBuf> {
@@ -26,6 +28,11 @@ pub(crate) fn editor() -> String {
     chosen
         .filter(|editor| !editor.trim().is_empty())
         .unwrap_or_else(|| platform::EDITOR.to_owned())
+}
+
+/// The value of `RNACOS_URL` in the environment.
+pub(crate) fn url_variable() -> Option<String> {
+    std::env::var("RNACOS_URL").ok()
 }
 
 /// Reads a profile.
@@ -57,4 +64,51 @@ pub(crate) fn read(name: &str) -> Result<BTreeMap<String, String>, String> {
         format!("{at}: {}", mistakes.join("; "))
     })?;
     Ok(read.values)
+}
+
+/// The variables that a profile can set.
+const VARIABLES: [&str; 9] = [
+    "RNACOS_URL",
+    "RNACOS_USER",
+    "RNACOS_PASSWORD",
+    "RNACOS_TOKEN",
+    "RNACOS_NAMESPACE",
+    "RNACOS_CA_FILE",
+    "RNACOS_CERT_FILE",
+    "RNACOS_KEY_FILE",
+    "RNACOS_PROTECTED",
+];
+
+/// Reads a profile, and warns of its unknown variables. `has_url` tells whether `--url` selects the server.
+///
+/// # Errors
+/// As [`read`]; it has no URL, or an invalid value.
+pub(crate) fn read_checked(name: &str, has_url: bool) -> Result<BTreeMap<String, String>, String> {
+    let mut values = read(name)?;
+    for unknown in values
+        .keys()
+        .filter(|variable| !VARIABLES.contains(&variable.as_str()))
+    {
+        let meant = nearest(unknown, VARIABLES, 3).map(|meant| format!("; did you mean {meant}?"));
+        warn(format_args!(
+            "profile {name}: unknown variable {unknown} is ignored{}",
+            meant.unwrap_or_default()
+        ));
+    }
+    values.retain(|_, value| !value.trim().is_empty());
+    match values.get("RNACOS_URL").map(|url| client::nacos_url(url)) {
+        Some(Err(error)) => return Err(format!("profile {name}: invalid RNACOS_URL: {error}")),
+        None if !has_url => {
+            return Err(format!(
+                "profile {name} has no RNACOS_URL; add a line such as RNACOS_URL=http://10.0.0.1:8848"
+            ));
+        }
+        _ => {}
+    }
+    if let Some(value) = values.get_mut("RNACOS_PROTECTED") {
+        let is_protected = boolean(value.trim())
+            .map_err(|why| format!("profile {name}: invalid RNACOS_PROTECTED={value}: {why}"))?;
+        *value = is_protected.to_string();
+    }
+    Ok(values)
 }

@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use raft::Index;
+use serde_json::json;
 use storage::{Folder, OpenError, Options, Stage, recover};
 
 use crate::arguments::cluster::RecoverCommand;
@@ -14,14 +15,28 @@ use engine::terminal::{complain, print};
 
 /// Prints what the folder contains and what is wrong with it. For a repair, it then asks for confirmation and carries
 /// it out. A repair succeeds only if the node can start afterwards, and has data.
-pub(crate) fn run(command: RecoverCommand, dir: &Path) -> CommandResult {
+pub(crate) fn run(command: RecoverCommand, dir: &Path, json: bool) -> CommandResult {
+    // With JSON, standard output has only the result.
+    let show = |text: &str| match json {
+        true => {
+            complain(text.trim_end());
+            Ok(())
+        }
+        false => print(text)
+            .map(drop)
+            .map_err(|error| Failure::NotDone(error.to_string())),
+    };
     let inspection = match recover::inspect(dir) {
         Err(empty @ OpenError::Empty { .. }) if command == RecoverCommand::Inspect => {
-            return Ok(Output::text(format!("{empty}\n")));
+            return Ok(match json {
+                true => Output::json(&json!({"isEmpty": true, "report": empty.to_string()})),
+                false => Output::text(format!("{empty}\n")),
+            });
         }
         inspection => inspection.map_err(failed)?,
     };
     let (loss, yes) = match &command {
+        RecoverCommand::Inspect if json => return Ok(inspection_json(&inspection)),
         RecoverCommand::Inspect => return Ok(Output::text(format!("{inspection}\n"))),
         RecoverCommand::AcceptLoss { yes } => (ACCEPT_LOSS, *yes),
         RecoverCommand::ForceSingle { yes, .. } => (FORCE_SINGLE, *yes),
@@ -34,8 +49,9 @@ pub(crate) fn run(command: RecoverCommand, dir: &Path) -> CommandResult {
     if matches!(command, RecoverCommand::AcceptLoss { .. })
         && recover::is_whole(dir, LAYOUT).map_err(failed)?
     {
-        return Ok(Output::text(
-            "nothing is missing: there is no loss to accept. Start the node as it is\n".to_owned(),
+        return Ok(Output::done(
+            json,
+            "nothing is missing: there is no loss to accept. Start the node as it is",
         ));
     }
     show("\n")?;
@@ -47,7 +63,7 @@ pub(crate) fn run(command: RecoverCommand, dir: &Path) -> CommandResult {
     show(&format!("{}\n", repair(command, dir).map_err(failed)?))?;
     match trial_start(dir) {
         Ok(Index(0)) => Err(Failure::NotDone(format!("no data could be kept: {EMPTY}"))),
-        Ok(_) => Ok(Output::text("done: start the node again\n".to_owned())),
+        Ok(_) => Ok(Output::done(json, "done: start the node again")),
         Err(error) => Err(Failure::NotDone(format!(
             "the changes above were made, but the node still cannot start ({error}): run `rnacos recover inspect`, then `rnacos recover accept-loss`, or restore a backup"
         ))),
@@ -92,10 +108,20 @@ fn trial_start(dir: &Path) -> Result<Index, Box<dyn std::error::Error>> {
     Ok(opened.recovered.last.index)
 }
 
-fn show(text: &str) -> Result<(), Failure> {
-    print(text)
-        .map(drop)
-        .map_err(|error| Failure::NotDone(error.to_string()))
+fn inspection_json(inspection: &recover::Inspection) -> Output {
+    let members = inspection
+        .members
+        .iter()
+        .map(|it| json!({"id": it.id.0, "address": it.address}));
+    Output::json(&json!({
+        "isEmpty": false,
+        "isStateReadable": !inspection.is_state_unreadable,
+        "damage": inspection.damage,
+        "verifiedFiles": inspection.verified,
+        "quarantined": inspection.aside,
+        "members": Vec::from_iter(members),
+        "report": inspection.to_string(),
+    }))
 }
 
 fn failed(error: OpenError) -> Failure {

@@ -1,7 +1,6 @@
 //! Tells the user what has become of a release.
 
-use serde_json::json;
-
+use crate::output::{result_json, warn};
 use crate::{Context, Failure, Output};
 use client::{Released, Route};
 use domain::model::date_time;
@@ -17,19 +16,17 @@ pub(crate) fn about_proposal(released: &Released, route: &Route) -> String {
     let number = released.proposal.map(|id| format!(" with number {id}{more}"));
     let when = route
         .at_ms
-        .map(|at_ms| format!("; it will be published at {} UTC", date_time(at_ms)));
+        .map(|at_ms| format!("; it is scheduled for {} UTC", date_time(at_ms)));
     number.unwrap_or_default() + &when.unwrap_or_default()
 }
 
 /// The output of a command that has made a release. Warnings go to standard error.
 pub(crate) fn output(context: &Context, sentence: String, released: &Released) -> Output {
-    for warning in &released.warnings {
-        complain(format!("warning: {warning}"));
-    }
+    released.warnings.iter().for_each(warn);
     if !context.json {
         return Output::done(false, sentence);
     }
-    let mut done = json!({"done": true, "message": sentence});
+    let mut done = result_json(true, &sentence);
     if released.is_dry_run {
         done["dryRun"] = true.into();
     }

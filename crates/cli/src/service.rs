@@ -4,27 +4,40 @@ use serde_json::{Map, Value};
 
 use crate::arguments::naming::{ServiceCommand, ServiceName};
 use crate::arguments::server::Server;
-use crate::{CommandResult, Context, Failure, Output, callers, watch};
+use crate::output::warn;
+use crate::{CommandResult, Context, Failure, Output, callers, hints, watch};
 use client::{Address, ClientError, Instance};
 use domain::model::address;
 use engine::settings::Settings;
-use engine::terminal::complain;
 
 pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> CommandResult {
-    let open = |server: &Server| Context::open(server, settings);
-    let read = |server: &Server| Context::read_only(server, settings);
+    let namespace = command.namespace();
+    let open = async |server: &Server| {
+        Context::open(server, settings)?
+            .in_namespaces(namespace.as_slice())
+            .await
+    };
+    let read = async |server: &Server| {
+        Context::read_only(server, settings)?
+            .in_namespaces(namespace.as_slice())
+            .await
+    };
     match command {
         ServiceCommand::Ls {
             pattern,
             namespace,
             server,
-        } => list(read(server)?, namespace, pattern).await,
-        ServiceCommand::Get { name, server } => get(read(server)?, name).await,
-        ServiceCommand::Callers { name, server } => callers::callers(read(server)?, key(name)).await,
-        ServiceCommand::Lost { drop: true, server } => drop_kept(open(server)?).await,
-        ServiceCommand::Lost { server, .. } => callers::lost(read(server)?).await,
+        } => list(read(server).await?, namespace, pattern).await,
+        ServiceCommand::Get { name, server } => get(read(server).await?, name).await,
+        ServiceCommand::Callers {
+            name,
+            existence,
+            server,
+        } => callers::callers(read(server).await?, key(name), existence.must_exist).await,
+        ServiceCommand::Lost { drop: true, server } => drop_kept(open(server).await?).await,
+        ServiceCommand::Lost { server, .. } => callers::lost(read(server).await?).await,
         ServiceCommand::Watch { name, count, server } => {
-            watch::service(read(server)?, key(name), *count).await
+            watch::service(read(server).await?, key(name), *count).await
         }
         ServiceCommand::Register {
             name,
@@ -34,7 +47,8 @@ pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> Comman
             server,
         } => {
             let metadata = object(metadata)?;
-            let mut context = open(server)?;
+            let mut context = open(server).await?;
+            hints::check_group_of_service(&mut context.client, key(name)).await;
             context.confirm_write(&format!("register {address} for {}", name.service))?;
             context
                 .client
@@ -48,8 +62,9 @@ pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> Comman
         ServiceCommand::Deregister {
             name,
             address,
+            existence,
             server,
-        } => deregister(open(server)?, name, address).await,
+        } => deregister(open(server).await?, name, address, existence.must_exist).await,
     }
 }
 
@@ -64,15 +79,25 @@ async fn drop_kept(mut context: Context) -> CommandResult {
 }
 
 /// The server answers "ok" whether or not there is such a persistent instance, so this looks first.
-async fn deregister(mut context: Context, name: &ServiceName, address: &str) -> CommandResult {
+async fn deregister(
+    mut context: Context,
+    name: &ServiceName,
+    address: &str,
+    must_exist: bool,
+) -> CommandResult {
     let (service, wanted) = (&name.service, split(address));
     match context.client.instances(key(name)).await {
+        Ok(there) if there.is_empty() => {
+            let why = hints::missing_service(&mut context.client, key(name)).await;
+            return Output::already_gone(context.json, must_exist, why);
+        }
         Ok(mut there) => {
             there.retain(|it| address::same(&address::join(&it.ip, &it.port), address));
             if there.is_empty() {
-                return Err(Failure::NotDone(format!(
+                let why = format!(
                     "the service {service} has no instance {address}: `rnacos service get` lists its instances"
-                )));
+                );
+                return Output::already_gone(context.json, must_exist, why);
             }
             if there.iter().all(|it| it.ephemeral == "true") {
                 return Err(Failure::NotDone(format!(
@@ -82,9 +107,7 @@ async fn deregister(mut context: Context, name: &ServiceName, address: &str) -> 
             }
         }
         Err(ClientError::NotAllowed(_)) => {
-            complain(
-                "warning: without the permission to read the service, it is unknown whether it has this instance",
-            );
+            warn("without the permission to read the service, it is unknown whether it has this instance");
         }
         Err(error) => return Err(error.into()),
     }
@@ -103,7 +126,11 @@ async fn list(mut context: Context, namespace: &str, pattern: &str) -> CommandRe
         .map(|it| [&it.group, &it.name, &it.instances, &it.healthy].map(String::clone))
         .collect();
     let head = ["GROUP", "SERVICE", "INSTANCES", "HEALTHY"];
-    Ok(Output::table(context.json, &found, head, &rows))
+    let matching = if pattern.is_empty() { "" } else { "matching " };
+    let note = found
+        .is_empty()
+        .then(|| format!("no {matching}services found in namespace {namespace}"));
+    Ok(Output::table(context.json, &found, head, &rows).noting(note))
 }
 
 async fn get(mut context: Context, name: &ServiceName) -> CommandResult {
@@ -111,7 +138,13 @@ async fn get(mut context: Context, name: &ServiceName) -> CommandResult {
     let head = ["ADDRESS", "STATE", "WEIGHT", "CLUSTER", "METADATA"];
     if found.iter().all(|it| it.site.is_empty()) {
         let rows: Vec<_> = found.iter().map(row).collect();
-        return Ok(Output::table(context.json, &found, head, &rows).no_if(found.is_empty()));
+        let note = match found.is_empty() {
+            true => Some(hints::missing_service(&mut context.client, key(name)).await),
+            false => None,
+        };
+        return Ok(Output::table(context.json, &found, head, &rows)
+            .noting(note)
+            .no_if(found.is_empty()));
     }
     // Instances of another registry stand apart, after those of this cluster.
     found.sort_by(|one, other| one.site.cmp(&other.site));

@@ -5,12 +5,16 @@
 use std::path::Path;
 use std::time::Duration;
 
+use serde_json::{Value, json};
+
+use crate::arguments::Local;
 use crate::arguments::access::{PermissionCommand, RoleCommand, UserCommand};
 use crate::config::text_file::read_text;
+use crate::output::{result_json, warn};
 use crate::{CommandResult, Failure, Output};
 use domain::access::PasswordHash;
 use engine::clock;
-use engine::local_command::{self, LocalAnswer, LocalCommand};
+use engine::local_command::{self, LocalAnswer, LocalCommand, NOT_FOUND, WARNING};
 use engine::settings::Settings;
 
 /// Time limit for the answer. A change needs a majority of the nodes.
@@ -19,7 +23,7 @@ const WITHIN: Duration = Duration::from_secs(15);
 const POLL_EVERY: Duration = Duration::from_millis(5);
 
 /// Carries out `rnacos user …`.
-pub(crate) fn user(command: UserCommand, settings: &Settings) -> CommandResult {
+pub(crate) fn user(Local { command, json }: Local<UserCommand>, settings: &Settings) -> CommandResult {
     let password = |from_input| password(from_input, settings.access.strong_passwords);
     let prepared = match command {
         UserCommand::Add { user, password_stdin } => {
@@ -41,21 +45,27 @@ pub(crate) fn user(command: UserCommand, settings: &Settings) -> CommandResult {
         UserCommand::List => Ok((LocalCommand::Users, None)),
     };
     let (request, made) = prepared.map_err(Failure::NotDone)?;
-    run(&request, made, &settings.storage.dir)
+    run(&request, made, &settings.storage.dir, json, false)
 }
 
 /// Carries out `rnacos role …`.
-pub(crate) fn role(command: RoleCommand, settings: &Settings) -> CommandResult {
+pub(crate) fn role(Local { command, json }: Local<RoleCommand>, settings: &Settings) -> CommandResult {
+    let must_exist = matches!(command, RoleCommand::Remove { existence, .. } if existence.must_exist);
     let request = match command {
         RoleCommand::Add { role, user } => LocalCommand::Bind { role, user },
-        RoleCommand::Remove { role, user } => LocalCommand::Unbind { role, user },
+        RoleCommand::Remove { role, user, .. } => LocalCommand::Unbind { role, user },
+        RoleCommand::List if json => LocalCommand::RolesAsJson,
         RoleCommand::List => LocalCommand::Roles,
     };
-    run(&request, None, &settings.storage.dir)
+    run(&request, None, &settings.storage.dir, json, must_exist)
 }
 
 /// Carries out `rnacos permission …`.
-pub(crate) fn permission(command: PermissionCommand, settings: &Settings) -> CommandResult {
+pub(crate) fn permission(
+    Local { command, json }: Local<PermissionCommand>,
+    settings: &Settings,
+) -> CommandResult {
+    let must_exist = matches!(command, PermissionCommand::Revoke { existence, .. } if existence.must_exist);
     let request = match command {
         PermissionCommand::Grant {
             role,
@@ -70,24 +80,55 @@ pub(crate) fn permission(command: PermissionCommand, settings: &Settings) -> Com
             role,
             resource,
             actions,
+            ..
         } => LocalCommand::Revoke {
             role,
             resource,
             actions,
         },
+        PermissionCommand::List if json => LocalCommand::PermissionsAsJson,
         PermissionCommand::List => LocalCommand::Permissions,
     };
-    run(&request, None, &settings.storage.dir)
+    run(&request, None, &settings.storage.dir, json, must_exist)
 }
 
 /// Sends the request to the node and returns the result. `made` is a newly generated password, which must be shown to the
 /// user.
-fn run(request: &LocalCommand, made: Option<String>, folder: &Path) -> CommandResult {
+fn run(
+    request: &LocalCommand,
+    made: Option<String>,
+    folder: &Path,
+    json: bool,
+    must_exist: bool,
+) -> CommandResult {
     match ask(request, folder).map_err(Failure::NotDone)? {
+        Some(LocalAnswer::Done(lines)) if json && request.only_reads() => {
+            let row = |line: &String| match request {
+                LocalCommand::Users => Ok(json!({"user": line})),
+                _ => serde_json::from_str::<Value>(line),
+            };
+            let rows: Result<Vec<_>, _> = lines.iter().map(row).collect();
+            let rows =
+                rows.map_err(|error| Failure::NotDone(format!("the node sent an invalid list: {error}")))?;
+            Ok(Output::json(&rows))
+        }
         Some(LocalAnswer::Done(mut lines)) => {
+            lines
+                .extract_if(.., |line| !request.only_reads() && line.starts_with(WARNING))
+                .for_each(warn);
+            if json {
+                let mut done = result_json(true, &lines.join("\n"));
+                if let Some(password) = made {
+                    done["password"] = password.into();
+                }
+                return Ok(Output::json(&done));
+            }
             lines.extend(made.map(|password| format!("password: {password}")));
             let text: String = lines.iter().map(|line| format!("{line}\n")).collect();
-            Ok(Output::text(text))
+            Ok(Output::text(text).noting(lines.is_empty().then(|| "no entries found".to_owned())))
+        }
+        Some(LocalAnswer::Refused(reason)) if reason.starts_with(NOT_FOUND) => {
+            Output::already_gone(json, must_exist, reason)
         }
         Some(LocalAnswer::Refused(reason)) => Err(Failure::NotDone(reason)),
         None => {

@@ -19,7 +19,7 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
             address,
             change,
             server,
-        } => add(open(server)?, address, change).await,
+        } => add(checked(open(server)?, change).await?, address, change).await,
         WebhookCommand::Set {
             number,
             address,
@@ -33,7 +33,14 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
                 .into_iter()
                 .filter_map(|(name, value)| Some((name, value?.to_owned())));
             let params = given.chain(fields(change)).collect();
-            write(open(server)?, Method::PUT, *number, params, "changed").await
+            write(
+                checked(open(server)?, change).await?,
+                Method::PUT,
+                *number,
+                params,
+                "changed",
+            )
+            .await
         }
         WebhookCommand::Test { number, server } => test(open(server)?, *number).await,
         WebhookCommand::Resume { number, skip, server } => {
@@ -58,6 +65,12 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
             write(open(server)?, Method::DELETE, *number, Vec::new(), "deleted").await
         }
     }
+}
+
+/// Checks the namespace of a filter, unless it is a pattern.
+async fn checked(context: Context, change: &HookArguments) -> Result<Context, Failure> {
+    let id = change.of_namespace.as_deref().filter(|id| !id.contains('*'));
+    context.in_namespaces(id.as_slice()).await
 }
 
 /// The parameters for what was given.

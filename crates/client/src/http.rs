@@ -161,6 +161,9 @@ impl Route {
     }
 }
 
+/// The answer of a proxy to a wrong login.
+const LOGIN_REFUSED: http::StatusCode = http::StatusCode::PROXY_AUTHENTICATION_REQUIRED;
+
 /// Sends requests to one server, one after the other over the same connection. Clones share nothing but the route, so
 /// requests of several clones run at the same time.
 #[derive(Debug)]
@@ -213,6 +216,40 @@ impl HttpClient {
     /// # Errors
     /// There is no answer.
     pub async fn stream(&mut self, request: Request<Bytes>) -> Result<Response<Body>> {
+        // Version 0.3 sent the login of a proxy without decoding it, so a password with a percent sign may be meant literally.
+        let proxy = self.route.proxy.as_ref();
+        let Some(literal) = proxy.and_then(|proxy| proxy.login.as_ref()?.undecoded()) else {
+            return self.send(request).await;
+        };
+        let answer = self.send(request.clone()).await;
+        let is_refused = match &answer {
+            Ok(answer) => answer.status() == LOGIN_REFUSED,
+            Err(error) => error
+                .to_string()
+                .ends_with(&format!("it answered {LOGIN_REFUSED}")),
+        };
+        if !is_refused {
+            return answer;
+        }
+        let mut route = (*self.route).clone();
+        route.proxy = route.proxy.map(|proxy| Url {
+            login: Some(literal),
+            ..proxy
+        });
+        let mut literal = HttpClient::new(route)?;
+        let answer = Box::pin(literal.send(request)).await?;
+        if answer.status() != LOGIN_REFUSED {
+            let warning = "the proxy accepts its login only without decoding; write each % in it as %25";
+            match tracing::dispatcher::has_been_set() {
+                true => tracing::warn!("{warning}"),
+                false => engine::terminal::complain(format_args!("warning: {warning}")),
+            }
+            *self = literal;
+        }
+        Ok(answer)
+    }
+
+    async fn send(&mut self, request: Request<Bytes>) -> Result<Response<Body>> {
         let mut request = self.complete(request)?;
         let within = self.route.limits.answer;
         // A connection that was idle may be closed by now. hyper then returns the request unsent.

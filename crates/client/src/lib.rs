@@ -344,7 +344,17 @@ impl Client {
 }
 
 fn only_own() -> ClientError {
-    ClientError::Refused("that server cannot do this: only rnacos can".to_owned())
+    ClientError::Refused("that server cannot do this: only rnacos can".into())
+}
+
+/// The beginning of each error for a route that the server does not have.
+const UNSUPPORTED: &str = "that server cannot do this";
+
+impl ClientError {
+    /// Whether the server does not have the route, because it is another product or an older version.
+    pub fn is_unsupported(&self) -> bool {
+        matches!(self, ClientError::Refused(why) | ClientError::NotFound(why) if why.starts_with(UNSUPPORTED))
+    }
 }
 
 /// The text of the first of these fields that exists; empty if there is none.

@@ -289,7 +289,7 @@ impl Client {
             .own(
                 Method::GET,
                 "/v3/console/rnacos/machines",
-                &[("address", address), ("exact", "true")],
+                &[("address", address), ("exact", "true"), ("warn", "true")],
             )
             .await?;
         let is = |row: &Value, name: &str| row.get(name).and_then(Value::as_bool).unwrap_or_default();

@@ -164,6 +164,26 @@ async fn a_proxy_gets_the_whole_url_and_its_login() {
     assert_eq!(answer.expect("an answer").body(), "hello");
 }
 
+#[tokio::test]
+async fn proxy_login_is_retried_without_decoding() {
+    // The password is `%41`.
+    let (at, _) = server(
+        |asked| match asked.contains("proxy-authorization: Basic bWU6JTQx\r\n") {
+            true => HELLO.to_owned(),
+            false => "HTTP/1.1 407 Proxy Authentication Required\r\ncontent-length: 0\r\n\r\n".to_owned(),
+        },
+    )
+    .await;
+    for (password, status) in [("%41", 200), ("%2541", 200), ("%42", 407)] {
+        let proxied = Route {
+            proxy: Some(Url::parse(&format!("http://me:{password}@{at}")).expect("a URL")),
+            ..Route::to(nacos_url("http://nacos.test/nacos").expect("a URL"))
+        };
+        let answer = HttpClient::new(proxied).expect("a client").ask(get("/v1")).await;
+        assert_eq!(answer.expect("an answer").status(), status, "{password}");
+    }
+}
+
 /// An answer whose body is this header of the request.
 fn echo(asked: &str, header: &str) -> String {
     let value = asked

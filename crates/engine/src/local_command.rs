@@ -2,6 +2,7 @@
 //! files in its data folder. No login is required, because anyone with write access to the folder has access to all
 //! data anyway.
 
+mod address;
 mod arrivals;
 
 use std::fs::{self, File, TryLockError};
@@ -10,6 +11,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::address::{LocalNode, NodeAddress};
 pub use self::arrivals::Arrivals;
 use crate::platform;
 
@@ -17,6 +19,11 @@ use crate::platform;
 const REQUEST: &str = "errand";
 /// File with the answer, written by the node. The command removes it after it has read it.
 const ANSWER: &str = "errand.answer";
+
+/// The beginning of a refusal to remove something that does not exist. Commands recognize it, also from version 0.4.
+pub const NOT_FOUND: &str = "nothing was changed: ";
+/// The beginning of a line in an answer to a change that belongs on standard error.
+pub const WARNING: &str = "warning: ";
 
 /// A request to the node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -86,6 +93,10 @@ pub enum LocalCommand {
     },
     /// List permissions.
     Permissions,
+    /// As [`LocalCommand::Roles`], with a JSON object in each line.
+    RolesAsJson,
+    /// As [`LocalCommand::Permissions`], with a JSON object in each line.
+    PermissionsAsJson,
     /// Create a temporary token with the rights of an administrator.
     Ticket,
 }
@@ -93,7 +104,15 @@ pub enum LocalCommand {
 impl LocalCommand {
     /// True if the command writes nothing to the log.
     pub fn only_reads(&self) -> bool {
-        matches!(self, Self::Ticket | Self::Users | Self::Roles | Self::Permissions)
+        matches!(
+            self,
+            Self::Ticket
+                | Self::Users
+                | Self::Roles
+                | Self::Permissions
+                | Self::RolesAsJson
+                | Self::PermissionsAsJson
+        )
     }
 }
 

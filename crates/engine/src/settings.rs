@@ -33,9 +33,9 @@ pub use self::dns::Dns;
 pub use self::env_file::{EnvFile, Malformed, parse as parse_env_file, unquoted};
 pub use self::nacos::nacos_markdown;
 pub use self::proxy::{DirectHosts, Proxy};
-pub use self::sources::{Mistake, Mistakes, Sources, ValueSource};
+pub use self::sources::{COMMAND_LINE, Mistake, Mistakes, Sources, ValueSource};
 pub use self::table::{NOT_TAKEN, NotTaken, SETTINGS, Setting, find, markdown, not_taken_markdown};
-pub use self::value::{Secret, host_port, interval};
+pub use self::value::{Secret, boolean, host_port, interval};
 use crate::tls::peer::PeerTls;
 use domain::model::Subnet;
 
@@ -97,6 +97,10 @@ pub struct Network {
     pub compress: bool,
     /// Proxies and NAT gateways whose headers with the client's address are trusted.
     pub trusted_proxies: Vec<Subnet>,
+    /// Origins of other sites whose pages may write without a login.
+    pub allowed_origins: Vec<String>,
+    /// Domain names under which the HTTP server answers; empty for all.
+    pub allowed_hosts: Vec<String>,
     /// Whether names may only contain the characters allowed by Nacos.
     pub param_check: bool,
     /// PEM files with certificate chain and key of the gRPC port; `None` for no TLS.

@@ -235,11 +235,10 @@ impl<'a> MakeWriter<'a> for Writer {
 impl Write for Line {
     /// Never blocks and never fails: code that logs must not fail because of the log.
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        let text = String::from_utf8_lossy(line);
         let whole = match &self.renamed {
-            Some((name, shown)) => String::from_utf8_lossy(line)
-                .replacen(name, shown, 1)
-                .into_bytes(),
-            None => line.to_vec(),
+            Some((name, shown)) => single_line(&text.replacen(name, shown, 1)),
+            None => single_line(&text),
         };
         if let Err(TrySendError::Full(_)) = self.lines.try_send(whole) {
             DROPPED.fetch_add(1, Ordering::Relaxed);
@@ -250,6 +249,27 @@ impl Write for Line {
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
+}
+
+/// Escapes the control characters and line separators of an event, except for its final line break. Any field may contain a
+/// client's text, which could otherwise forge a line. The escapes are also valid in the strings of the JSON format.
+fn single_line(event: &str) -> Vec<u8> {
+    let body = event.strip_suffix('\n').unwrap_or(event);
+    let mut line = String::with_capacity(event.len());
+    for character in body.chars() {
+        match character {
+            '\n' => line.push_str("\\n"),
+            '\r' => line.push_str("\\r"),
+            _ if character.is_control() || matches!(character, '\u{2028}' | '\u{2029}') => {
+                line.push_str(&format!("\\u{:04x}", u32::from(character)));
+            }
+            _ => line.push(character),
+        }
+    }
+    if body.len() < event.len() {
+        line.push('\n');
+    }
+    line.into_bytes()
 }
 
 /// Ends logging when dropped. Remaining lines are written, unless the destination is blocked.
@@ -334,6 +354,12 @@ mod tests {
         fn flush(&mut self) -> io::Result<()> {
             Ok(())
         }
+    }
+
+    #[test]
+    fn event_is_written_as_one_line() {
+        let line = single_line("user=a\r\nFAKE\u{85}\u{2028}\x1b[2J 名\n");
+        assert_eq!(line, "user=a\\r\\nFAKE\\u0085\\u2028\\u001b[2J 名\n".as_bytes());
     }
 
     #[test]

@@ -170,6 +170,7 @@ impl Intake {
         let mut batches = Vec::new();
         for id in undeclared {
             batches.extend(self.add(Item::Namespace(Namespace {
+                is_implicit: true,
                 name: id.clone(),
                 id,
                 description: String::new(),

@@ -46,6 +46,9 @@ pub struct Namespace {
     /// Description of the namespace.
     #[serde(default)]
     pub description: String,
+    /// Whether applications use it in the source although it was never created there.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_implicit: bool,
 }
 
 /// Namespace, group and data id of a config, or namespace, group and name of a service.

@@ -1,6 +1,7 @@
 //! Moves data between registries: the sources, the items that they hold, and the report of an import.
 
 pub mod archive;
+pub mod base;
 pub mod intake;
 pub mod item;
 pub mod left_behind;

@@ -4,12 +4,14 @@
 
 mod configs;
 mod rows;
+mod zone;
 
 use mysql_async::prelude::Queryable as _;
 use mysql_async::{Conn, Error, Opts, OptsBuilder, Row};
 use tokio::sync::mpsc::Sender;
 
 use self::rows::{attributes, content, is_enabled, text, variant_of_table};
+pub use self::zone::Zone;
 use crate::item::{
     Config, Found, Item, Left, Name, Namespace, Permission, Role, User, Variant, default_as_empty,
     default_as_public,
@@ -33,17 +35,35 @@ pub struct Login {
     pub password: String,
 }
 
-/// Reads the database at `url`: `mysql://user:password@host:3306/nacos`. The login replaces the one in the URL.
+/// Reads the database at `url`: `mysql://user:password@host:3306/nacos`. The login replaces the one in the URL. Without
+/// a zone, times are read in that of the database server. Those after `now_ms` get a notice.
 ///
 /// # Errors
 /// The database does not answer, refuses the login, or is not a database of Nacos.
-pub async fn read(url: &str, login: Option<Login>, out: &Sender<Found>) -> Result<()> {
+pub async fn read(
+    url: &str,
+    login: Option<Login>,
+    zone: Option<Zone>,
+    now_ms: i64,
+    out: &Sender<Found>,
+) -> Result<()> {
     let mut opts = OptsBuilder::from_opts(Opts::from_url(url).map_err(|error| broken(&error))?);
     if let Some(Login { user, password }) = login {
         opts = opts.user(Some(user)).pass(Some(password));
     }
-    let connection = Conn::new(opts).await.map_err(|error| broken(&error))?;
-    let mut reader = Reader { connection, out };
+    let mut connection = Conn::new(opts).await.map_err(|error| broken(&error))?;
+    if zone.is_some() {
+        connection
+            .query_drop("SET time_zone = '+00:00'")
+            .await
+            .map_err(|error| broken(&error))?;
+    }
+    let mut reader = Reader {
+        connection,
+        zone,
+        now_ms,
+        out,
+    };
     reader.namespaces().await?;
     reader.configs().await?;
     if !reader.variants(VARIANTS).await? {
@@ -66,6 +86,8 @@ pub async fn read(url: &str, login: Option<Login>, out: &Sender<Found>) -> Resul
 
 struct Reader<'a> {
     connection: Conn,
+    zone: Option<Zone>,
+    now_ms: i64,
     out: &'a Sender<Found>,
 }
 
@@ -95,6 +117,7 @@ impl Reader<'_> {
                     id,
                     name,
                     description,
+                    is_implicit: false,
                 }))
                 .await?;
             }

@@ -37,6 +37,8 @@ pub enum Topic {
     Database,
     /// The source has a database that no command reads.
     OtherDatabase,
+    /// The history in the database has times in the future.
+    TimeZone,
 }
 
 impl Topic {
@@ -75,10 +77,13 @@ impl Topic {
                 "The source has not told all namespaces that are used without having been created: import those with --namespace"
             }
             Topic::Database => {
-                "The history, variants by tag, and betas without a formal config are only in the database of Nacos: if it is MySQL or MariaDB, run `rnacos import mysql` first"
+                "The history, variants by tag, and betas without a formal config are only in the database of Nacos: if it is MySQL or MariaDB, import them with `rnacos import mysql`, unless you have already done so"
             }
             Topic::OtherDatabase => {
                 "The history, variants by tag, and betas without a formal config cannot come along, because Nacos does not use MySQL: publish such variants again here"
+            }
+            Topic::TimeZone => {
+                "The history of these configs has times in the future, so Nacos writes its database in another time zone: set --timezone to the serverTimezone in its JDBC URL, such as Asia/Shanghai. Only the first import of a config stores its history"
             }
         }
     }

@@ -43,13 +43,20 @@ pub struct Imported {
     /// The reason, or what differs.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub why: String,
+    /// Whether the target has a newer change than the source, so that the difference is no failure.
+    #[serde(default, rename = "isNewer", skip_serializing_if = "std::ops::Not::not")]
+    pub is_newer: bool,
 }
 
 impl Imported {
     /// A result with its reason.
     pub fn new(outcome: Outcome, why: impl Into<String>) -> Imported {
         let why = why.into();
-        Imported { outcome, why }
+        Imported {
+            outcome,
+            why,
+            is_newer: false,
+        }
     }
 }
 
@@ -78,6 +85,8 @@ pub struct Report {
     pub notices: Notices,
     /// MD5s of the source's configs.
     pub md5s: BTreeMap<Name, String>,
+    /// Labels of the items of which the target has a newer change.
+    newer: BTreeSet<String>,
     /// Why the import ended too early.
     pub broken_off: Option<String>,
     /// Configs that have another text in the target afterwards; `None` if nobody has compared them.
@@ -97,6 +106,9 @@ impl Report {
     pub fn add(&mut self, item: String, imported: Imported) {
         let (count, named) = self.counts.entry(imported.outcome).or_default();
         *count += 1;
+        if imported.is_newer {
+            self.newer.insert(item.clone());
+        }
         let is_news = imported.outcome != Outcome::Equal || !imported.why.is_empty();
         if self.names_max.is_none_or(|most| is_news && *named < most) {
             *named += 1;
@@ -179,7 +191,25 @@ impl Report {
         let is_other =
             |(name, md5): &(&Name, &String)| there(name).is_none_or(|there| there.as_ref() != md5.as_str());
         let differing = self.md5s.iter().filter(is_other);
+        let differing = differing.filter(|(name, _)| !self.newer.contains(&format!("config {name}")));
         self.differing = Some(differing.map(|(name, _)| name.to_string()).collect());
+    }
+
+    /// A report with only what [`Report::compare`] needs.
+    pub fn for_comparison(&self) -> Report {
+        Report {
+            md5s: self.md5s.clone(),
+            newer: self.newer.clone(),
+            ..Report::default()
+        }
+    }
+
+    /// Number of configs of which the target has a newer change.
+    pub fn newer_configs(&self) -> usize {
+        self.newer
+            .iter()
+            .filter(|item| item.starts_with("config "))
+            .count()
     }
 
     /// The report for programs.

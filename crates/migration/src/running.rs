@@ -132,6 +132,7 @@ impl Reader<'_> {
                     id,
                     name,
                     description,
+                    is_implicit: false,
                 }))
                 .await?;
             }
@@ -253,11 +254,11 @@ impl Reader<'_> {
             Kind::Nacos if may_have_mysql(about) => &[
                 (
                     "earlier versions of configs",
-                    "its API tells them only one by one: import them from its MySQL",
+                    "the Nacos API cannot list these; `rnacos import mysql` imports them, unless you have already run it",
                 ),
                 (
                     UNLISTED_VARIANTS,
-                    "its API lists them nowhere: import them from its MySQL",
+                    "the Nacos API cannot list these; `rnacos import mysql` imports them, unless you have already run it",
                 ),
             ][..],
             Kind::Nacos => &[

@@ -140,7 +140,7 @@ pub mod follow_edit {
         /// Progress of the follower: JSON, at most 64 KiB.
         #[prost(string, tag = "6")]
         Report(::prost::alloc::string::String),
-        /// Follows nothing any more. Refused while something is remembered.
+        /// Follows nothing any more. Refused while there are copies, and below feature level 5 while there are notes.
         #[prost(bool, tag = "7")]
         End(bool),
     }
@@ -175,6 +175,9 @@ pub struct FollowTask {
     /// Configs that the other registry can decrypt are stored as plain text. Feature level 4.
     #[prost(bool, tag = "9")]
     pub decrypts: bool,
+    /// The values of FollowMemory.registry that denote this registry. Feature level 5.
+    #[prost(fixed64, repeated, tag = "10")]
+    pub bases: ::prost::alloc::vec::Vec<u64>,
 }
 /// See FollowEdit.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -190,7 +193,7 @@ pub struct FollowNote {
     #[prost(message, optional, tag = "4")]
     pub memory: ::core::option::Option<FollowMemory>,
     /// Subject of the note; exactly one.
-    #[prost(oneof = "follow_note::About", tags = "1, 2, 3")]
+    #[prost(oneof = "follow_note::About", tags = "1, 2, 3, 5")]
     pub about: ::core::option::Option<follow_note::About>,
 }
 /// Nested message and enum types in `FollowNote`.
@@ -207,6 +210,9 @@ pub mod follow_note {
         /// A copy on the other side.
         #[prost(message, tag = "3")]
         Copy(super::FollowPlace),
+        /// ID of a namespace that both sides have had. Feature level 5.
+        #[prost(string, tag = "5")]
+        Namespace(::prost::alloc::string::String),
     }
 }
 /// See FollowNote.
@@ -221,6 +227,9 @@ pub struct FollowMemory {
     /// MD5 of a content that has lost against the other side's; empty, or until somebody has looked at it.
     #[prost(bytes = "bytes", tag = "3")]
     pub lost: ::prost::bytes::Bytes,
+    /// Hash of the address of the other side; 0 for the followed registry. Any other value needs feature level 5.
+    #[prost(fixed64, tag = "4")]
+    pub registry: u64,
 }
 /// An instance of a service.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -91,8 +91,26 @@ async fn query_mcp<'a>(
         Audience::Clients,
         &call.observed_caller(),
     )?;
+    let server = match found.large_bytes() {
+        None => json(found.render()?)?,
+        Some(bytes) => {
+            let slot = call
+                .services()
+                .clients
+                .expensive
+                .enter(crate::grpc::guard::address(call), bytes)
+                .await?;
+            let rendered = tokio::task::spawn_blocking(move || {
+                let _slot = slot;
+                json(found.render()?)
+            });
+            rendered
+                .await
+                .map_err(|error| engine::error::Error::Internal(error.to_string()))??
+        }
+    };
     Ok(QueryMcpServerResponse {
-        server: json(found)?,
+        server,
         ..QueryMcpServerResponse::ok()
     })
 }

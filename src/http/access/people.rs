@@ -12,6 +12,7 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/rnacos/access/users"           Users Nothing V3 users;
+    Post   "/v3/console/rnacos/access/administrators"  Users Leader  V3 make_administrator;
     Put    "/v3/console/rnacos/access/users/lock"      Users Leader  V3 lock;
     Get    "/v3/console/rnacos/access/users/strangers" Users Nothing V3 strangers;
     Put    "/v3/console/rnacos/access/users/link"      Users Leader  V3 link;
@@ -37,6 +38,16 @@ fn users(call: Call<'_>) -> Result<Answer> {
                 .await,
         ))
     })
+}
+
+/// Gives the role `ROLE_ADMIN` to the user `username`.
+fn make_administrator(call: Call<'_>) -> Result<Answer> {
+    let user = call.params.required("username")?.to_owned();
+    let (services, caller) = (Arc::clone(call.services), call.caller());
+    call.done_after(
+        async move { services.access.accounts.make_administrator(&user, &caller).await },
+        true,
+    )
 }
 
 /// Locks a user (`locked=true`), or unlocks it.

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::request::twins;
-use super::request::{OK, change, given, namespace, pattern, reply_text, required, visible};
+use super::request::{OK, change, given, namespace, pattern, required, visible};
 use crate::http::answer::Answer;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::routes::{Call, Route, rows};
@@ -59,10 +59,13 @@ fn get_any(call: Call<'_>) -> Result<Answer> {
 fn get_for(call: &Call<'_>, audience: Audience) -> Result<Answer> {
     let ((namespace, name), version) = (server(call)?, given(&call.params, "version"));
     let servers = &call.services.ai.mcp;
-    reply_text(
-        call,
-        servers.server(&namespace, &name, version, audience, &call.caller())?,
-    )
+    let found = servers.server(&namespace, &name, version, audience, &call.caller())?;
+    let (dialect, large_bytes) = (call.route.dialect, found.large_bytes());
+    let render = move || Ok(dialect.reply_json(found.render()?.into()));
+    match large_bytes {
+        Some(bytes) => call.expensive(bytes, Answer::blocking(call.services, |_| render())),
+        None => render().map(Answer::Ready),
+    }
 }
 
 fn list(call: Call<'_>) -> Result<Answer> {

@@ -11,6 +11,7 @@ use super::request::{change, given, required};
 use crate::http::answer::Answer;
 use crate::http::pages::{PageJson, page_v3};
 use crate::http::routes::{Call, Route};
+use crate::service::ai::ServerJson;
 use crate::service::ai::{Audience, McpRelease, ReleaseAs};
 use domain::ai::mcp::{Summary, Turn, version_of};
 use domain::ai::resource::State;
@@ -97,6 +98,7 @@ fn put_draft(call: &Call<'_>, is_there: bool) -> Result<Answer> {
         // A caller who may only write, and a draft that is only proposed, get it without tools and addresses.
         let found = servers
             .server(&new.namespace, name, version, Audience::Operators, &caller)
+            .and_then(ServerJson::render)
             .ok();
         let found = found
             .filter(|_| caller.routing.is_now())

@@ -64,7 +64,9 @@ impl Reader {
     /// A version of a server in the format of the MCP Registry.
     fn server(&self, namespace: &NamespaceId, name: &str, version: Option<&str>) -> Result<Value> {
         let servers = &self.services.ai.mcp;
-        let found = servers.server(namespace, name, version, Audience::Registry, &self.caller)?;
+        let found = servers
+            .server(namespace, name, version, Audience::Registry, &self.caller)?
+            .render()?;
         let found: Object =
             serde_json::from_str(&found).map_err(|error| Error::Internal(error.to_string()))?;
         Ok(registered(&found))

@@ -75,11 +75,6 @@ pub(super) fn pattern(params: &Params<'_>, name: &str) -> Result<Pattern> {
     }
 }
 
-/// Answers with a text of JSON.
-pub(super) fn reply_text(call: &Call<'_>, json: String) -> Result<Answer> {
-    Ok(Answer::Ready(call.route.dialect.reply_json(json.into())))
-}
-
 /// The answer to a dry run or a proposal, and to any change with `withRelease=true`.
 #[derive(Serialize)]
 struct WithRelease<T> {

@@ -235,7 +235,8 @@ fn machines(call: Call<'_>) -> Result<Answer> {
     }
     let is_exact = call.params.flag("exact")?.unwrap_or(false);
     let visible = call.visible(Kind::Naming, None)?;
-    call.reply_listing(move |services, list| {
+    let is_partial = call.params.flag("warn")?.unwrap_or(false) && !visible.is_everything();
+    let listing = call.reply_listing(move |services, list| {
         let machines = if is_exact {
             Machines::whole(&address)
         } else {
@@ -255,7 +256,16 @@ fn machines(call: Call<'_>) -> Result<Answer> {
             health: HealthJson::of(report, now_ms),
         });
         list.reply(Lazy(shown))
-    })
+    });
+    match listing? {
+        Answer::Later(listing) if is_partial => Ok(Answer::later(async move {
+            let mut reply = listing.await?;
+            let warning = "this covers only the services that your permissions include; the machine may have instances in other namespaces or groups";
+            crate::http::reply::warn(reply.headers_mut(), warning);
+            Ok(reply)
+        })),
+        answer => Ok(answer),
+    }
 }
 
 fn instance(found: &OfMachine, site: Option<&str>) -> Value {

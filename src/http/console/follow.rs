@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use migration::base::Row;
 use serde_json::json;
 
 use crate::http::answer::Answer;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::follow::{Phase, Side, Task};
+use crate::service::follow::{Options, Phase, Side, Task};
+use domain::follow::RegistryId;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
@@ -16,20 +18,80 @@ pub(super) static ROWS: &[Route] = rows! {
     Post   "/v3/console/rnacos/follow"           OperatorWrite Leader V3 begin;
     Put    "/v3/console/rnacos/follow"           OperatorWrite Leader V3 turn;
     Delete "/v3/console/rnacos/follow"           OperatorWrite Leader V3 finish;
+    Get    "/v3/console/rnacos/follow/base"      Operator      Log V3 base;
+    Post   "/v3/console/rnacos/follow/base"      OperatorWrite Leader V3 store_base;
+    Put    "/v3/console/rnacos/follow/base"      OperatorWrite Leader V3 merge_bases;
+    Post   "/v3/console/rnacos/follow/plan"      OperatorWrite Leader V3 plan;
     Get    "/v3/console/rnacos/follow/remaining" Operator      Log V3 remaining;
     Get    "/v3/console/rnacos/follow/site"      Operator      Log V3 site;
 };
+
+/// Maximum size of a request that writes the sync base.
+const BASE_BYTES_MAX: usize = 4 << 20;
 
 /// What is followed, and how far; `null` if nothing is.
 fn status(call: Call<'_>) -> Result<Answer> {
     call.reply_blocking(|services| services.migration.follow.status())
 }
 
+/// The sync base, as a list of [`Row`]s.
+fn base(call: Call<'_>) -> Result<Answer> {
+    call.reply_blocking(|services| {
+        let base = services.migration.follow.base()?;
+        Ok(Vec::from_iter(
+            base.iter()
+                .map(|it| Row::new(&it.about, Some(it.agreed), it.registry)),
+        ))
+    })
+}
+
+/// The body is a JSON list of [`Row`]s, which are stored or removed.
+fn store_base(call: Call<'_>) -> Result<Answer> {
+    if call.request.body.len() > BASE_BYTES_MAX {
+        return Err(Error::Invalid(format!(
+            "the body is larger than {BASE_BYTES_MAX} bytes: send the entries in batches"
+        )));
+    }
+    let invalid =
+        |why: &dyn std::fmt::Display| Error::Invalid(format!("invalid list of base entries: {why}"));
+    let rows: Vec<Row> = serde_json::from_slice(&call.request.body).map_err(|error| invalid(&error))?;
+    let entries = rows.iter().map(|row| row.parse().map_err(|why| invalid(&why)));
+    let (entries, services) = (entries.collect::<Result<_>>()?, Arc::clone(call.services));
+    call.done_after(
+        async move { services.migration.follow.store_base(entries).await },
+        true,
+    )
+}
+
+/// Moves the entries of the IDs in `aliases`, separated by commas, to the registry at the address `source`.
+fn merge_bases(call: Call<'_>) -> Result<Answer> {
+    let registry = RegistryId::of(call.params.get("source").ok_or(Error::missing("source"))?);
+    let aliases = call.params.get("aliases").ok_or(Error::missing("aliases"))?;
+    let aliases: Option<Vec<_>> = aliases.split(',').map(RegistryId::from_hex).collect();
+    let aliases =
+        aliases.ok_or_else(|| Error::Invalid("aliases contains an invalid registry ID".to_owned()))?;
+    let follow = Arc::clone(&call.services.migration.follow);
+    call.done_after(async move { follow.merge_bases(&aliases, registry).await }, true)
+}
+
+/// What [`begin`] would write at first with the same parameters.
+fn plan(call: Call<'_>) -> Result<Answer> {
+    let (task, options) = task(&call)?;
+    let parts = Arc::clone(&call.services.migration.follower);
+    call.reply_later(parts.preview(task, options))
+}
+
+fn begin(call: Call<'_>) -> Result<Answer> {
+    let (task, options) = task(&call)?;
+    let (parts, caller) = (Arc::clone(&call.services.migration.follower), call.caller());
+    call.done_after(async move { parts.begin(task, options, &caller).await }, true)
+}
+
 /// Parameters: `url`, and optionally `remoteUser`, `remotePassword`, `decrypt`, `configs` (`theirs` or `ours`: the side that wins),
-/// `namespaces` separated by commas, and `takeOver`. With `readOnly=true`, the other registry is another site, and this
+/// `namespaces` separated by commas, `takeOver` and `ignoreBase`. With `readOnly=true`, the other registry is another site, and this
 /// cluster gets read-only copies of these namespaces. Version 0.3 named the login `username` and `password`, which is
 /// also tried as a login here.
-fn begin(call: Call<'_>) -> Result<Answer> {
+fn task(call: &Call<'_>) -> Result<(Task, Options)> {
     let given = |name| call.params.get(name).map(str::trim).unwrap_or_default();
     let url = given("url");
     if url.is_empty() {
@@ -63,12 +125,11 @@ fn begin(call: Call<'_>) -> Result<Answer> {
         is_read_only: call.params.flag("readOnly")?.unwrap_or(false),
         ..Task::default()
     };
-    let take_over = call.params.flag("takeOver")?.unwrap_or(false);
-    let (services, caller) = (Arc::clone(call.services), call.caller());
-    call.done_after(
-        async move { services.migration.follow.begin(task, take_over, &caller).await },
-        true,
-    )
+    let options = Options {
+        take_over: call.params.flag("takeOver")?.unwrap_or(false),
+        ignores_base: call.params.flag("ignoreBase")?.unwrap_or(false),
+    };
+    Ok((task, options))
 }
 
 /// `action`: `pause`, `resume`, `confirm` (removals that wait) or `dismiss` (contents that have lost).

@@ -12,6 +12,7 @@ use serde_json::json;
 use crate::http::answer::Answer;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::imports::{ImportOptions, Source};
+use domain::follow::RegistryId;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -28,9 +29,14 @@ const ITEMS_MAX: usize = 10_000;
 const URL_BYTES_MAX: usize = 500;
 
 /// The body is a JSON list of items, and the answer has a result for each. Parameters: `policy` is `SKIP` (the default) or
-/// `OVERWRITE`; with `dryRun=true` nothing is written; `message` gets into the history of the configs.
+/// `OVERWRITE`; with `dryRun=true` nothing is written; `message` gets into the history of the configs; `source` is the
+/// address of the registry with which a sync base is recorded.
 fn import(call: Call<'_>) -> Result<Answer> {
-    let options = options(&call, call.params.get("message").unwrap_or_default())?;
+    let options = options(
+        &call,
+        call.params.get("message").unwrap_or_default(),
+        call.params.get("source"),
+    )?;
     let body = call.request.body.clone();
     let services = Arc::clone(call.services);
     call.reply_later(async move {
@@ -46,12 +52,13 @@ fn import(call: Call<'_>) -> Result<Answer> {
             return Err(Error::Invalid(why));
         }
         let results = services.migration.importer.import(items, &options).await?;
-        Ok(json!({"results": results, "met": services.migration.importer.met()}))
+        let (importer, follow) = (&services.migration.importer, &services.migration.follow);
+        Ok(json!({"results": results, "met": importer.met(), "storesBase": follow.stores_base()}))
     })
 }
 
-/// Parameters: `policy` and `dryRun`.
-fn options(call: &Call<'_>, message: &str) -> Result<ImportOptions> {
+/// Parameters: `policy`, `ignoreBase` and `dryRun`.
+fn options(call: &Call<'_>, message: &str, source: Option<&str>) -> Result<ImportOptions> {
     let overwrites = match call.params.get("policy").map(str::trim).unwrap_or_default() {
         "" | "SKIP" => false,
         "OVERWRITE" => true,
@@ -71,6 +78,8 @@ fn options(call: &Call<'_>, message: &str) -> Result<ImportOptions> {
     Ok(ImportOptions {
         overwrites,
         message: message.to_owned(),
+        registry: source.filter(|source| !source.is_empty()).map(RegistryId::of),
+        ignores_base: call.params.flag("ignoreBase")?.unwrap_or(false),
         caller,
         foreseen: Arc::default(),
     })
@@ -91,7 +100,7 @@ fn begin(call: Call<'_>) -> Result<Answer> {
     let namespaces = namespaces.map(str::trim).filter(|id| !id.is_empty());
     let wanted = Wanted::new(namespaces, !call.params.flag("users")?.unwrap_or(true));
     let wanted = wanted.decrypted(call.params.flag("decrypt")?.unwrap_or(false));
-    let options = options(&call, &format!("from {source}"))?;
+    let options = options(&call, &format!("from {source}"), Some(&source.to_string()))?;
     let services = Arc::clone(call.services);
     let begun = async move { services.migration.imports.begin(source, wanted, options).await };
     call.done_after(begun, true)

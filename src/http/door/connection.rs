@@ -117,7 +117,7 @@ async fn exchange_one(
             Err(refusal) => refusal.answer(found),
             Ok((body, upload)) => {
                 let request = Request {
-                    proxying: Proxying::of(&head.headers, peer.ip(), &services.node.trusted_proxies),
+                    proxying: Proxying::of(&head.headers, peer.ip(), &services.node.trusted.proxies),
                     method: head.method,
                     uri: head.uri,
                     headers: head.headers,
@@ -280,6 +280,7 @@ async fn answer(services: &Arc<Services>, seat: &Seat, found: RouteMatch, reques
         waited: Duration::ZERO,
         authorization,
     };
+    refusal = refusal.or_else(|| crate::http::cross_site::refusal(&call));
     // A flood without permission is slowed down like any other. Boxed, because few requests need it.
     let admission = &services.clients.admission;
     if admission.is_needed() {
@@ -316,9 +317,10 @@ async fn answer(services: &Arc<Services>, seat: &Seat, found: RouteMatch, reques
         tracing::info!(target: "rnacos::audit", user, %from, method, path = route.path, status, "administration");
     }
     admission.charge(client, tally, expensive::cost(&reply));
-    match head_only {
-        true => reply::without_body(reply),
-        false => reply,
+    if head_only {
+        reply::without_body(reply)
+    } else {
+        reply
     }
 }
 

@@ -12,7 +12,7 @@ use domain::access::{
     ADMINISTRATOR, Account, Actions, Directory, DirectoryRefusal, Edit, NAME_BYTES_MAX, PasswordHash,
 };
 use domain::model::{Page, PageRequest};
-use domain::state::{ACCESS_LEVEL, Command, LEVEL_3, LEVEL_4, Outcome, Reader};
+use domain::state::{ACCESS_LEVEL, Command, LEVEL_3, LEVEL_4, LEVEL_5, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::settings::{self, Company};
@@ -192,6 +192,21 @@ impl Accounts {
                 "role '{ADMINISTRATOR}' is not permitted to create!"
             )));
         }
+        self.bind_any(role, user, caller).await
+    }
+
+    /// Makes a user an administrator, which the routes of Nacos refuse. While approval rules exist, the audit log records
+    /// it as an emergency: a second administrator can approve the relaxing of a rule.
+    ///
+    /// # Errors
+    /// The user does not exist or is an administrator, or the feature level is below 5; otherwise as for any write.
+    pub async fn make_administrator(&self, user: &str, caller: &Caller) -> Result<()> {
+        self.log
+            .needs_level(LEVEL_5, "creating another administrator needs")?;
+        self.bind_any(ADMINISTRATOR, user, caller).await
+    }
+
+    async fn bind_any(&self, role: &str, user: &str, caller: &Caller) -> Result<()> {
         let directory = self.state.access();
         if directory.user(user).is_none() {
             return Err(Error::Invalid(format!("user '{user}' not found!")));

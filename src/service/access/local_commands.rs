@@ -2,13 +2,15 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
+use serde_json::json;
+
 use super::accounts::{AccessFilter, RolePermission};
 use super::{Access, Identity};
 use crate::service::caller::Caller;
 use domain::access::{ADMINISTRATOR, Edit, PasswordHash};
-use domain::model::PageRequest;
+use domain::model::{PageRequest, UnknownNamespace};
 use engine::error::{Error, Result};
-use engine::local_command::LocalCommand;
+use engine::local_command::{LocalCommand, NOT_FOUND, WARNING};
 
 /// Address shown in the audit log.
 const HERE: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
@@ -29,6 +31,7 @@ impl Access {
             self.log.catch_up().await?;
         }
         let caller = Caller::at(Identity::Machine, HERE);
+        let warning = self.warning(&command);
         let done = match command {
             LocalCommand::ResetPassword { user, hash } => {
                 self.replace_hash(&user, &hash, false).await?;
@@ -50,7 +53,7 @@ impl Access {
                 format!("the user {user} was deleted")
             }
             LocalCommand::Bind { role, user } => {
-                self.accounts.bind(&role, &user, &caller).await?;
+                self.bind(&role, &user, &caller).await?;
                 format!("the role {role} was given to {user}")
             }
             LocalCommand::Unbind { role, user } => {
@@ -70,7 +73,7 @@ impl Access {
             } => {
                 let permission = RolePermission::new(&role, &resource, &actions);
                 self.accounts.set_permission(permission, true, &caller).await?;
-                format!("{role} may {actions} {resource}")
+                format!("granted {actions} on {resource} to role {role}")
             }
             LocalCommand::Revoke {
                 role,
@@ -81,15 +84,45 @@ impl Access {
                 let revoke = self.accounts.set_permission(permission, false, &caller);
                 let missing = format!("`rnacos permission list` has no line {role} {resource} {actions}");
                 self.must_change(revoke, missing).await?;
-                format!("{role} may not {actions} {resource} any more")
+                format!("revoked {actions} on {resource} from role {role}")
             }
             LocalCommand::Ticket => return Ok(vec![self.tickets.give()]),
             LocalCommand::Users => return Ok(self.user_lines()),
-            LocalCommand::Roles => return Ok(self.binding_lines()),
-            LocalCommand::Permissions => return Ok(self.permission_lines()),
+            LocalCommand::Roles => return Ok(self.binding_lines(false)),
+            LocalCommand::RolesAsJson => return Ok(self.binding_lines(true)),
+            LocalCommand::Permissions => return Ok(self.permission_lines(false)),
+            LocalCommand::PermissionsAsJson => return Ok(self.permission_lines(true)),
         };
         tracing::warn!(target: "rnacos::audit", "on this machine: {done}");
-        Ok(vec![done])
+        Ok([done].into_iter().chain(warning).collect())
+    }
+
+    /// Assigns any role, including the administrator role, which the Nacos route rejects.
+    async fn bind(&self, role: &str, user: &str, caller: &Caller) -> Result<()> {
+        match role {
+            ADMINISTRATOR => self.accounts.make_administrator(user, caller).await,
+            _ => self.accounts.bind(role, user, caller).await,
+        }
+    }
+
+    /// A warning about a change that is allowed, but may not be what the operator expects.
+    fn warning(&self, command: &LocalCommand) -> Option<String> {
+        match command {
+            LocalCommand::Grant { resource, .. } => {
+                let id = resource.split(':').next().filter(|id| !id.contains('*'))?;
+                let all = self.state.namespaces();
+                let all: Vec<_> = all.iter().map(|it| (it.id.as_public_str(), &*it.name)).collect();
+                Some(format!("{WARNING}{}", UnknownNamespace::find(id, &all)?))
+            }
+            LocalCommand::Bind { role, .. }
+                if role == ADMINISTRATOR && self.state.approval_rules().is_guarding() =>
+            {
+                Some(format!(
+                    "{WARNING}approval rules exist, so this is audited and reported as an emergency"
+                ))
+            }
+            _ => None,
+        }
     }
 
     fn user_lines(&self) -> Vec<String> {
@@ -108,33 +141,40 @@ impl Access {
             .await
     }
 
-    fn binding_lines(&self) -> Vec<String> {
+    fn binding_lines(&self, is_json: bool) -> Vec<String> {
         let all = self
             .accounts
             .bindings(&AccessFilter::default(), EVERYTHING)
             .items
             .into_iter();
-        all.map(|(role, user)| format!("{role} {user}")).collect()
+        let line = |(role, user)| match is_json {
+            true => json!({"role": role, "user": user}).to_string(),
+            false => format!("{role} {user}"),
+        };
+        all.map(line).collect()
     }
 
-    fn permission_lines(&self) -> Vec<String> {
+    fn permission_lines(&self, is_json: bool) -> Vec<String> {
         let all = self
             .accounts
             .permissions(&AccessFilter::default(), EVERYTHING)
             .items
             .into_iter();
-        all.map(|(role, resource, actions)| format!("{role} {resource} {}", actions.as_str()))
-            .collect()
+        all.map(|(role, resource, actions)| match is_json {
+            true => json!({"role": role, "resource": resource, "actions": actions.as_str()}).to_string(),
+            false => format!("{role} {resource} {}", actions.as_str()),
+        })
+        .collect()
     }
 
-    /// Takes a role or a permission away. Over HTTP it is not an error if there is none. Here it is, because a typing
-    /// mistake would leave the right in place.
+    /// Takes a role or a permission away. Over HTTP it is not an error if there is none. The command reports it,
+    /// because a typo would leave the permission in place.
     async fn must_change(&self, removal: impl Future<Output = Result<()>>, missing: String) -> Result<()> {
-        let rights = || (self.binding_lines(), self.permission_lines());
+        let rights = || (self.binding_lines(false), self.permission_lines(false));
         let before = rights();
         removal.await?;
         if rights() == before {
-            let why = format!("nothing was changed: {missing}");
+            let why = format!("{NOT_FOUND}{missing}");
             return Err(Error::Invalid(why));
         }
         Ok(())

@@ -18,6 +18,46 @@ use domain::model::{ConfigKey, NamespaceId, Page, PageRequest, ServiceKey};
 use domain::naming::Filter;
 use engine::error::{AiRefusal, Error, Result};
 
+/// A version of a server before it is rendered. Its tools and resources may have megabytes.
+#[derive(Debug)]
+pub struct ServerJson {
+    server: Object,
+    /// The configs that become fields, each with the name of its field.
+    parts: Vec<(&'static str, Arc<domain::config::Entry>)>,
+}
+
+impl ServerJson {
+    /// Size of the parts beyond which rendering takes too long for a thread of the runtime, in bytes.
+    const LARGE_BYTES: usize = 256 << 10;
+
+    fn new(server: Object) -> ServerJson {
+        let parts = Vec::new();
+        ServerJson { server, parts }
+    }
+
+    /// The size of its parts, if it is large. It must then be rendered as an expensive read, where blocking is allowed.
+    pub fn large_bytes(&self) -> Option<usize> {
+        let bytes = self.parts.iter().map(|(_, part)| part.content.len()).sum();
+        (bytes > Self::LARGE_BYTES).then_some(bytes)
+    }
+
+    /// The JSON text.
+    ///
+    /// # Errors
+    /// A part is not JSON.
+    pub fn render(self) -> Result<String> {
+        let mut json = Value::Object(self.server).to_string();
+        for (field, part) in self.parts {
+            let value: &RawValue =
+                serde_json::from_slice(&part.content).map_err(|_| unreadable(&part.key))?;
+            json.pop();
+            json.reserve_exact(field.len() + value.get().len() + 5);
+            json.extend([",\"", field, "\":", value.get(), "}"]);
+        }
+        Ok(json)
+    }
+}
+
 /// The MCP servers of the AI registry.
 #[derive(Debug)]
 pub struct McpServers {
@@ -103,7 +143,7 @@ impl McpServers {
         version: Option<&str>,
         audience: Audience,
         caller: &Caller,
-    ) -> Result<String> {
+    ) -> Result<ServerJson> {
         let known = self.shown(namespace, name, audience, caller)?;
         let (id, summary) = (known.id(), &known.summary);
         let version = version.map(str::trim).filter(|version| !version.is_empty());
@@ -134,8 +174,9 @@ impl McpServers {
             server.insert("backendEndpoints".to_owned(), back.into());
             server.insert("frontendEndpoints".to_owned(), front.into());
         }
-        let mut json = Value::Object(server).to_string();
-        for (field, data_id, group) in parts {
+        let mut json = ServerJson::new(server);
+        // The format of the MCP Registry has neither tools nor resources.
+        for (field, data_id, group) in parts.into_iter().filter(|_| audience != Audience::Registry) {
             let Some(Value::String(data_id)) = data_id else {
                 continue;
             };
@@ -152,9 +193,7 @@ impl McpServers {
                 continue;
             }
             if let Some(part) = self.store.configs.state.get(&key) {
-                let part: &RawValue = serde_json::from_slice(&part.content).map_err(|_| unreadable(&key))?;
-                json.truncate(json.len() - 1);
-                json.push_str(&format!(",\"{field}\":{}}}", part.get()));
+                json.parts.push((field, part));
             }
         }
         Ok(json)

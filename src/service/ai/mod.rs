@@ -27,7 +27,7 @@ use serde_json::value::RawValue;
 
 pub use self::agents::{AgentRelease, Agents};
 use self::index::McpIndex;
-pub use self::mcp::{Audience, McpServers};
+pub use self::mcp::{Audience, McpServers, ServerJson};
 pub use self::mcp_changes::{McpRelease, ReleaseAs};
 use self::resources::{AppliedResources, Resources};
 pub use self::store::{Store, namespace};

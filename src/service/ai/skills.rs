@@ -113,7 +113,7 @@ impl Body {
     }
 }
 
-/// The version that the files of a skill name, or else the request.
+/// The version that the files of a skill name, or else the request. An invalid one in the files counts as none.
 fn named_version(skill: &Skill, requested: Option<&str>) -> Result<Option<Version>> {
     let requested = requested.map(|text| {
         let version = Version::parse_short(text);
@@ -121,7 +121,7 @@ fn named_version(skill: &Skill, requested: Option<&str>) -> Result<Option<Versio
     });
     match (skill.version.clone(), requested.transpose()?) {
         (Ok(Some(version)), _) | (_, Some(version)) => Ok(Some(version)),
-        (named, None) => named.map_err(bad_skill),
+        (Ok(None) | Err(_), None) => Ok(None),
     }
 }
 
@@ -182,10 +182,15 @@ impl Resources {
                 .version(&version)
                 .cloned()
                 .ok_or(refusal(ResourceRefusal::NoDraft))?;
-            Ok((
-                (made, true),
-                self.put(key, &before, Some(after), contents, caller).await?,
-            ))
+            let mut released = self.put(key, &before, Some(after), contents, caller).await?;
+            if let (Body::Skill(skill), None) = (body, &new.version)
+                && let Err(invalid) = &skill.version
+            {
+                released
+                    .warnings
+                    .push(format!("{invalid}; version {version} is used instead"));
+            }
+            Ok(((made, true), released))
         })
         .await
     }

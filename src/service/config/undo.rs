@@ -75,7 +75,10 @@ impl Configs {
         ids: &BTreeSet<u64>,
     ) -> Result<(Release, Vec<TakenBack>)> {
         let mut all = self.changed_by(namespace, ids)?;
-        all.retain(|_, changed| changed.first.is_some());
+        all.retain(|_, changed| {
+            let first = changed.first.as_ref();
+            first.is_some_and(|first| changed.is_superseded || !self.is_as_before(first))
+        });
         let firsts = all.values().flat_map(|changed| &changed.first);
         let subject = self.subject_of(caller, firsts);
         let mut release = subject
@@ -154,21 +157,38 @@ impl Configs {
         })
     }
 
-    /// The releases that had this reason when it was used last. `times` has those of prompts and skills.
+    /// The releases that had this reason when it was last used for a change. Those that the caller may revert are preferred:
+    /// several teams may use one reason. `times` has the releases of prompts and skills.
     pub(in crate::service) fn last_with_reason(
         &self,
+        caller: &Caller,
         namespace: Option<&NamespaceId>,
         reason: &str,
         mut times: Uses,
     ) -> Result<BTreeSet<u64>> {
+        let (mut of_others, mut newer) = (Uses::new(), Vec::<History>::new());
         let read = self.state.for_each_change(namespace, |row| {
-            if !has_reason(&row.message, reason) {
+            newer.retain(|next| next.key == row.key);
+            let next = newer
+                .extract_if(.., |next| next.variant.gray_name() == row.variant.gray_name())
+                .last();
+            if !has_reason(&row.message, reason) || self.is_repetition(&row, next.as_ref()) {
+                newer.push(row);
                 return ControlFlow::Continue(());
             }
-            times.insert(row.id.index(), (row.release, row.at_ms, row.user.to_string()));
+            let is_own = StoredKind::is_of_ai(row.key.group())
+                || self
+                    .releases
+                    .allow(caller, Resource::config(&row.key), caller.routing.action())
+                    .is_ok();
+            let uses = if is_own { &mut times } else { &mut of_others };
+            uses.insert(row.id.index(), (row.release, row.at_ms, row.user.to_string()));
             ControlFlow::Break(())
         });
         read.map_err(unreadable)?;
+        if times.is_empty() {
+            times = of_others;
+        }
         let (mut ids, mut later_ms) = (BTreeSet::new(), None);
         let author = times.last_key_value().map(|(_, (.., user))| user.clone());
         for (release, at_ms, _) in times
@@ -216,6 +236,14 @@ impl Configs {
         });
         read.map_err(unreadable)?;
         Ok(found)
+    }
+
+    /// Whether a row records a publish of what was there already. `next` is the following row of its version, if there is one.
+    fn is_repetition(&self, row: &History, next: Option<&History>) -> bool {
+        let is_same = |next: &History| {
+            (next.md5, &next.attributes, &next.variant) == (row.md5, &row.attributes, &row.variant)
+        };
+        row.operation == Operation::Update && next.map_or_else(|| self.is_as_before(row), is_same)
     }
 
     /// Whether a version is now what it was before this change.

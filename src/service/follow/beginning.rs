@@ -1,20 +1,59 @@
 //! The checks before this cluster follows a registry, or follows it in another way.
 
-use super::{Edit, Follow, Report, Task, claim, is_cluster, pool, site};
+use std::sync::Arc;
+
+use super::preview::{Preview, preview};
+use super::{Edit, Follow, FollowerParts, Report, Task, claim, is_cluster, pool, site};
 use crate::service::caller::Caller;
 use client::Client;
 use domain::follow::{FollowRefusal, address_to_store};
 use domain::state::{LEVEL_3, LEVEL_4};
 use engine::error::{Error, Result};
 
-impl Follow {
-    /// Begins to follow another registry, or changes how it is followed. With `take_over`, a follower of another cluster
-    /// gives way.
+/// How following begins.
+#[derive(Clone, Copy, Debug)]
+pub struct Options {
+    /// Whether the follower of another cluster gives way.
+    pub take_over: bool,
+    /// Whether the sync base of earlier imports, exports and tasks is left unused.
+    pub ignores_base: bool,
+}
+
+impl FollowerParts {
+    /// Lists what [`FollowerParts::begin`] would write at first. It writes nothing.
+    ///
+    /// # Errors
+    /// As [`FollowerParts::begin`].
+    pub async fn preview(self: Arc<Self>, mut task: Task, options: Options) -> Result<Preview> {
+        self.follow.check(&mut task, options, true).await?;
+        Ok(Box::pin(preview(&self, &mut task, options.ignores_base)).await?)
+    }
+
+    /// Begins to follow another registry, or changes how it is followed.
     ///
     /// # Errors
     /// The other registry does not answer or is followed by another cluster; this cluster follows another one already;
     /// otherwise as for any write.
-    pub async fn begin(&self, mut task: Task, take_over: bool, caller: &Caller) -> Result<()> {
+    pub async fn begin(self: Arc<Self>, mut task: Task, options: Options, caller: &Caller) -> Result<()> {
+        self.follow.check(&mut task, options, true).await?;
+        if !task.is_read_only {
+            let planned = Box::pin(preview(&self, &mut task, options.ignores_base)).await?;
+            let (url, writes) = (task.public_url(), planned.there.len());
+            tracing::info!(
+                url,
+                writes,
+                has_base = planned.has_base,
+                "planned the first writes to the other registry"
+            );
+            self.follow.check(&mut task, options, false).await?;
+        }
+        self.follow.edit(Edit::Begin(task), caller).await
+    }
+}
+
+impl Follow {
+    /// Validates and completes a task. Unless it is a dry run, this also leaves the mark of this cluster in the registry.
+    async fn check(&self, task: &mut Task, options: Options, is_dry_run: bool) -> Result<()> {
         self.log
             .needs_level(LEVEL_3, "following another registry needs")?;
         let url = address_to_store(&task.url).map_err(|error| Error::Invalid(error.to_string()))?;
@@ -31,15 +70,18 @@ impl Follow {
             if before.public_url() == *task.url {
                 task.url.clone_from(&before.url);
             }
-            let replaced = before.replaced_by(&task, self.state.feature_level() >= LEVEL_4);
+            let replaced = before.replaced_by(task, self.state.feature_level() >= LEVEL_4);
             replaced.map_err(|refusal| Error::Invalid(refusal.to_string()))?;
+            if is_dry_run {
+                task.bases.clone_from(&before.bases);
+            }
         }
         let moved = before.filter(|(before, _)| before.url != task.url);
-        let mut known = moved.map(|(_, report)| self.identity_in(&task, &report));
+        let mut known = moved.map(|(_, report)| self.identity_in(task, &report));
         let mut is_moved = known.is_some();
         for url in task.urls() {
-            let mut client = pool::client(&task, url)?;
-            let found = self.identity_of(&mut client, &task).await?;
+            let mut client = pool::client(task, url)?;
+            let found = self.identity_of(&mut client, task).await?;
             match known.as_deref() {
                 Some(known) if known == found || known.is_empty() => {}
                 Some(_) if is_moved => return Err(Error::Invalid(FollowRefusal::Busy.to_string())),
@@ -48,11 +90,12 @@ impl Follow {
                     return Err(Error::Invalid(why));
                 }
                 None if task.is_read_only => known = Some(found),
-                None => known = Some(self.claim(&mut client, &found, take_over).await?),
+                None if is_dry_run => known = Some(self.may_claim(found, options.take_over)?),
+                None => known = Some(self.claim(&mut client, found, options.take_over).await?),
             }
             is_moved = false;
         }
-        self.edit(Edit::Begin(task), caller).await
+        Ok(())
     }
 
     /// What tells the followed registry from others: the id of another site, or else the mark that this cluster has left.
@@ -76,15 +119,20 @@ impl Follow {
         Ok(claim::follower(client).await?.unwrap_or_default())
     }
 
+    /// Returns the mark `other` if this cluster may replace it.
+    fn may_claim(&self, other: String, take_over: bool) -> Result<String> {
+        if other.is_empty() || other == self.node.cluster_id() || take_over {
+            return Ok(other);
+        }
+        Err(Error::Invalid(format!(
+            "the rnacos cluster {other} follows that registry already; --take-over lets this one follow instead"
+        )))
+    }
+
     /// Leaves the mark of this cluster in the place of `other`, and returns it.
-    async fn claim(&self, client: &mut Client, other: &str, take_over: bool) -> Result<String> {
+    async fn claim(&self, client: &mut Client, other: String, take_over: bool) -> Result<String> {
         let own = self.node.cluster_id();
-        if other != own {
-            if !other.is_empty() && !take_over {
-                return Err(Error::Invalid(format!(
-                    "the rnacos cluster {other} follows that registry already; --take-over lets this one follow instead"
-                )));
-            }
+        if self.may_claim(other, take_over)? != own {
             claim::claim(client, own).await?;
         }
         Ok(own.to_owned())

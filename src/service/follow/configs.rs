@@ -1,7 +1,6 @@
 //! The configs of the other registry, for the loop that keeps both sides equal.
 
 use std::collections::HashSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
@@ -22,7 +21,6 @@ use super::{Followed, Note, Side};
 use client::{Client, is_cipher};
 use domain::follow::{Agreed, NewNames, ONLY_HERE, RemovalEffect, Step};
 use domain::model::{ConfigKey, Md5, NamespaceId};
-use domain::state::ReadError;
 
 /// Maximum number of new configs that are looked for one by one.
 const NEW_MAX: usize = 50;
@@ -165,7 +163,7 @@ impl Follower {
     }
 
     /// Names of all configs that either side has, or that were equal before.
-    fn all_configs(&self, theirs: &Theirs) -> Vec<ConfigKey> {
+    pub(super) fn all_configs(&self, theirs: &Theirs) -> Vec<ConfigKey> {
         let state = &self.parts.configs.state;
         let mut keys: Vec<ConfigKey> = theirs.configs().map(|(key, _)| key.clone()).collect();
         for namespace in theirs.namespaces() {
@@ -245,24 +243,11 @@ impl Follower {
 
     /// Remembers which configs are equal, first in the log.
     pub(super) async fn note_configs(&self, notes: Notes) -> Result<()> {
-        if notes.is_empty() {
-            return Ok(());
-        }
         let stored = notes.iter().map(|(key, note)| {
-            let note = note.map(|(agreed, lost)| Note::Agreed { agreed, lost });
+            let note = note.map(|(agreed, lost)| Note::followed(agreed, lost));
             (Followed::Config(key.clone()), note)
         });
-        let mut stored: Vec<_> = stored.collect();
-        let state = Arc::clone(&self.parts.follow.state);
-        let stored = tokio::task::spawn_blocking(move || {
-            for (about, note) in &mut stored {
-                if let Some(note) = note {
-                    *note = note.after(state.follow_note(about)?);
-                }
-            }
-            Ok::<_, ReadError>(stored)
-        });
-        self.parts.follow.note(stored.await??).await?;
+        self.parts.follow.update_notes(stored.collect()).await?;
         let mut memory = self.memory();
         for (key, note) in notes {
             match note {

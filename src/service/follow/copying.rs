@@ -14,7 +14,7 @@ use crate::service::config::{Name, NewConfig, NewGray};
 use client::{Attributes, Client, ClientError, Condition, Config, NewConfig as TheirNewConfig};
 use domain::config::Variant;
 use domain::follow::Side;
-use domain::follow::{Agreed, COPIED_FROM, LOST_FROM, MAPPING_GROUP, Step, merged};
+use domain::follow::{Agreed, COPIED_FROM, LOST_FROM, MAPPING_GROUP, Step, is_conflict, merged};
 use domain::model::{ConfigKey, Md5};
 use engine::error::Error;
 
@@ -88,9 +88,14 @@ impl Follower {
             let theirs = Md5::from_hex(&there.md5).unwrap_or(ours);
             return Ok(Done::Equal(Agreed { theirs, ours }, None));
         }
+        // If a change wins against a deletion, the deleted content stands for the conflict.
+        let base = self.memory().configs.get(key).copied();
+        let deleted = base
+            .filter(|_| is_conflict(step, pair.0, pair.1, base))
+            .map(|base| base.ours);
         match step {
-            Step::CopyTo(Side::Ours) => self.copy_here(client, key, pair, None).await,
-            Step::CopyTo(Side::Theirs) => self.copy_there(client, key, pair, None).await,
+            Step::CopyTo(Side::Ours) => self.copy_here(client, key, pair, deleted).await,
+            Step::CopyTo(Side::Theirs) => self.copy_there(client, key, pair, deleted).await,
             // Their content replaces ours, which is in the history.
             Step::Settle(Side::Theirs) => self.copy_here(client, key, pair, pair.1).await,
             Step::Settle(Side::Ours) => {
@@ -164,7 +169,7 @@ impl Follower {
     }
 
     /// Publishes a config here if it still is as it was compared. Returns whether it was.
-    async fn publish_here(
+    pub(super) async fn publish_here(
         &self,
         key: &ConfigKey,
         content: String,

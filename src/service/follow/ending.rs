@@ -1,6 +1,7 @@
 //! The end of following: who still uses the other registry, and withdrawing the copies.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use futures_util::future::try_join_all;
 use serde::Serialize;
@@ -8,15 +9,19 @@ use tokio::time::sleep;
 
 use super::error::Result;
 use super::follower::Follower;
+use super::instances::TheirServices;
+use super::keeping::{Subject as _, Tools};
 use super::keys::named;
 use super::pool::Pool;
+use super::preview::list_namespaces;
 use super::progress::Part;
 use super::services::{endpoint_of, has_mark};
+use super::theirs::Theirs;
 use super::watch::FOLLOWERS;
-use super::{Edit, Follow, Followed, Phase, Task, claim};
+use super::{Edit, Follow, Followed, Note, Phase, Task, claim};
 use crate::service::caller::Caller;
 use client::{Client, FullInstance};
-use domain::follow::{Comparison, FollowRefusal, Target};
+use domain::follow::{Agreed, Comparison, FollowRefusal, Target, instance_md5};
 use domain::model::address;
 use domain::model::{NamespaceId, ServiceKey};
 use domain::naming::Sides;
@@ -24,6 +29,8 @@ use engine::error::Error;
 
 /// Number of services whose subscribers are asked for at the same time.
 const ASKED_TOGETHER: usize = 16;
+/// Time after which the lists of Nacos show a write.
+const LISTED_WITHIN: std::time::Duration = std::time::Duration::from_secs(1);
 /// Why following does not end during a pause.
 const PAUSED: &str = "copying: it is paused, so the sides may differ; resume it first";
 
@@ -96,12 +103,12 @@ impl Follow {
         Ok(found)
     }
 
-    /// Everything that has a note in the replicated state.
-    async fn noted(&self) -> Result<BTreeSet<Followed>> {
-        let state = std::sync::Arc::clone(&self.state);
+    /// All notes in the replicated state.
+    async fn noted(&self) -> Result<BTreeMap<Followed, Note>> {
+        let state = Arc::clone(&self.state);
         let noted = tokio::task::spawn_blocking(move || {
-            let mut noted = BTreeSet::new();
-            let read = state.for_each_followed(|about, _| noted.extend([about]));
+            let mut noted = BTreeMap::new();
+            let read = state.for_each_followed(|about, note| noted.extend([(about, note)]));
             read.map(|()| noted)
         });
         Ok(noted.await??)
@@ -126,7 +133,7 @@ async fn users(follow: &Follow, task: &Task) -> Result<Vec<User>> {
         instances.retain(|one| {
             let service = ServiceKey::new(&id, &one.group, &one.service);
             services.insert(service.clone());
-            let is_noted = noted.contains(&Followed::Copy(service, endpoint_of(one)));
+            let is_noted = noted.contains_key(&Followed::Copy(service, endpoint_of(one)));
             !(one.is_copy || (is_noted && has_mark(one, follow.node.cluster_id())))
         });
         add_registered(client, &id, &instances, &mut users).await?;
@@ -212,7 +219,7 @@ async fn add_connected(client: &mut Client, users: &mut BTreeSet<User>) -> Resul
 
 impl Follower {
     /// Withdraws the copies on both sides and forgets the task. Repeats it until it succeeds.
-    pub(super) async fn end(&self) {
+    pub(super) async fn end(self: &Arc<Self>) {
         while let Err(error) = self.try_to_end().await {
             self.failed(Part::Ending, &error);
             sleep(error.pause()).await;
@@ -220,7 +227,7 @@ impl Follower {
         tracing::info!(url = %self.task.public_url(), "no longer following another registry");
     }
 
-    async fn try_to_end(&self) -> Result<()> {
+    async fn try_to_end(self: &Arc<Self>) -> Result<()> {
         if !self.task.is_read_only
             && let Err(error) = self.leave_there().await
         {
@@ -231,9 +238,75 @@ impl Follower {
         }
         self.remove_copies(&self.list_here()).await?;
         let follow = &self.parts.follow;
-        let noted = follow.noted().await?.into_iter();
-        follow.note(noted.map(|about| (about, None)).collect()).await?;
+        let mut notes = follow.noted().await?;
+        notes.retain(|about, note| self.task.uses(about, *note));
+        if follow.stores_base() && self.task.phase == Phase::Ending && !self.task.is_read_only {
+            Box::pin(self.note_equal(&mut notes)).await?;
+        }
+        follow.note(self.final_notes(notes)).await?;
         Ok(follow.edit(Edit::End, &Caller::follower()).await?)
+    }
+
+    /// Adds a note for everything that is equal now. The last copies may have been made without one.
+    async fn note_equal(self: &Arc<Self>, notes: &mut BTreeMap<Followed, Note>) -> Result<()> {
+        sleep(LISTED_WITHIN).await;
+        let mut tools = Tools::new(Arc::clone(self));
+        list_namespaces(&self.parts, &self.task, &mut tools).await?;
+        for (key, md5) in Theirs::list(&mut tools).await?.configs() {
+            if self
+                .parts
+                .configs
+                .state
+                .get(key)
+                .is_some_and(|entry| entry.md5 == md5)
+            {
+                notes.insert(
+                    Followed::Config(key.clone()),
+                    Note::followed(Agreed::on(md5), None),
+                );
+            }
+        }
+        let theirs = TheirServices::list(&mut tools.switched()).await?.services;
+        for (service, here) in self.sides_of(theirs.keys()) {
+            let there = theirs
+                .get(&service)
+                .into_iter()
+                .flat_map(|there| &there.persistent);
+            for (at, it) in there.map(|(at, registered)| (at, &registered.instance)) {
+                if here
+                    .persistent
+                    .get(at)
+                    .is_some_and(|ours| here.shown(at, &ours.instance) == *it)
+                {
+                    let agreed = Agreed::on(instance_md5(it.weight, it.enabled, it.metadata.iter()));
+                    notes.insert(
+                        Followed::Persistent(service.clone(), at.clone()),
+                        Note::followed(agreed, None),
+                    );
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Turns the notes of the task into the base for a later export or task. Those of read-only copies are dropped: a site
+    /// that was restored from a backup would seem to have changed everything that is newer here.
+    fn final_notes(&self, notes: BTreeMap<Followed, Note>) -> Vec<(Followed, Option<Note>)> {
+        if self.task.is_read_only || !self.parts.follow.stores_base() {
+            return notes.into_keys().map(|about| (about, None)).collect();
+        }
+        let shared = self.report().kept.namespaces.clone();
+        let namespaces = shared
+            .iter()
+            .map(|id| (Followed::Namespace(NamespaceId::new(id)), Some(Agreed::EXISTS)));
+        let others = notes.into_iter().map(|(about, note)| match about {
+            Followed::Copy(..) => (about, None),
+            _ => (about, note.agreed()),
+        });
+        let registry = self.task.registry_id();
+        let base =
+            |(about, agreed): (_, Option<Agreed>)| (about, agreed.map(|agreed| Note::base(agreed, registry)));
+        others.chain(namespaces).map(base).collect()
     }
 
     /// Ends the copies there as if their applications had stopped.

@@ -62,10 +62,14 @@ impl Follower {
         before: Report,
         is_confirmed: bool,
     ) -> Option<Arc<Follower>> {
-        let state = Arc::clone(&parts.follow.state);
+        let (state, wanted) = (Arc::clone(&parts.follow.state), task.clone());
         let memory = parts.follow.memory_failures.check_blocking(move || {
             let mut memory = Memory::default();
-            let read = state.for_each_followed(|about, note| memory.restore(about, note));
+            let read = state.for_each_followed(|about, note| {
+                if wanted.uses(&about, note) {
+                    memory.restore(about, note);
+                }
+            });
             read.map(|()| memory)
         });
         let memory = memory.await?;
@@ -81,6 +85,10 @@ impl Follower {
             since_ms: clock::wall_ms(),
             ..before
         };
+        report
+            .kept
+            .namespaces
+            .extend(memory.base_namespaces.iter().map(|id| id.as_str().to_owned()));
         if task.phase == Phase::Running {
             report.displaced_by.clear();
         } else {

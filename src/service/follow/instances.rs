@@ -26,7 +26,7 @@ use engine::settings::HealthChecks;
 #[derive(Default)]
 pub(super) struct TheirServices {
     /// All that it lists, also without instances.
-    services: BTreeMap<ServiceKey, There>,
+    pub(super) services: BTreeMap<ServiceKey, There>,
     /// How many services it has counted in each namespace when their names were read.
     counts: HashMap<NamespaceId, u64>,
     tallies: Tallies,

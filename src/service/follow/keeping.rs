@@ -60,6 +60,26 @@ pub(super) struct Tools<K> {
     pub(super) namespaces: Vec<NamespaceId>,
 }
 
+impl<K: Watched> Tools<K> {
+    pub(super) fn new(follower: Arc<Follower>) -> Tools<K> {
+        Tools {
+            follower,
+            pool: Pool::default(),
+            watch: Arc::default(),
+            namespaces: Vec::new(),
+        }
+    }
+
+    /// The same connections and namespaces, for the other kind of things.
+    pub(super) fn switched<L: Watched>(self) -> Tools<L> {
+        Tools {
+            pool: self.pool,
+            namespaces: self.namespaces,
+            ..Tools::new(self.follower)
+        }
+    }
+}
+
 /// A kind of things that is kept equal. A value is what is known of them at the other registry.
 pub(super) trait Subject: Sized + Send {
     /// The name of one.
@@ -102,15 +122,9 @@ pub(super) trait Subject: Sized + Send {
 
 /// Keeps both sides equal until the future is dropped. An operator has confirmed so many removals.
 pub(super) async fn keep_equal<S: Subject>(follower: Arc<Follower>, mut confirmed: u64) {
-    let watch = Arc::new(Watch::default());
+    let mut tools = Tools::new(follower);
     let mut watching = JoinSet::new();
-    watching.spawn(Arc::clone(&watch).run(follower.task.clone()));
-    let mut tools = Tools {
-        follower,
-        pool: Pool::default(),
-        watch,
-        namespaces: Vec::new(),
-    };
+    watching.spawn(Arc::clone(&tools.watch).run(tools.follower.task.clone()));
     loop {
         if let Err(error) = round::<S>(&mut tools, &mut confirmed).await {
             tools.follower.failed(S::PART, &error);

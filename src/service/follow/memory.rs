@@ -47,6 +47,8 @@ struct Failure {
 pub(super) struct Memory {
     /// The namespaces that are followed.
     pub(super) namespaces: BTreeSet<NamespaceId>,
+    /// Namespaces that both sides had according to the sync base.
+    pub(super) base_namespaces: Vec<NamespaceId>,
     /// Configs that were equal on both sides.
     pub(super) configs: HashMap<ConfigKey, Agreed>,
     /// What is known of each service.
@@ -89,11 +91,17 @@ impl Memory {
                 return;
             }
             (Followed::Config(_), Note::Made) => return,
+            (Followed::Namespace(id), _) => return self.base_namespaces.push(id),
             (Followed::Persistent(service, endpoint), _) => (service, Target::Persistent, endpoint),
             (Followed::Copy(service, endpoint), _) => (service, Target::Copy, endpoint),
         };
         let known = self.services.entry(service).or_default();
         known.noted(target, &endpoint, Some(note));
+    }
+
+    /// Whether any note was restored.
+    pub(super) fn has_base(&self) -> bool {
+        !(self.configs.is_empty() && self.services.is_empty() && self.base_namespaces.is_empty())
     }
 
     /// Number of configs that are equal on both sides.

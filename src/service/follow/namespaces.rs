@@ -68,7 +68,7 @@ impl Follower {
     }
 
     /// Follows these namespaces from now on: those that are `listed` there, and the `others` if it can have them.
-    async fn add_namespaces(
+    pub(super) async fn add_namespaces(
         &self,
         client: &mut Client,
         listed: Vec<NamespaceId>,
@@ -112,7 +112,7 @@ impl Follower {
     }
 
     /// The namespaces with configs or services here. Applications can use one that nobody has created.
-    fn used_here(&self) -> Vec<NamespaceId> {
+    pub(super) fn used_here(&self) -> Vec<NamespaceId> {
         let mut used = self.parts.configs.state.config_namespaces();
         let discovery = &self.parts.registry.discovery;
         discovery.with_registry(|registry, _| used.extend(registry.listed_namespaces()));

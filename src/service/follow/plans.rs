@@ -239,7 +239,7 @@ impl Follower {
                 Target::Persistent => (Followed::Persistent(service, at), note),
                 Target::Copy | Target::Application => (Followed::Copy(service, at), note),
             });
-        self.parts.follow.note(stored.collect()).await?;
+        self.parts.follow.update_notes(stored.collect()).await?;
         let mut memory = self.memory();
         for (service, target, at, note) in notes {
             memory

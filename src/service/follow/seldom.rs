@@ -1,5 +1,5 @@
-//! The loop for what no notification tells and what takes many requests: namespaces that nobody has created, variants, prompts
-//! and skills.
+//! The loop for what no notification tells and what takes many requests: namespaces that nobody has created, variants,
+//! attributes of read-only copies, prompts and skills.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -50,6 +50,9 @@ impl Follower {
         if let Err(error) = of_one(self.compare_variants(client, equal_variants).await)? {
             let failure = format!("variants of configs: {error}");
             self.memory().name_failures(Topic::Variants, vec![failure]);
+        }
+        if self.task.is_read_only {
+            self.copy_attributes(client).await?;
         }
         self.compare_all_resources(client, product).await
     }

@@ -241,6 +241,11 @@ impl Job {
     ) -> std::result::Result<(), String> {
         let (sender, receiver) = mpsc::channel(AHEAD);
         let is_running = source.is_running();
+        let base = importer
+            .follow
+            .read_base()
+            .await
+            .map_err(|error| error.to_string())?;
         let reading = Box::pin(source.read(wanted, node, sender));
         let taking = Box::pin(self.take(importer, receiver, options));
         let (read, taken) = tokio::join!(reading, taking);
@@ -250,6 +255,17 @@ impl Job {
         }
         if !self.dry_run {
             self.compare(importer).await?;
+        }
+        if let Some(registry) = options
+            .registry
+            .filter(|_| !self.dry_run && read.is_ok() && taken.is_ok())
+        {
+            let aliases = migration::base::aliases(&base, &self.progress().intake.report.md5s);
+            importer
+                .follow
+                .merge_bases(&aliases, registry)
+                .await
+                .map_err(|error| error.to_string())?;
         }
         taken?;
         match read {
@@ -281,10 +297,8 @@ impl Job {
     /// Compares the texts of all configs that the source has with those that are here now.
     async fn compare(&self, importer: &Arc<Importer>) -> std::result::Result<(), String> {
         let importer = Arc::clone(importer);
-        let md5s = self.progress().intake.report.md5s.clone();
+        let mut report = self.progress().intake.report.for_comparison();
         let compared = tokio::task::spawn_blocking(move || {
-            let mut report = Report::brief(0);
-            report.md5s = md5s;
             report.compare(|name| importer.configs.md5_of(name));
             report.differing.unwrap_or_default()
         });

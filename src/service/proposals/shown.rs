@@ -84,9 +84,17 @@ impl Proposals {
         let found = self.read(move |state| {
             let now_ms = clock::wall_ms();
             let shown = state.show_proposals(Vec::from_iter(state.proposal(id)?), now_ms)?;
-            shown
-                .first()
-                .map_or(Ok(Vec::new()), |shown| state.proposal_warnings(shown, now_ms))
+            let Some(shown) = shown.first() else {
+                return Ok(Vec::new());
+            };
+            let mut warnings = state.proposal_warnings(shown, now_ms)?;
+            if shown.proposal.schedule.is_some() && !shown.is_approved {
+                let (given, needed) = (shown.given, shown.needed);
+                warnings.push(format!(
+                    "the proposal has {given} of {needed} required approvals, and is published at the scheduled time only if it has all by then"
+                ));
+            }
+            Ok(warnings)
         });
         found.await.unwrap_or_else(|error| vec![error.to_string()])
     }

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::run::{refused, run, started};
+use super::run::{refused, run, started, try_run};
 
 fn write(folder: &Path, file: &str, content: impl AsRef<[u8]>) {
     let path = folder.join(file);
@@ -39,7 +39,9 @@ fn a_folder_of_skills_is_taken_or_named() {
         write(folder, &format!("all/a/{file}"), "x");
     }
     fs::set_permissions(folder.join("all/a/run"), fs::Permissions::from_mode(0o755)).expect("a mode");
-    let said = refused(folder, &["skill", "push", "all"]);
+    let pushed = try_run(folder, &["skill", "push", "all"]);
+    assert!(pushed.status.success(), "{pushed:?}");
+    let said = String::from_utf8([pushed.stdout, pushed.stderr].concat()).expect("text");
     assert_has(
         &said,
         &[
@@ -47,8 +49,7 @@ fn a_folder_of_skills_is_taken_or_named() {
             "--all: .env\n",
             "skill c",
             "README.md",
-            "line 4",
-            "1 of 3",
+            "1.2.0+b7",
         ],
     );
     assert_has(

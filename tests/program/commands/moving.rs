@@ -96,6 +96,8 @@ fn everything_in_a_transfer_file_of_r_nacos_comes_along() {
     assert_eq!(node.ask("POST", changed).body, "true");
     let kept = ["config public/DEFAULT_GROUP/application.properties"];
     assert_eq!(with(&report(folder, &import), "kept"), kept);
+    // Only the local side has changed since the import, so this is a conflict only without the sync base.
+    let import = [&import[..], &["--ignore-base"]].concat();
     let aborted = report(folder, &[&import[..], &["--policy", "abort"]].concat());
     assert_eq!(
         (with(&aborted, "kept"), &aborted["dryRun"]),

@@ -60,12 +60,20 @@ fn within(old: &Value, new: &Value) -> bool {
     match (old, new) {
         (Value::Object(old), Value::Object(new)) => old
             .iter()
-            .all(|(name, old)| new.get(name).is_some_and(|new| within(old, new))),
+            .all(|(name, old)| new.get(name).is_some_and(|new| field_within(name, old, new))),
         (Value::Array(old), Value::Array(new)) => {
             old.len() == new.len() && old.iter().zip(new).all(|(old, new)| within(old, new))
         }
         (Value::Number(old), Value::Number(new)) => old == new || old.as_f64() == new.as_f64(),
         _ => old == new,
+    }
+}
+
+/// Warnings are sentences for people, which may change. Only their number is compared.
+fn field_within(name: &str, old: &Value, new: &Value) -> bool {
+    match (name, old, new) {
+        ("warnings", Value::Array(old), Value::Array(new)) => old.len() == new.len(),
+        _ => within(old, new),
     }
 }
 

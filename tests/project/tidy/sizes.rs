@@ -13,6 +13,7 @@ const METHODS_MAX: usize = 40;
 const PLAIN_DATA: &[&str] = &[
     "src/service/cluster/members.rs: MemberState",
     "src/service/config/request.rs: NewConfig",
+    "src/service/follow.rs: Status",
     "src/service/follow/report.rs: Report",
     "src/service/naming/metrics.rs: NamingMetrics",
     "src/service/naming/switches.rs: Switches",

@@ -110,6 +110,14 @@ pub(crate) fn rows() -> Vec<Row> {
             ],
         ),
         (
+            "POST",
+            "/v3/console/rnacos/access/administrators",
+            vec![
+                missing("/v3/", "", "username", "String"),
+                case("username=x", 400, "not found"),
+            ],
+        ),
+        (
             "PUT",
             "/v3/console/rnacos/access/users/lock",
             vec![

@@ -139,6 +139,15 @@ pub(crate) fn rows() -> Vec<Row> {
     row("DELETE", follow, vec![unreadable("force=perhaps", "boolean")]);
     row("GET", "/v3/console/rnacos/follow/remaining", vec![]);
     row("GET", "/v3/console/rnacos/follow/site", vec![]);
+    row("POST", "/v3/console/rnacos/follow/plan", vec![missing("url")]);
+    let base = "/v3/console/rnacos/follow/base";
+    row("GET", base, vec![]);
+    row("POST", base, vec![case("", 400, "invalid list of base entries")]);
+    row(
+        "PUT",
+        base,
+        vec![case("source=a&aliases=x", 400, "invalid registry ID")],
+    );
     let right = "dataId=kept&groupName=g";
     let mut reach = names("");
     reach.extend([

@@ -10,7 +10,8 @@ use super::publishing::{Change, sentence};
 use super::{Kind, confirm, latest, missing, served};
 use crate::arguments::ai::{Place, Way};
 use crate::config::text_file::read_text;
-use crate::{CommandResult, Context, Failure, release};
+use crate::output::warn;
+use crate::{CommandResult, Failure, release};
 use client::{Released, Route};
 use domain::ai::version::{LENGTH_MAX, Version};
 use domain::ai::{Object, mcp, text};
@@ -124,7 +125,7 @@ pub(super) async fn put(
     settings: &Settings,
 ) -> CommandResult {
     let mut document = Document::read(kind, file, &place.namespace)?;
-    let (mut context, route) = (Context::open(&place.server, settings)?, way.route.route());
+    let (mut context, route) = (place.open(settings).await?, way.route.route());
     let what = format!(
         "version {} of the {} {}",
         document.version,
@@ -171,19 +172,28 @@ pub(super) async fn put(
         sent.map_err(with_cure)?.1
     };
     let mut said = sentence(["release", "released"], &what, &released, &route);
-    match before {
-        _ if document
-            .parts
-            .get("createDraft")
-            .is_some_and(|is_draft| *is_draft == true) =>
-        {
-            said.push_str(" as a draft")
-        }
-        Some(before) if is_latest => said.push_str(&format!(" as the latest, in place of {before}")),
-        Some(before) => said.push_str(&served(&before)),
-        None => {}
-    }
+    said.push_str(&latest_note(&document, before.as_deref(), is_latest));
     Ok(release::output(&context, said, &released))
+}
+
+/// Describes which version is the latest after `document` was released. Warns if it is still the `previous` one.
+fn latest_note(document: &Document, previous: Option<&str>, is_latest: bool) -> String {
+    let is_draft = document
+        .parts
+        .get("createDraft")
+        .is_some_and(|draft| *draft == true);
+    match previous {
+        _ if is_draft => " as a draft".to_owned(),
+        Some(previous) if is_latest => format!(" as the latest, in place of {previous}"),
+        Some(previous) => {
+            let version = &document.version;
+            warn(format_args!(
+                "version {previous} stays the latest; add --latest to make {version} the latest instead"
+            ));
+            served(previous)
+        }
+        None => String::new(),
+    }
 }
 
 fn with_cure(failure: Failure) -> Failure {

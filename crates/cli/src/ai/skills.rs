@@ -16,7 +16,7 @@ use engine::terminal::complain;
 /// Publishes the skill in a folder, or all skills below it. One that fails does not stop the others.
 pub(super) async fn push(pushed: &Pushed, settings: &Settings) -> CommandResult {
     let (folders, others) = folder::skills_in(&pushed.dir)?;
-    let mut context = Context::open(&pushed.place.server, settings)?;
+    let mut context = pushed.place.open(settings).await?;
     let (mut lines, mut all, mut names) = (Vec::new(), Released::default(), BTreeSet::new());
     for dir in &folders {
         match push_one(&mut context, dir, pushed, &mut names).await {
@@ -71,13 +71,8 @@ async fn push_one(
             params.extend([("version", version.as_str()), ("targetVersion", version)]);
             Version::parse_short(version)
         }
-        (None, Ok(version)) => version.clone(),
-        (None, Err(error)) => {
-            return Err(Failure::NotDone(format!(
-                "{}, or give one with --release",
-                refused(error.clone())
-            )));
-        }
+        // The server warns of an invalid one, and uses the next version.
+        (None, version) => version.clone().unwrap_or_default(),
     };
     let packed = skill::pack_files(&found.files, "").map_err(refused)?;
     let mut made = publish(

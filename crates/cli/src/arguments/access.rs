@@ -39,7 +39,7 @@ pub(crate) enum UserCommand {
 
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub(crate) enum RoleCommand {
-    /// Give a role to a user. The first user creates the role.
+    /// Give a role to a user. The first user creates the role. ROLE_ADMIN makes the user an administrator.
     Add {
         /// Name of the role.
         role: String,
@@ -52,6 +52,8 @@ pub(crate) enum RoleCommand {
         role: String,
         /// Name of the user.
         user: Option<String>,
+        #[command(flatten)]
+        existence: super::Existence,
     },
     /// List all roles and their users.
     #[command(visible_alias = "ls")]
@@ -78,6 +80,8 @@ pub(crate) enum PermissionCommand {
         resource: String,
         /// The actions, exactly as `rnacos permission list` shows them.
         actions: String,
+        #[command(flatten)]
+        existence: super::Existence,
     },
     /// List all permissions and their roles.
     #[command(visible_alias = "ls")]

@@ -41,7 +41,7 @@ pub(crate) struct Way {
 }
 
 /// The versions of a prompt or skill that are deleted. Without a flag it is all of them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
+#[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct Deleted {
     /// Delete only this version.
     #[arg(long, value_name = "VERSION", value_parser = NonEmptyStringValueParser::new())]
@@ -49,6 +49,8 @@ pub(crate) struct Deleted {
     /// Delete only old versions: keep this number of the newest, the latest, those with a label, and the draft.
     #[arg(long, value_name = "COUNT", conflicts_with = "release")]
     pub(crate) keep: Option<usize>,
+    #[command(flatten)]
+    pub(crate) existence: super::Existence,
 }
 
 /// What MCP servers and agents have in common.
@@ -96,6 +98,8 @@ pub(crate) enum DocumentCommand {
         /// Delete only this version.
         #[arg(long, value_name = "VERSION")]
         release: Option<String>,
+        #[command(flatten)]
+        existence: super::Existence,
         #[command(flatten)]
         way: Way,
         #[command(flatten)]

@@ -55,6 +55,9 @@ pub(crate) enum BackupQuery {
         file: PathBuf,
         #[command(flatten)]
         name: ConfigName,
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
     },
 }
 

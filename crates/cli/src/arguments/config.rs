@@ -6,6 +6,7 @@ use clap::{Args, Subcommand, ValueHint};
 
 use super::route::{ApprovalFlags, RouteFlags};
 use super::server::Server;
+use domain::config::Pattern;
 
 /// The key of a config.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
@@ -63,6 +64,9 @@ pub(crate) enum ConfigCommand {
         /// Propose to delete the config instead.
         #[arg(long, conflicts_with = "file")]
         delete: bool,
+        /// Publish it at this time once it is approved, for example 2027-01-01T02:00+08:00.
+        #[arg(long, value_name = "TIME", value_parser = super::time::parse_time)]
+        at: Option<i64>,
         #[command(flatten)]
         server: Server,
     },
@@ -221,6 +225,8 @@ pub(crate) enum ConfigCommand {
         /// Number of the version to print, from the list.
         version: Option<u64>,
         #[command(flatten)]
+        existence: super::Existence,
+        #[command(flatten)]
         server: Server,
     },
     /// Publish an older version of a config again.
@@ -262,6 +268,36 @@ pub(crate) enum ConfigCommand {
         #[command(flatten)]
         options: FolderOptions,
     },
+}
+
+impl ConfigCommand {
+    /// The IDs of the namespaces that the command is about.
+    pub(crate) fn namespaces(&self) -> Vec<&str> {
+        let ids = match self {
+            Self::Get { name, .. }
+            | Self::Put(PutCommand { name, .. })
+            | Self::Propose { name, .. }
+            | Self::Edit { name, .. }
+            | Self::Watch { name, .. }
+            | Self::Rm { name, .. }
+            | Self::History { name, .. }
+            | Self::Rollback { name, .. } => vec![&name.place.namespace],
+            Self::Diff { name, with, .. } => [&name.place.namespace].into_iter().chain(with).collect(),
+            Self::Ls { namespace, .. } => vec![namespace],
+            Self::Search { namespace, .. } | Self::Undo(UndoCommand { namespace, .. }) => {
+                namespace.iter().collect()
+            }
+            Self::Stages { namespaces, .. } => namespaces.iter().collect(),
+            Self::Promote(command) => vec![&command.from, &command.to],
+            Self::Pull { options, .. } | Self::Push { options, .. } => vec![&options.namespace],
+            Self::Proposals { .. }
+            | Self::Approve { .. }
+            | Self::Reject { .. }
+            | Self::Withdraw { .. }
+            | Self::Publish { .. } => Vec::new(),
+        };
+        ids.into_iter().map(String::as_str).collect()
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
@@ -346,6 +382,8 @@ pub(crate) struct FolderOptions {
     /// Also delete: `pull` deletes files that the namespace lacks, `push` deletes configs that the folder lacks.
     #[arg(long)]
     pub(crate) prune: bool,
+    #[command(flatten)]
+    pub(crate) excluded: Excluded,
     /// Only show what would change.
     #[arg(long)]
     pub(crate) dry_run: bool,
@@ -354,4 +392,20 @@ pub(crate) struct FolderOptions {
     pub(crate) yes: bool,
     #[command(flatten)]
     pub(crate) server: Server,
+}
+
+/// Configs that a command neither reads nor changes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
+pub(crate) struct Excluded {
+    /// Skip the configs whose data ID or GROUP/DATA_ID matches this pattern; `*` matches any text. Can be repeated.
+    #[arg(long, value_name = "PATTERN")]
+    exclude: Vec<String>,
+}
+
+impl Excluded {
+    pub(crate) fn contains(&self, group: &str, data_id: &str) -> bool {
+        let patterns = self.exclude.iter().filter(|text| !text.is_empty());
+        let mut patterns = patterns.map(|text| Pattern::blur(text));
+        patterns.any(|pattern| pattern.matches(data_id) || pattern.matches(&format!("{group}/{data_id}")))
+    }
 }

@@ -22,6 +22,9 @@ pub(crate) enum FollowCommand {
         /// Store encrypted configs as plain text, where Nacos can decrypt them.
         #[arg(long)]
         decrypt: bool,
+        /// Do not use the sync base of earlier imports and exports: everything that only one side has counts as new.
+        #[arg(long)]
+        ignore_base: bool,
         #[command(flatten)]
         server: Server,
     },
@@ -92,6 +95,9 @@ pub(crate) struct Remote {
         hide_default_value = true
     )]
     pub(crate) remote_password: String,
+    /// Only list what the first comparison would write.
+    #[arg(long)]
+    pub(crate) dry_run: bool,
 }
 
 /// A side of a comparison.

@@ -39,6 +39,10 @@ pub(crate) enum ImportCommand {
             hide_env_values = true
         )]
         remote_password: Option<String>,
+        /// Time zone in which Nacos writes its database: serverTimezone in its JDBC URL, such as Asia/Shanghai or +08:00
+        /// [default: the zone of the database server].
+        #[arg(long, value_name = "ZONE", allow_hyphen_values = true)]
+        timezone: Option<String>,
         #[command(flatten)]
         how: How,
     },
@@ -98,7 +102,7 @@ pub(crate) enum ExportCommand {
     Nacos {
         #[command(flatten)]
         remote: Remote,
-        /// Delete there the configs and beta variants that were deleted here. Otherwise they are only named.
+        /// Delete there the configs, beta variants and persistent instances that were deleted here. Otherwise they are only named.
         #[arg(long)]
         prune: bool,
         #[command(flatten)]
@@ -165,6 +169,9 @@ pub(crate) struct How {
     /// What happens if something exists in the target and differs.
     #[arg(long, value_enum, default_value_t)]
     pub(crate) policy: Policy,
+    /// Also undo what only the target has changed or deleted since the last import, `follow` or export.
+    #[arg(long)]
+    pub(crate) ignore_base: bool,
     /// Leave out users, roles and permissions.
     #[arg(long)]
     pub(crate) without_users: bool,

@@ -48,6 +48,8 @@ pub(crate) enum ServiceCommand {
         #[command(flatten)]
         name: ServiceName,
         #[command(flatten)]
+        existence: super::Existence,
+        #[command(flatten)]
         server: Server,
     },
     /// List the services that have lost their last instance during the last day without deregistering it.
@@ -92,8 +94,25 @@ pub(crate) enum ServiceCommand {
         #[arg(value_name = "IP:PORT", value_parser = host_port)]
         address: String,
         #[command(flatten)]
+        existence: super::Existence,
+        #[command(flatten)]
         server: Server,
     },
+}
+
+impl ServiceCommand {
+    /// The ID of the namespace that the command is about.
+    pub(crate) fn namespace(&self) -> Option<&str> {
+        match self {
+            Self::Ls { namespace, .. } => Some(namespace),
+            Self::Get { name, .. }
+            | Self::Callers { name, .. }
+            | Self::Watch { name, .. }
+            | Self::Register { name, .. }
+            | Self::Deregister { name, .. } => Some(&name.place.namespace),
+            Self::Lost { .. } => None,
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]

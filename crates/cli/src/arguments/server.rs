@@ -31,7 +31,7 @@ pub(crate) struct Server {
         help_heading = "Server"
     )]
     pub(crate) token: Option<String>,
-    /// Read RNACOS_URL, RNACOS_USER and the other variables of this section from ~/.config/rnacos/NAME.env. With
+    /// Read RNACOS_URL, RNACOS_NAMESPACE and the other variables of this section from ~/.config/rnacos/NAME.env. With
     /// RNACOS_PROTECTED=true there, each write asks for confirmation, even with --yes.
     #[arg(long, env = "RNACOS_PROFILE", value_name = "NAME", help_heading = "Server")]
     pub(crate) profile: Option<String>,
@@ -44,6 +44,9 @@ pub(crate) struct Server {
     /// PEM file with the key of your certificate [default: the file with the certificate].
     #[arg(long, env = "RNACOS_KEY_FILE", value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Server")]
     pub(crate) key_file: Option<PathBuf>,
+    /// Use a namespace ID as it is given, even if it does not exist or is the display name of a namespace.
+    #[arg(long, help_heading = "Server")]
+    pub(crate) force_namespace: bool,
     /// Print JSON.
     #[arg(long)]
     pub(crate) json: bool,

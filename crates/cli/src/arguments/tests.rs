@@ -52,12 +52,21 @@ fn the_help_of_dev_offers_no_settings_file() {
 fn recover_takes_settings_before_and_behind_it() {
     let behind = invoke(&["recover", "accept-loss", "--yes", "--data-dir", "x"], &[]).unwrap();
     let accept_loss = RecoverCommand::AcceptLoss { yes: true };
-    assert_eq!(behind.action, Action::Run(Command::Recover(accept_loss)));
+    assert_eq!(
+        behind.action,
+        Action::Run(Command::Recover(Local {
+            command: accept_loss,
+            json: false
+        }))
+    );
     assert_eq!(behind.loaded.settings.storage.dir, Path::new("x"));
     let before = invoke(&["--data-dir", "y", "recover", "inspect"], &[]).unwrap();
     assert_eq!(
         before.action,
-        Action::Run(Command::Recover(RecoverCommand::Inspect))
+        Action::Run(Command::Recover(Local {
+            command: RecoverCommand::Inspect,
+            json: false
+        }))
     );
     assert_eq!(before.loaded.settings.storage.dir, Path::new("y"));
 }

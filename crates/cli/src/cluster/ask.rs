@@ -93,8 +93,8 @@ impl Operator {
         let refusal = obstacles.iter().find(|(_, why)| why.kind.is_refusal());
         Err(Failure::NotDone(match refusal {
             Some((address, why)) if why.kind == ObstacleKind::Token => format!(
-                "the cluster token of this command is not that of the node at {address} ({why}). Use the node's own settings \
-                 (`rnacos -e FILE cluster …`), or set RNACOS_CLUSTER_TOKEN to its token"
+                "the node at {address} does not accept the cluster token of this command; set RNACOS_CLUSTER_TOKEN to its \
+                 token, or use its settings file with -e FILE"
             ),
             Some((address, why)) => format!("the node at {address} runs, but gives no status: {why}"),
             None => {

@@ -8,7 +8,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use self::list::List;
-use crate::arguments::config::FolderOptions;
+use crate::arguments::config::{Excluded, FolderOptions};
 use crate::arguments::server::Server;
 use crate::config::plan::{Desired, How, is_known, publish_noted};
 use crate::config::text_file::{decode, read_config};
@@ -42,6 +42,9 @@ pub(super) async fn push(
     let (mut wanted, mut wrong) = (Vec::new(), Vec::new());
     let mut notes: Vec<_> = tree.misplaced.iter().map(|it| format!("! {it}\n")).collect();
     for ConfigFile { group, data_id, path } in tree.configs {
+        if options.excluded.contains(&group, &data_id) {
+            continue;
+        }
         let file = match read_config(&path) {
             Ok(file) => file,
             Err(failure) => {
@@ -75,7 +78,7 @@ pub(super) async fn push(
     }
     let how = How {
         message,
-        prune: options.prune,
+        prune: options.prune.then_some(&options.excluded),
         route,
         yes: options.yes,
     };
@@ -96,6 +99,7 @@ pub(crate) async fn load(mut context: Context, dir: &Path, namespace: &str) -> R
     let options = FolderOptions {
         namespace: namespace.to_owned(),
         prune: false,
+        excluded: Excluded::default(),
         dry_run: false,
         yes: true,
         server: Server::default(),
@@ -160,7 +164,7 @@ impl Pulled {
     /// Whether the folder can hold this config. If not, the report says why.
     fn has_place_for(&mut self, (group, data_id): &Name) -> bool {
         let why = if !is_file_name(group) || !is_file_name(data_id) {
-            "this cannot be the name of a file".to_owned()
+            "this cannot be the name of a file; --exclude skips it".to_owned()
         } else if let Some(other) = self.spellings.as_mut().and_then(|it| it.take(group, data_id)) {
             format!("it is not written, because this system does not tell its name from {other}")
         } else {
@@ -201,7 +205,10 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &FolderOptio
     };
     let progress = Progress::new(Some(there.len() as u64), Unit::Configs);
     let mut done = Ok(());
-    for one in there {
+    for one in there
+        .into_iter()
+        .filter(|it| !options.excluded.contains(&it.group, &it.data_id))
+    {
         done = pull_one(&mut context, dir, options, one, &mut pulled).await;
         if done.is_err() {
             break;
@@ -331,7 +338,7 @@ async fn gone(
     let mut shown = String::new();
     for file in Tree::read(dir)?.configs {
         let name = (file.group, file.data_id);
-        if there.contains(&name) {
+        if there.contains(&name) || options.excluded.contains(&name.0, &name.1) {
             continue;
         }
         // A list in pages lacks a config if others were deleted while it was read.

@@ -6,6 +6,7 @@ mod release;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::arguments::config::Excluded;
 use crate::config::tree::is_file_name;
 use crate::progress::{Progress, Unit};
 use crate::release::{lacks_route, summary, unchecked};
@@ -68,8 +69,8 @@ impl Desired {
 #[derive(Clone, Copy)]
 pub(crate) struct How<'a> {
     pub(crate) message: &'a str,
-    /// Whether to delete all other configs that a folder could hold.
-    pub(crate) prune: bool,
+    /// If set, all other configs that a folder could hold are deleted, except these.
+    pub(crate) prune: Option<&'a Excluded>,
     pub(crate) route: &'a Route,
     pub(crate) yes: bool,
 }
@@ -98,13 +99,21 @@ impl PublishPlan {
         context: &mut Context,
         namespace: &str,
         wanted: Vec<Desired>,
-        prune: bool,
+        prune: Option<&Excluded>,
     ) -> Result<PublishPlan, Failure> {
         let there = context.client.configs_with_attributes(namespace).await?;
         let there = there
             .into_iter()
             .map(|it| ((it.group.to_string(), it.data_id.to_string()), it));
         let mut there: BTreeMap<_, _> = there.collect();
+        let firsts: BTreeMap<_, _> = wanted.iter().map(|it| (&it.group, &it.data_id)).collect();
+        for (group, data_id) in firsts {
+            crate::hints::warn_of_new_group(
+                group,
+                data_id,
+                there.keys().map(|(group, data_id)| (&**group, &**data_id)),
+            );
+        }
         let mut plan = PublishPlan::default();
         let keeps_keys =
             !wanted.iter().any(|it| it.attributes.is_encrypted()) || context.client.keeps_keys().await?;
@@ -123,8 +132,12 @@ impl PublishPlan {
                 Some(listed) => plan.compare(context, namespace, one, listed).await?,
             }
         }
-        if prune {
-            let can_be_held = |it: &Listed| is_file_name(&it.group) && is_file_name(&it.data_id);
+        if let Some(excluded) = prune {
+            let can_be_held = |it: &Listed| {
+                is_file_name(&it.group)
+                    && is_file_name(&it.data_id)
+                    && !excluded.contains(&it.group, &it.data_id)
+            };
             plan.gone = there.into_values().filter(can_be_held).collect();
         }
         Ok(plan)
@@ -326,9 +339,12 @@ pub(crate) async fn take_back(
     back: TakenBack,
     how: How<'_>,
 ) -> CommandResult {
-    let mut plan = PublishPlan::of(&mut context, namespace, back.before, false).await?;
+    let mut plan = PublishPlan::of(&mut context, namespace, back.before, None).await?;
     plan.gone = back.new;
     plan.left_out.extend(back.left_out);
+    if plan.writes() == 0 && plan.left_out.is_empty() {
+        return Err(Failure::NotDone("nothing to revert: the last release with this message changed nothing; `rnacos config rollback` restores a version".to_owned()));
+    }
     write(context, namespace, plan, how, "").await
 }
 

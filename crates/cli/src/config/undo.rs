@@ -31,7 +31,7 @@ pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> Command
         .unwrap_or_default();
     let unknown = || {
         Failure::NotDone(
-            "the history has no change by this release. Ids need feature level 4; `rnacos config history` shows them"
+            "nothing to revert: the history has no change by this release; `rnacos config history` shows the release IDs"
                 .to_owned(),
         )
     };
@@ -143,7 +143,7 @@ async fn undo_by_message(
     let message = format!("undo: {message}");
     let how = How {
         message: &message,
-        prune: false,
+        prune: None,
         route: &command.route.route(),
         yes: command.yes,
     };

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use super::plan::is_known;
 use super::proposals::escape_lines;
 use super::text_file::read_config;
 use super::{arrival, difference, find, full_name, key};
@@ -11,7 +10,6 @@ use crate::release::{self, about_proposal, lacks_route, unchecked};
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Attributes, ClientError, Condition, Config, ConfigChange, NewConfig, Released, Route};
 use domain::archive::kind_of;
-use engine::settings::Settings;
 
 /// Maximum number of attempts to publish while others publish the same config.
 const ATTEMPTS: usize = 20;
@@ -104,12 +102,14 @@ struct NewText<'a> {
     content: &'a str,
     /// Where there is no value, the current one stays.
     attributes: Attributes,
+    /// Whether missing values are removed instead.
+    is_exact: bool,
     if_md5: Option<&'a str>,
     /// How the text differs from its file; empty if it does not.
     converted: &'a str,
 }
 
-pub(super) async fn put_file(command: &PutCommand, settings: &Settings) -> CommandResult {
+pub(super) async fn put_file(mut context: Context, command: &PutCommand) -> CommandResult {
     let (name, file, route) = (&command.name, read_config(&command.file)?, command.route.route());
     let how = Way::new(command.message.as_deref().unwrap_or_default(), &route);
     let new = NewText {
@@ -118,10 +118,10 @@ pub(super) async fn put_file(command: &PutCommand, settings: &Settings) -> Comma
             kind: command.kind.clone().unwrap_or_default(),
             ..Attributes::default()
         },
+        is_exact: false,
         if_md5: command.if_md5.as_deref(),
         converted: file.converted,
     };
-    let mut context = Context::open(&command.server, settings)?;
     let Some(seconds) = command.wait else {
         return put(&mut context, name, &new, how).await;
     };
@@ -155,6 +155,8 @@ pub(super) async fn rollback(
     let (content, attributes) = context.client.version(key(name), version).await?;
     let new = NewText {
         content: &content,
+        // Nacos before 2.5 keeps neither the type nor the description in its history.
+        is_exact: !attributes.kind.is_empty(),
         attributes,
         ..NewText::default()
     };
@@ -216,7 +218,11 @@ async fn try_put(
 ) -> CommandResult {
     let nothing = Config::default();
     let there = known.unwrap_or(&nothing);
-    let mut attributes = new.attributes.clone().or(&there.attributes);
+    let mut attributes = new.attributes.clone().or(if new.is_exact {
+        &nothing.attributes
+    } else {
+        &there.attributes
+    });
     // By the time of a proposal, the config may have another text.
     if known.is_some()
         && there.content == new.content
@@ -228,9 +234,9 @@ async fn try_put(
             format!("{} is as it was", full_name(name)),
         ));
     }
-    if known.is_none() && new.if_md5.is_some() {
-        // Servers would create the config.
-        return Err(ClientError::Conflict(format!("{} does not exist", full_name(name))).into());
+    check_md5(name, new, known, how.route.is_later())?;
+    if known.is_none() {
+        crate::hints::check_group_of_config(&mut context.client, key(name)).await;
     }
     if attributes.kind.is_empty() {
         kind_of(&name.data_id).clone_into(&mut attributes.kind);
@@ -256,15 +262,31 @@ async fn try_put(
     if !new.converted.is_empty() {
         done.push_str(&format!(" {}", new.converted));
     }
-    let namespace = &name.place.namespace;
-    // The config exists in any case, also if the user may not list namespaces.
-    if known.is_none() && !is_known(context, namespace).await.unwrap_or(true) {
-        done.push_str(&format!(
-            "; there is no namespace {namespace}: add it with `rnacos namespace add`, so that others find the config"
-        ));
-    }
     if how.route.is_dry_run {
         done.push_str(shown.trim_end());
     }
     Ok(release::output(context, done, &released))
+}
+
+/// Checks `--if-md5` in the cases in which the server does not: it would create a missing config, and accept a proposal.
+fn check_md5(
+    name: &ConfigName,
+    new: &NewText<'_>,
+    known: Option<&Config>,
+    is_proposal: bool,
+) -> Result<(), ClientError> {
+    match (new.if_md5, known) {
+        (Some(_), None) => Err(ClientError::Conflict(format!(
+            "{} does not exist",
+            full_name(name)
+        ))),
+        (Some(md5), Some(known)) if is_proposal && !known.has_md5(&md5.to_ascii_lowercase()) => {
+            Err(ClientError::Conflict(format!(
+                "the MD5 of {} is {}, not {md5}",
+                full_name(name),
+                known.md5
+            )))
+        }
+        _ => Ok(()),
+    }
 }

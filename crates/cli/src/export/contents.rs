@@ -30,6 +30,7 @@ pub(super) fn read_backup(backup: &Backup, each: Each<'_>) -> Result<()> {
                 id: id.as_str().to_owned(),
                 name: row.name,
                 description: row.description,
+                is_implicit: false,
             }),
             Stored::Config(detail) => {
                 let changes = changes_of(&detail, &mut history)?;

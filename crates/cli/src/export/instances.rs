@@ -7,13 +7,15 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::{Address, Client, ClientError, Instance as Listed};
-use domain::model::address;
+use domain::follow::instance_md5;
+use domain::model::{Md5, address};
+use migration::base::{Drift, md5_of_instance};
 use migration::item::{Instance, Item};
 use migration::report::{Imported, Outcome, Report};
 use migration::running::Kind;
 use migration::writing;
 
-use super::target::step;
+use super::target::{Base, step};
 
 /// Number of times that the lists are read until a registration counts as without effect. Nacos renews them after 0.5 s.
 const LOOKS_AFTER_REGISTERING: u32 = 6;
@@ -26,7 +28,7 @@ const DIFFERS: &str = "it has another cluster, weight, state or metadata there";
 
 /// Instances that were registered, each with the outcome that it has once the registry shows it.
 #[derive(Default)]
-pub(super) struct Registered(Vec<(Instance, Outcome)>);
+pub(super) struct Registered(Vec<(Instance, Imported)>);
 
 impl Registered {
     /// Registers an instance if it is missing or may be replaced. Its result comes from [`Registered::settle`] then.
@@ -34,17 +36,29 @@ impl Registered {
         &mut self,
         client: &mut Client,
         it: &Instance,
+        base: Base,
         overwrites: bool,
         dry_run: bool,
     ) -> Result<Option<Imported>, ClientError> {
         let mut there = client.instances(it.name.key()).await.or_else(none_if_missing)?;
         there.retain(|there| is_at(there, it));
         let differs = (!there.is_empty()).then(|| !there.iter().any(|there| is_same(there, it)));
-        let outcome = match step(differs, overwrites, DIFFERS) {
-            Ok(outcome) if dry_run => return Ok(Some(outcome.into())),
-            Ok(outcome) => outcome,
-            Err(done) => return Ok(Some(done)),
+        let ours = md5_of_instance(it);
+        let theirs = match differs {
+            Some(false) => Some(ours),
+            _ => there.iter().find(|there| there.cluster == it.cluster).map(md5_of),
         };
+        let drift = Drift::between(ours, theirs, base);
+        if let Some(kept) = drift.kept(overwrites) {
+            return Ok(Some(kept));
+        }
+        let outcome = match step(differs, overwrites, DIFFERS) {
+            Ok(outcome) => drift.annotate(outcome.into()),
+            Err(done) => return Ok(Some(drift.annotate(done))),
+        };
+        if dry_run {
+            return Ok(Some(outcome));
+        }
         if differs.is_some() && there.iter().all(|there| there.cluster != it.cluster) {
             let (ip, port) = (it.ip.as_str(), it.port.to_string());
             client
@@ -108,7 +122,7 @@ impl Registered {
                     _ => there.any(|there| is_same(there, &it)),
                 };
                 if is_shown {
-                    report.add(label(it), outcome.into());
+                    report.add(label(it), outcome);
                 } else {
                     self.0.push((it, outcome));
                 }
@@ -127,6 +141,16 @@ fn none_if_missing(error: ClientError) -> Result<Vec<Listed>, ClientError> {
 
 fn label(it: Instance) -> String {
     Item::Instance(it).label()
+}
+
+fn md5_of(there: &Listed) -> Md5 {
+    let metadata = there.metadata.as_object().into_iter().flatten();
+    let metadata = metadata.map(|(name, value)| (name.as_str(), value.as_str().unwrap_or_default()));
+    instance_md5(
+        there.weight.parse().unwrap_or(1.0),
+        there.enabled != "false",
+        metadata,
+    )
 }
 
 fn is_at(there: &Listed, it: &Instance) -> bool {

@@ -1,38 +1,54 @@
 //! Finds what only the other registry has. Applications that go back would get it again.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use client::{Client, ClientError, Version};
+use client::{Address, Client, ClientError, Version};
+use domain::follow::Followed;
+use domain::model::Md5;
+use migration::base::{md5_of_instance, subject};
 use migration::intake::Wanted;
-use migration::item::{Found, Item, Left};
+use migration::item::{Found, Item, Left, Name};
 use migration::report::{Imported, Outcome, Report};
 use migration::running::{self, Kind};
 use tokio::sync::mpsc;
 
 use super::AHEAD;
 use super::accounts::with_public;
+use super::target::md5_of;
+use crate::base::ExportBase;
 
 /// The items that this server has.
 #[derive(Default)]
-pub(super) struct Ours(BTreeSet<String>);
+pub(super) struct Ours {
+    names: BTreeSet<String>,
+    /// Key and MD5 in the sync base, by the label of the item.
+    subjects: BTreeMap<String, (Followed, Md5)>,
+}
 
 /// The two servers, and what is to be done.
 pub(super) struct Search<'a> {
     pub(super) own: &'a mut Client,
     pub(super) other: &'a mut Client,
+    pub(super) base: &'a mut ExportBase,
     pub(super) kind: Kind,
-    /// Whether configs and betas that were deleted here are deleted there.
+    /// Whether configs, betas and persistent instances that were deleted here are deleted there.
     pub(super) prunes: bool,
     pub(super) dry_run: bool,
 }
 
 impl Ours {
     pub(super) fn add(&mut self, item: &Item) {
-        self.0.extend(names(item));
+        self.names.extend(names(item));
+        self.subjects
+            .extend(subject(item).map(|subject| (item.label(), subject)));
+    }
+
+    pub(super) fn subject(&self, label: &str) -> Option<&(Followed, Md5)> {
+        self.subjects.get(label)
     }
 
     fn has(&self, item: &Item) -> bool {
-        names(item).iter().all(|name| self.0.contains(name))
+        names(item).iter().all(|name| self.names.contains(name))
     }
 }
 
@@ -73,6 +89,13 @@ impl Search<'_> {
             surplus
         };
         let (read, surplus) = tokio::join!(Box::pin(reading), collecting);
+        if read.is_ok() {
+            let theirs = surplus.iter().filter_map(|item| Some(subject(item)?.0));
+            let existing: BTreeSet<_> = theirs
+                .chain(ours.subjects.values().map(|(about, _)| about.clone()))
+                .collect();
+            self.base.retain(|about| existing.contains(about));
+        }
         if let Err(error) = read {
             report.leave(Left {
                 what: "the search for what only the other registry has".to_owned(),
@@ -87,36 +110,85 @@ impl Search<'_> {
     }
 
     async fn handle(&mut self, item: &Item, report: &mut Report) -> Result<(), ClientError> {
-        let (name, is_variant) = match item {
-            Item::Config(it) => (&it.name, false),
-            Item::Variant(it) if it.variant == "beta" => (&it.config.name, true),
-            _ => {
-                report.add_surplus(item.label(), "only the other registry has it");
-                return Ok(());
-            }
+        let why = match self.deletion(item).await? {
+            Deletion::None => "only the other registry has it",
+            Deletion::Conflict => "conflict: deleted here and changed there; it stays there",
+            Deletion::Here if !self.prunes => "it was deleted here; --prune deletes it there",
+            Deletion::Here => return self.delete(item, report).await,
         };
+        report.add_surplus(item.label(), why);
+        Ok(())
+    }
+
+    /// Finds out by the base whether this cluster has deleted an item. Betas have no base, so the history decides for them,
+    /// and for all configs if there is none.
+    async fn deletion(&mut self, item: &Item) -> Result<Deletion, ClientError> {
+        let base = subject(item).and_then(|(about, _)| self.base.of(&about));
+        let is_unchanged = match (item, base) {
+            (Item::Config(it), Some((_, agreed))) => match self.other.config(it.name.key()).await? {
+                Some(there) => md5_of(&there, [agreed]) == agreed,
+                None => true,
+            },
+            (Item::Instance(it), Some((_, agreed))) => md5_of_instance(it) == agreed,
+            (Item::Config(it), None) if !self.base.exists() => return self.by_history(&it.name, false).await,
+            (Item::Variant(it), _) if it.variant == "beta" => {
+                return self.by_history(&it.config.name, true).await;
+            }
+            _ => return Ok(Deletion::None),
+        };
+        Ok(if is_unchanged {
+            Deletion::Here
+        } else {
+            Deletion::Conflict
+        })
+    }
+
+    async fn by_history(&mut self, name: &Name, is_variant: bool) -> Result<Deletion, ClientError> {
         let newest = newest_change(self.own, name.key(), is_variant).await?;
-        if newest.is_none_or(|change| change.operation != "D") {
-            report.add_surplus(item.label(), "only the other registry has it");
-            return Ok(());
-        }
-        if !self.prunes {
-            report.add_surplus(item.label(), "it was deleted here; --prune deletes it there");
-            return Ok(());
-        }
-        let deleted = match (self.dry_run, is_variant) {
-            (true, _) => Ok(()),
-            (false, true) => self.other.stop_beta(name.key()).await,
-            (false, false) => self.other.delete_config(name.key()).await,
+        let is_deleted = newest.is_some_and(|change| change.operation == "D");
+        Ok(if is_deleted {
+            Deletion::Here
+        } else {
+            Deletion::None
+        })
+    }
+
+    async fn delete(&mut self, item: &Item, report: &mut Report) -> Result<(), ClientError> {
+        let deleted = match item {
+            _ if self.dry_run => Ok(()),
+            Item::Config(it) => self.other.delete_config(it.name.key()).await,
+            Item::Variant(it) => self.other.stop_beta(it.config.name.key()).await,
+            Item::Instance(it) => {
+                let (ip, port) = (it.ip.as_str(), it.port.to_string());
+                self.other
+                    .deregister(it.name.key(), Address { ip, port: &port })
+                    .await
+            }
+            _ => return Ok(()),
         };
         let done = match deleted {
-            Ok(()) => Imported::new(Outcome::Changed, "deleted, as here"),
+            Ok(()) => {
+                if let Some((about, _)) = subject(item).filter(|_| !self.dry_run) {
+                    self.base.update(about, None);
+                }
+                Imported::new(Outcome::Changed, "deleted, as here")
+            }
             Err(error @ ClientError::Unreachable(_)) => return Err(error),
             Err(error) => Imported::new(Outcome::Refused, error.to_string()),
         };
         report.add(item.label(), done);
         Ok(())
     }
+}
+
+/// Why this cluster does not have an item of the other registry.
+enum Deletion {
+    /// It never had it, as far as is known.
+    None,
+    /// It has deleted it.
+    Here,
+    /// It has deleted it, and the other registry has changed it.
+    Conflict,
 }
 
 /// The newest change of a config in this server's history, or of its variants.

@@ -7,11 +7,14 @@ use super::accounts::Accounts;
 use super::instances::Registered;
 use super::surplus::newest_change;
 use crate::Failure;
+use crate::base::ExportBase;
 use client::{
     About, Attributes, Audience, Client, ClientError, ClusterSettings, Condition, NewConfig, ServiceSettings,
 };
 use domain::ai::resource;
+use domain::follow::Agreed;
 use domain::model::Md5;
+use migration::base::{Drift, subject};
 use migration::item::{
     Config, Item, Name, Namespace, Service, Variant, default_as_empty, is_message_of_import,
 };
@@ -22,6 +25,7 @@ use migration::writing;
 pub(super) struct Target {
     pub(super) client: Client,
     pub(super) kind: Kind,
+    pub(super) base: ExportBase,
     /// The server of rnacos, for its history.
     own: Client,
     about: About,
@@ -42,6 +46,9 @@ const APPLIED_WITHIN: Duration = Duration::from_millis(500);
 
 const ANOTHER: &str = "another one is there; --policy overwrite replaces it";
 
+/// The MD5s of this cluster and of the other registry when they last agreed.
+pub(super) type Base = Option<(Md5, Md5)>;
+
 type Written = Result<Imported, ClientError>;
 
 fn refused(why: &str) -> Written {
@@ -59,7 +66,12 @@ pub(super) fn step(differs: Option<bool>, overwrites: bool, what: &str) -> Resul
 }
 
 impl Target {
-    pub(super) async fn open(mut client: Client, own: Client, kind: Kind) -> Result<Target, Failure> {
+    pub(super) async fn open(
+        mut client: Client,
+        own: Client,
+        kind: Kind,
+        base: ExportBase,
+    ) -> Result<Target, Failure> {
         let namespaces = client.described_namespaces().await?;
         let named = namespaces
             .into_iter()
@@ -81,6 +93,7 @@ impl Target {
             namespaces: named.collect(),
             client,
             kind,
+            base,
             own,
             about,
             accounts,
@@ -112,15 +125,16 @@ impl Target {
         overwrites: bool,
         dry_run: bool,
     ) -> Result<Option<Imported>, Failure> {
+        let base = subject(item).and_then(|(about, _)| self.base.of(&about));
         let done = match item {
-            Item::Namespace(it) => self.namespace(it, overwrites, dry_run).await,
-            Item::Config(it) => self.config(it, overwrites, dry_run).await,
+            Item::Namespace(it) => self.namespace(it, base, overwrites, dry_run).await,
+            Item::Config(it) => self.config(it, base, overwrites, dry_run).await,
             Item::Variant(it) => self.variant(it, overwrites, dry_run).await,
             Item::Service(it) => self.service(it, overwrites, dry_run).await,
             Item::Instance(it) => {
                 let done = self
                     .registered
-                    .put(&mut self.client, it, overwrites, dry_run)
+                    .put(&mut self.client, it, base, overwrites, dry_run)
                     .await;
                 let Some(done) = done.transpose() else {
                     return Ok(None);
@@ -143,7 +157,11 @@ impl Target {
                 Err(Failure::NotDone(format!("{}: {error}", item.label())))
             }
             Err(error) => Ok(Some(Imported::new(Outcome::Refused, error.to_string()))),
-            Ok(outcome) => Ok(Some(outcome)),
+            // A registry that has lost everything is no success.
+            Ok(outcome) => Ok(Some(Imported {
+                is_newer: outcome.is_newer && !self.base.is_emptied,
+                ..outcome
+            })),
         }
     }
 
@@ -155,9 +173,13 @@ impl Target {
             .await?)
     }
 
-    async fn namespace(&mut self, it: &Namespace, overwrites: bool, dry_run: bool) -> Written {
+    async fn namespace(&mut self, it: &Namespace, base: Base, overwrites: bool, dry_run: bool) -> Written {
         let is_nacos = self.kind == Kind::Nacos;
         let there = self.namespaces.get(&it.id);
+        let exists = Agreed::EXISTS.ours;
+        if let Some(kept) = Drift::between(exists, there.map(|_| exists), base).kept(overwrites) {
+            return Ok(kept);
+        }
         // r-nacos has no descriptions.
         let differs =
             there.map(|there| there.name != it.name || (is_nacos && there.description != it.description));
@@ -173,6 +195,7 @@ impl Target {
             id,
             name,
             description,
+            ..
         } = it;
         match done {
             _ if dry_run => {}
@@ -182,10 +205,18 @@ impl Target {
         Ok(done.into())
     }
 
-    async fn config(&mut self, it: &Config, overwrites: bool, dry_run: bool) -> Written {
+    async fn config(&mut self, it: &Config, base: Base, overwrites: bool, dry_run: bool) -> Written {
         let key = it.name.key();
         let there = self.client.config(key).await?;
         self.missing = there.is_none().then(|| it.name.clone());
+        let ours = Md5::of(it.content.as_bytes());
+        let theirs = there
+            .as_ref()
+            .map(|there| md5_of(there, [ours].into_iter().chain(base.map(|(_, theirs)| theirs))));
+        let drift = Drift::between(ours, theirs, base);
+        if let Some(kept) = drift.kept(overwrites) {
+            return Ok(kept);
+        }
         let attributes = self.kept_of(&it.attributes);
         let lost = it.attributes.differences(&attributes);
         let differs = there
@@ -193,7 +224,7 @@ impl Target {
             .map(|there| !has_text(there, it) || self.has_other_attributes(there, &attributes));
         let done = match step(differs, overwrites, ANOTHER) {
             Ok(done) => done,
-            Err(outcome) => return Ok(outcome),
+            Err(outcome) => return Ok(drift.annotate(outcome)),
         };
         if !dry_run {
             let condition = match &there {
@@ -213,7 +244,7 @@ impl Target {
         } else {
             format!("without {}", lost.join(", "))
         };
-        Ok(Imported::new(done, why))
+        Ok(drift.annotate(Imported::new(done, why)))
     }
 
     /// The attributes that the registry has a place for.
@@ -348,6 +379,13 @@ impl Target {
         }
         Ok(false)
     }
+}
+
+/// The MD5 of a config there. An encrypted one has two, so one of `known` is preferred.
+pub(super) fn md5_of(there: &client::Config, known: impl IntoIterator<Item = Md5>) -> Md5 {
+    let plain = Md5::of(there.content.as_bytes());
+    let mut known = known.into_iter();
+    known.find(|md5| there.has_md5(&md5.to_string())).unwrap_or(plain)
 }
 
 /// Whether the registry has the text of a config. If it decrypts, only the MD5 shows the cipher text.

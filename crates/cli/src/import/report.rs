@@ -114,6 +114,10 @@ fn comparison_text(report: &Report) -> String {
                 names.len()
             )
         }
+        Some(_) if report.newer_configs() > 0 => format!(
+            "{} of {count} configs stay as the target has changed them; the others have the same MD5 on both sides.\n",
+            report.newer_configs()
+        ),
         Some(_) if report.notices.has(Topic::Decrypted) => {
             format!(
                 "All {count} configs have the text that the source shows, the encrypted ones in plain text.\n"

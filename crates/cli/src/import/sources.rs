@@ -28,8 +28,12 @@ pub(super) enum Origin {
     /// A running r-nacos that gives a transfer file for this token.
     Backup(Box<Route>, String),
     #[cfg(feature = "mysql")]
-    /// The URL of a database, and a login that replaces the one in the URL.
-    Mysql(String, Option<migration::mysql::Login>),
+    /// The URL of a database, and a login that replaces the one in the URL, and the zone of its times.
+    Mysql(
+        String,
+        Option<migration::mysql::Login>,
+        Option<migration::mysql::Zone>,
+    ),
     File(PathBuf),
     Folder(PathBuf),
     Zip {
@@ -45,7 +49,7 @@ impl fmt::Display for Origin {
                 f.write_str(&without_login(&format!("{:?}", route.url)))
             }
             #[cfg(feature = "mysql")]
-            Origin::Mysql(url, _) => f.write_str(&without_login(
+            Origin::Mysql(url, ..) => f.write_str(&without_login(
                 url.rsplit_once('@').map_or(url, |(_, place)| place),
             )),
             Origin::File(path) | Origin::Folder(path) | Origin::Zip { file: path, .. } => {
@@ -65,21 +69,27 @@ impl Origin {
     }
 
     #[cfg(feature = "mysql")]
-    #[expect(clippy::unnecessary_wraps, reason = "it fails without the feature")]
     pub(super) fn mysql(
         url: String,
         user: Option<String>,
         password: Option<String>,
+        zone: Option<&str>,
     ) -> Result<Origin, Failure> {
         let password = password.unwrap_or_default();
         Ok(Origin::Mysql(
             url,
             user.map(|user| migration::mysql::Login { user, password }),
+            zone.map(str::parse).transpose().map_err(Failure::NotDone)?,
         ))
     }
 
     #[cfg(not(feature = "mysql"))]
-    pub(super) fn mysql(_: String, _: Option<String>, _: Option<String>) -> Result<Origin, Failure> {
+    pub(super) fn mysql(
+        _: String,
+        _: Option<String>,
+        _: Option<String>,
+        _: Option<&str>,
+    ) -> Result<Origin, Failure> {
         Err(Failure::NotDone(WITHOUT_MYSQL.to_owned()))
     }
 
@@ -102,6 +112,19 @@ impl Origin {
         })
     }
 
+    /// Checks the namespaces that are named for a running registry.
+    pub(super) async fn check_namespaces(&self, wanted: &Wanted) -> Result<(), Failure> {
+        let Origin::Running(route, login, _) = self else {
+            return Ok(());
+        };
+        let mut client = Client::new(Transport::by((**route).clone(), login.clone())?);
+        for id in wanted.named_namespaces() {
+            let checked = crate::hints::check_namespace(&mut client, id).await;
+            checked.map_err(|failure| Failure::NotDone(format!("{self}: {failure}")))?;
+        }
+        Ok(())
+    }
+
     /// Hands over everything, until nobody listens any more.
     pub(super) async fn read(&self, wanted: &Wanted, out: Sender<Found>) -> Result<(), Failure> {
         let read = match self {
@@ -117,7 +140,9 @@ impl Origin {
                 Err(error) => Err(error.into()),
             },
             #[cfg(feature = "mysql")]
-            Origin::Mysql(url, login) => migration::mysql::read(url, login.clone(), &out).await,
+            Origin::Mysql(url, login, zone) => {
+                migration::mysql::read(url, login.clone(), zone.clone(), engine::clock::wall_ms(), &out).await
+            }
             Origin::File(path) => {
                 let path = path.clone();
                 read_blocking(out, move |each| read_file(&path, each)).await

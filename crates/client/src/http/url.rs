@@ -22,11 +22,17 @@ pub struct Url {
     pub login: Option<UrlLogin>,
 }
 
-/// Name and password in a URL, without their escapes, and with a colon between them.
+/// Name and password in a URL, without their escapes, and with a colon between them. The second field has them
+/// as written, if that differs.
 #[derive(Clone, PartialEq, Eq)]
-pub struct UrlLogin(Vec<u8>);
+pub struct UrlLogin(Vec<u8>, Option<String>);
 
 impl UrlLogin {
+    /// The login as it is written in the URL, if that has escapes.
+    pub(super) fn undecoded(&self) -> Option<UrlLogin> {
+        Some(UrlLogin(self.1.clone()?.into_bytes(), None))
+    }
+
     /// Both parts. A name has no colon.
     pub(crate) fn name_and_password(&self) -> (String, String) {
         let both = String::from_utf8_lossy(&self.0);
@@ -90,7 +96,10 @@ impl Url {
             prefix: as_written(url.path().trim_end_matches('/')),
             login: has_login.then(|| {
                 let parts = [url.username(), url.password().unwrap_or_default()];
-                UrlLogin(percent_decode_str(&parts.map(as_written).join(":")).collect())
+                let written = parts.map(as_written).join(":");
+                let decoded: Vec<u8> = percent_decode_str(&written).collect();
+                let written = Some(written).filter(|written| written.as_bytes() != decoded);
+                UrlLogin(decoded, written)
             }),
         })
     }

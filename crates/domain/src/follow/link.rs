@@ -94,6 +94,20 @@ impl Link {
         }
     }
 
+    /// Whether both sides have set one field to different values, so that [`Link::merge`] discards one of them.
+    pub(super) fn is_conflict(&self, here: &Instance, there: &Instance) -> bool {
+        let Some(base) = &self.base else { return false };
+        let names = here.metadata.iter().chain(there.metadata.iter());
+        let mut fields = names
+            .map(|(name, _)| Field::Metadata(name))
+            .chain([Field::Weight, Field::Enabled]);
+        fields.any(|field| {
+            let is_sent = |side| self.sent.iter().any(|sent| field.is_same(sent, side));
+            let is_changed = |side| !field.is_same(side, base) && !is_sent(side);
+            !field.is_same(here, there) && is_changed(here) && is_changed(there)
+        })
+    }
+
     /// What both sides must have, given what they have now.
     pub(super) fn merge(&mut self, here: &Arc<Instance>, there: &Arc<Instance>) -> Arc<Instance> {
         let base = self.base.take().unwrap_or_else(|| Arc::clone(there));

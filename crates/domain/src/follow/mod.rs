@@ -4,6 +4,7 @@
 //! | file | decides |
 //! |---|---|
 //! | `sides` | for a config or a persistent instance: which side has changed, and who wins if both have; the same for read-only copies |
+//! | `base` | which stored agreements apply to a registry; import and export use them too |
 //! | `mapping` | how the lists of Dubbo's group `mapping` are merged |
 //! | `removals` | which removals are carried out at once, which wait, and which an operator must confirm |
 //! | `service` | for a service: everything, with the next four files; `plan` has what it is given and what it returns |
@@ -24,6 +25,7 @@
 //! there is nothing to decide, so a silent server never causes a removal.
 
 mod address;
+mod base;
 mod check;
 mod copies_here;
 mod copies_there;
@@ -40,15 +42,16 @@ mod task;
 
 pub use crate::naming::Persistent as Registered;
 pub use address::{COPIED_FROM, LOST_FROM, UnclearAddress, address_to_store, reason_without_login};
+pub use base::{BaseEntry, RegistryId, matching_registries};
 pub use check::{Differences, difference};
 pub use copies_there::{BEAT_TIMES, without_beat_times};
 pub use mapping::{GROUP as MAPPING_GROUP, merged};
 pub use new_names::NewNames;
 pub use pauses::pause;
-pub use plan::{Comparison, Listed, Made, Plan, Rules, Target, There, Verb, Write};
+pub use plan::{Comparison, Listed, Made, Plan, Rules, Target, There, Verb, Write, instance_md5};
 pub use removals::{Judged, RemovalEffect, Removals};
 pub use service::ServiceMemory;
-pub use sides::{Agreed, ONLY_HERE, Side, Step, compare, mirror};
+pub use sides::{Agreed, ONLY_HERE, Side, Step, compare, is_conflict, mirror};
 pub use task::{Edit, FollowRefusal, Followed, Note, Phase, Report, TEXT_BYTES_MAX, Task};
 
 #[cfg(test)]

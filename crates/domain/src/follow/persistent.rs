@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::link::{Attempt, Link};
-use super::plan::{Comparison, Plan, Target, Verb, agreed, base_of, md5};
-use super::{Agreed, Note, ONLY_HERE, Registered, RemovalEffect, Side, Step, compare, mirror};
+use super::plan::{Comparison, Plan, Target, Verb, base_of, md5};
+use super::{Agreed, Note, ONLY_HERE, Registered, RemovalEffect, Side, Step, compare, is_conflict, mirror};
 use crate::model::Endpoint;
+use crate::naming::Instance;
 
 /// Time for which an instance that was deregistered there may still be listed, ms.
 const LISTED_MS: u64 = 5_000;
@@ -21,6 +22,8 @@ struct Pair {
     healthy: Option<bool>,
     /// When it was deregistered there, ms.
     deregistered_ms: Option<u64>,
+    /// Whether a change was discarded since the note was stored. The next note records it.
+    has_conflict: bool,
 }
 
 /// What is known of the persistent instances of one service.
@@ -40,16 +43,24 @@ impl PersistentPairs {
                 (Some(there), Some(here)) => pair.merge(sides, &endpoint, there, here, plan),
                 (Some(there), None) => pair.only_there(sides, &endpoint, there, plan),
                 (None, Some(here)) => pair.only_here(sides, &endpoint, here, plan),
-                (None, None) if pair.note.is_some() => plan.notes.push((Target::Persistent, endpoint, None)),
+                (None, None) if pair.note.is_some() => {
+                    plan.notes.push((Target::Persistent, endpoint.clone(), None))
+                }
                 (None, None) if pair.link.expects_news(sides.now_ms) => {}
                 (None, None) => drop(self.0.remove(&endpoint)),
+            }
+            if self.0.get(&endpoint).is_some_and(|pair| pair.has_conflict) {
+                plan.conflicts.push(endpoint);
             }
         }
     }
 
     pub(super) fn noted(&mut self, endpoint: &Endpoint, note: Option<Note>) {
         match note {
-            Some(_) => self.0.entry(endpoint.clone()).or_default().note = note,
+            Some(_) => {
+                let pair = self.0.entry(endpoint.clone()).or_default();
+                (pair.note, pair.has_conflict) = (note, false);
+            }
             None => drop(self.0.remove(endpoint)),
         }
     }
@@ -60,8 +71,12 @@ impl PersistentPairs {
 
     pub(super) fn is_unfinished(&self) -> bool {
         let mut pairs = self.0.values();
-        pairs
-            .any(|pair| pair.note.is_none() || pair.deregistered_ms.is_some() || !pair.link.sent().is_empty())
+        pairs.any(|pair| {
+            pair.note.is_none()
+                || pair.has_conflict
+                || pair.deregistered_ms.is_some()
+                || !pair.link.sent().is_empty()
+        })
     }
 
     pub(super) fn expects_news(&self, now_ms: u64) -> bool {
@@ -77,15 +92,19 @@ impl PersistentPairs {
 impl Pair {
     /// What to do if one side lacks the instance.
     fn step(&self, sides: Comparison<'_>, there: Option<&Registered>, here: Option<&Registered>) -> Step {
-        let known: Option<Agreed> = match self.note {
-            Some(Note::Agreed { agreed, .. }) => Some(agreed),
-            _ => None,
-        };
+        let known = self.note.and_then(Note::agreed);
         let [theirs, ours] = [there, here].map(|side| side.map(|side| md5(&side.instance)));
         match sides.rules.is_read_only {
             true => mirror(theirs, ours, known),
             false => compare(theirs, ours, known, sides.rules.decides),
         }
+    }
+
+    /// Records a conflict if both sides differ from the note and from each other.
+    fn detect_conflict(&mut self, sides: Comparison<'_>, there: Option<&Instance>, here: Option<&Instance>) {
+        let (theirs, ours, known) = (there.map(md5), here.map(md5), self.note.and_then(Note::agreed));
+        let step = compare(theirs, ours, known, sides.rules.decides);
+        self.has_conflict |= !sides.rules.is_read_only && is_conflict(step, theirs, ours, known);
     }
 
     fn only_there(
@@ -101,6 +120,7 @@ impl Pair {
                 .push((Side::Theirs, endpoint.clone(), RemovalEffect::LeavesOthers));
             return;
         }
+        self.detect_conflict(sides, Some(&there.instance), None);
         self.link = Link::new(&there.instance, Vec::new(), false);
         self.store(sides, endpoint, there.clone(), plan);
     }
@@ -118,6 +138,9 @@ impl Pair {
                     .push((Side::Ours, endpoint.clone(), RemovalEffect::LeavesOthers));
             }
             _ => {
+                if !is_new {
+                    self.detect_conflict(sides, None, Some(&shown.instance));
+                }
                 self.link.base.get_or_insert_with(|| Arc::clone(&here.instance));
                 if self.link.write(sides.now_ms, &shown.instance, None).is_some() {
                     plan.write(Verb::Register, Target::Persistent, endpoint, &shown);
@@ -136,6 +159,9 @@ impl Pair {
     ) {
         let rules = sides.rules;
         let shown = sides.here.shown(endpoint, &here.instance);
+        if self.link.base.is_none() {
+            self.detect_conflict(sides, Some(&there.instance), Some(&shown));
+        }
         self.link.base = Some(match (self.link.base.take(), self.note, rules.decides) {
             _ if rules.is_read_only => Arc::clone(&shown),
             (Some(base), ..) => base,
@@ -144,6 +170,7 @@ impl Pair {
             (None, None, Side::Theirs) => Arc::clone(&here.instance),
             (None, None, Side::Ours) => Arc::clone(&there.instance),
         });
+        self.has_conflict |= self.link.is_conflict(&shown, &there.instance);
         let instance = self.link.merge(&shown, &there.instance);
         let is_news = self.healthy.replace(there.healthy) != Some(there.healthy) || rules.is_read_only;
         let healthy = match rules.copies_health && is_news {
@@ -158,9 +185,12 @@ impl Pair {
             let instance = Arc::clone(&instance);
             self.store(sides, endpoint, Registered { instance, healthy }, plan);
         }
-        if shown == there.instance && self.note != Some(agreed(&shown)) {
+        let agreed = Agreed::on(md5(&shown));
+        if shown == there.instance && (self.has_conflict || self.note.and_then(Note::agreed) != Some(agreed))
+        {
+            let note = Note::followed(agreed, self.has_conflict.then_some(agreed.ours));
             plan.notes
-                .push((Target::Persistent, endpoint.clone(), Some(agreed(&shown))));
+                .push((Target::Persistent, endpoint.clone(), Some(note)));
         }
         let Some(attempt) = self.link.write(sides.now_ms, &instance, Some(&there.instance)) else {
             return;

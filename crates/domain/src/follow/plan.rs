@@ -132,6 +132,8 @@ pub struct Plan {
     pub writes: Vec<Write>,
     /// Copies there to forget after these requests.
     pub ended: Vec<Endpoint>,
+    /// Persistent instances that both sides have changed.
+    pub conflicts: Vec<Endpoint>,
     /// What cannot be copied, and why.
     pub refusal: Option<&'static str>,
     /// Number of instances that applications have registered there.
@@ -180,22 +182,23 @@ impl Plan {
 }
 
 /// Stands for weight, `enabled` and metadata. Notes contain it, so all versions must compute the same.
+pub fn instance_md5<'a>(
+    weight: f64,
+    enabled: bool,
+    metadata: impl Iterator<Item = (&'a str, &'a str)>,
+) -> Md5 {
+    let mut metadata: Vec<(&str, &str)> = metadata.collect();
+    metadata.sort_unstable();
+    Md5::of(format!("{weight} {enabled} {metadata:?}").as_bytes())
+}
+
 pub(super) fn md5(instance: &Instance) -> Md5 {
-    let metadata: Vec<(&str, &str)> = instance.metadata.iter().collect();
-    let text = format!("{} {} {metadata:?}", instance.weight, instance.enabled);
-    Md5::of(text.as_bytes())
+    instance_md5(instance.weight, instance.enabled, instance.metadata.iter())
 }
 
 /// The note for an instance that is like this on both sides.
 pub(super) fn agreed(instance: &Instance) -> Note {
-    let md5 = md5(instance);
-    Note::Agreed {
-        agreed: Agreed {
-            theirs: md5,
-            ours: md5,
-        },
-        lost: None,
-    }
+    Note::followed(Agreed::on(md5(instance)), None)
 }
 
 /// The base for a merge when only a note is left of it, because another node has followed before. The side that has changed

@@ -19,7 +19,7 @@ pub enum Side {
     Ours,
 }
 
-/// The MD5s that both sides had when they were last equal. They can differ from each other: a server may compute them
+/// The MD5s that both sides had when they were last equal: the base. They can differ from each other: a server may compute them
 /// from texts in another encoding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Agreed {
@@ -67,6 +67,16 @@ pub fn compare(theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<Agreed>, d
         (Some(_), None) => Step::RemoveFrom(Side::Theirs),
         (None, Some(_)) if has_changed_here => Step::CopyTo(Side::Theirs),
         (None, Some(_)) => Step::RemoveFrom(Side::Ours),
+    }
+}
+
+/// Whether a step discards a change: both sides have changed the content, or one has changed what the other has removed.
+pub fn is_conflict(step: Step, theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<Agreed>) -> bool {
+    match (step, agreed) {
+        (Step::Settle(_), _) => true,
+        (Step::CopyTo(Side::Ours), Some(agreed)) => ours.is_none() && theirs != Some(agreed.theirs),
+        (Step::CopyTo(Side::Theirs), Some(_)) => theirs.is_none(),
+        _ => false,
     }
 }
 
@@ -131,6 +141,16 @@ mod tests {
             );
             assert_eq!(compare(B, None, agreed(C, C), decides), Step::CopyTo(Side::Ours));
         }
+    }
+
+    #[test]
+    fn change_against_removal_is_a_conflict() {
+        let of = |theirs, ours, known| {
+            is_conflict(compare(theirs, ours, known, Side::Theirs), theirs, ours, known)
+        };
+        assert!(of(A, B, agreed(C, C)) && of(A, None, agreed(C, C)) && of(None, B, agreed(C, C)));
+        assert!(!of(A, C, agreed(C, C)) && !of(None, C, agreed(C, C)));
+        assert!(!of(A, None, None) && !of(None, B, None));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! What the replicated state remembers, so that any node can go on following.
 
-use super::{Agreed, Registered, Side, Step, compare, mirror};
+use super::{Agreed, Registered, RegistryId, Side, Step, compare, mirror};
 use crate::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey, without_login};
 
 /// Maximum length in bytes of each text of a task, and of a report.
@@ -28,12 +28,28 @@ pub struct Task {
     pub phase: Phase,
     /// How often an operator has confirmed the removals that wait.
     pub confirmed: u64,
+    /// The IDs under which earlier imports, exports and tasks have stored a base with this registry. Needs feature level 5.
+    pub bases: Vec<RegistryId>,
 }
 
 impl Task {
     /// Whether a namespace is followed.
     pub fn covers(&self, namespace: &NamespaceId) -> bool {
         self.namespaces.is_empty() || self.namespaces.contains(namespace)
+    }
+
+    /// Whether the follower starts from this note. Other notes are the base with another registry, or of other namespaces.
+    pub fn uses(&self, about: &Followed, note: Note) -> bool {
+        let registry = note.registry();
+        registry == RegistryId::FOLLOWED
+            || (self.bases.contains(&registry) && self.covers(&about.namespace_id()))
+    }
+
+    /// The ID under which the notes of this task are kept when it ends.
+    pub fn registry_id(&self) -> RegistryId {
+        let ids: Vec<_> = self.urls().map(RegistryId::of).collect();
+        let known = ids.iter().find(|id| self.bases.contains(id));
+        known.or(ids.first()).copied().unwrap_or_default()
     }
 
     /// The address as it was typed, without secrets.
@@ -132,6 +148,19 @@ pub enum Followed {
     Persistent(ServiceKey, Endpoint),
     /// A copy on the other side.
     Copy(ServiceKey, Endpoint),
+    /// A namespace. Needs feature level 5.
+    Namespace(NamespaceId),
+}
+
+impl Followed {
+    /// The namespace to which it belongs.
+    pub fn namespace_id(&self) -> NamespaceId {
+        match self {
+            Followed::Config(key) => key.namespace_id(),
+            Followed::Persistent(service, _) | Followed::Copy(service, _) => service.namespace_id(),
+            Followed::Namespace(id) => id.clone(),
+        }
+    }
 }
 
 /// What it remembers.
@@ -143,20 +172,60 @@ pub enum Note {
         agreed: Agreed,
         /// A content that has lost against that of the other side, until somebody has looked at it.
         lost: Option<Md5>,
+        /// The other side. Any other than the followed one needs feature level 5.
+        registry: RegistryId,
     },
     /// A copy was made on the other side.
     Made,
 }
 
 impl Note {
+    /// The note of the follower for sides that are equal.
+    pub fn followed(agreed: Agreed, lost: Option<Md5>) -> Note {
+        let registry = RegistryId::FOLLOWED;
+        Note::Agreed {
+            agreed,
+            lost,
+            registry,
+        }
+    }
+
+    /// The note for the base with a registry that is not followed.
+    pub fn base(agreed: Agreed, registry: RegistryId) -> Note {
+        Note::Agreed {
+            agreed,
+            lost: None,
+            registry,
+        }
+    }
+
+    /// The MD5s of both sides; `None` for a copy.
+    pub fn agreed(self) -> Option<Agreed> {
+        match self {
+            Note::Agreed { agreed, .. } => Some(agreed),
+            Note::Made => None,
+        }
+    }
+
+    /// The registry that the note is about.
+    pub fn registry(self) -> RegistryId {
+        match self {
+            Note::Agreed { registry, .. } => registry,
+            Note::Made => RegistryId::FOLLOWED,
+        }
+    }
+
     /// What to remember after `before`: a content that has lost stays until somebody has looked at it, whatever changes
     /// later.
     #[must_use]
     pub fn after(self, before: Option<Note>) -> Note {
         match (self, before) {
-            (Note::Agreed { agreed, lost: None }, Some(Note::Agreed { lost, .. })) => {
-                Note::Agreed { agreed, lost }
-            }
+            (
+                Note::Agreed {
+                    agreed, lost: None, ..
+                },
+                Some(Note::Agreed { lost, .. }),
+            ) => Note::followed(agreed, lost),
             (note, _) => note,
         }
     }
@@ -177,7 +246,7 @@ pub enum Edit {
     Copy(Vec<(ServiceKey, Endpoint, Option<Registered>)>),
     /// Tells how far the follower is.
     Report(Report),
-    /// Forgets the task. Nothing else may be remembered.
+    /// Forgets the task. No copies may be left, and below feature level 5 no notes.
     End,
 }
 
@@ -185,6 +254,19 @@ impl Edit {
     /// Whether nodes of version 0.3 could not carry it out.
     pub fn is_of_level_4(&self) -> bool {
         matches!(self, Edit::Begin(task) if task.is_of_level_4())
+    }
+
+    /// Whether it concerns the sync base, which nodes of version 0.4 do not know.
+    pub fn is_of_level_5(&self) -> bool {
+        let is_base = |(about, note): &(Followed, Option<Note>)| {
+            matches!(about, Followed::Namespace(_))
+                || note.is_some_and(|note| note.registry() != RegistryId::FOLLOWED)
+        };
+        match self {
+            Edit::Begin(task) => !task.bases.is_empty(),
+            Edit::Note(notes) => notes.iter().any(is_base),
+            _ => false,
+        }
     }
 }
 

@@ -12,6 +12,7 @@ use crate::naming::{Instance, Sides};
 fn a_lost_content_stays_known_when_the_config_changes() {
     let md5 = |byte| Md5([byte; 16]);
     let note = |both, lost| Note::Agreed {
+        registry: super::RegistryId::FOLLOWED,
         agreed: Agreed {
             theirs: md5(both),
             ours: md5(both),

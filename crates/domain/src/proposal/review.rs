@@ -40,8 +40,8 @@ pub enum Warning {
     Nobody,
     /// As [`Warning::Nobody`], for a proposal of rules.
     #[error(
-        "too few administrators can approve this proposal. Further ones come from logins of the company. An administrator \
-         with the role ROLE_EMERGENCY can lower the rule in an emergency"
+        "too few administrators can approve this proposal. Assign the role ROLE_ADMIN to another user, then propose it \
+         again. An administrator with the role ROLE_EMERGENCY can relax the rule in an emergency"
     )]
     NoAdministrator,
     /// The rights that it needs at its time end before.

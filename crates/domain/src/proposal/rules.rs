@@ -115,8 +115,8 @@ impl Outlook {
         let (count, needed) = (outlook.administrators.len(), strictest as usize + 1);
         if strictest > 0 && count < needed {
             let text = format!(
-                "lowering these rules takes {needed} administrators, and the cluster has {count}. Further ones come from \
-                 logins of the company. Otherwise lower them in an emergency, with the role {EMERGENCY}"
+                "relaxing these rules later requires {needed} administrators, and the cluster has {count}. To add one, \
+                 assign the role {ADMINISTRATOR} in the console, or run `rnacos role add {ADMINISTRATOR} USER`"
             );
             outlook.warnings.push(text);
         }

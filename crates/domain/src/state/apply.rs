@@ -13,7 +13,7 @@ mod trim;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use proposal::{Approval, emergency, name_proposal, note_login};
+use proposal::{Approval, NEW_ADMINISTRATOR, creates_administrator, emergency, name_proposal, note_login};
 use raft::{Configuration, ConfigurationError, Entry as LogEntry, EntryKind, Index, LogBase};
 use storage::{SecretHash, StorageError, Tables, TablesBatch};
 pub(super) use trim::TrimCursor;
@@ -357,6 +357,9 @@ impl State {
                 let mut record = audit::of_command(action, target, author.clone());
                 if approval == Approval::Emergency {
                     record.reason = emergency(author);
+                }
+                if self.level >= LEVEL_5 && self.rules.is_guarding() && creates_administrator(&command) {
+                    record.reason = format!("{}{NEW_ADMINISTRATOR}", audit::EMERGENCY_MARK);
                 }
                 if self.level >= LEVEL_4 {
                     subject::add_detail(pending, &command, author, &mut record)?;

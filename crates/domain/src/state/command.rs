@@ -262,6 +262,7 @@ impl Command {
                     retained: Some(_), ..
                 },
             ) => LEVEL_5,
+            (_, Command::Follow(edit)) if edit.is_of_level_5() => LEVEL_5,
             (_, Command::Proposal(edit)) if edit.is_of_level_4() => LEVEL_4,
             (_, Command::Follow(edit)) if edit.is_of_level_4() => LEVEL_4,
             (_, Command::Access(edit)) if matches!(**edit, Edit::CompanyAnswer { .. }) => LEVEL_4,

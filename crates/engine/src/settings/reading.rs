@@ -141,6 +141,12 @@ fn network(sources: &mut Sources, memory_bytes: usize) -> Network {
         trusted_proxies: sources
             .take_optional("RNACOS_TRUSTED_PROXIES", value::networks)
             .unwrap_or_default(),
+        allowed_origins: sources
+            .take_optional("RNACOS_HTTP_ALLOWED_ORIGINS", value::origins)
+            .unwrap_or_default(),
+        allowed_hosts: sources
+            .take_optional("RNACOS_HTTP_ALLOWED_HOSTS", value::host_names)
+            .unwrap_or_default(),
         param_check: sources.take("RNACOS_PARAM_CHECK", value::boolean, || true),
         http_tls: http_tls.or_else(|| grpc_tls.clone()),
         grpc_tls,

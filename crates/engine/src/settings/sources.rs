@@ -9,7 +9,7 @@ use super::table::{NOT_TAKEN, SETTINGS, find};
 use super::{env_file, service_links, value};
 
 /// Variables of the commands in the crate `cli`. The server does not use them.
-const COMMAND_LINE: [&str; 14] = [
+pub const COMMAND_LINE: [&str; 14] = [
     "RNACOS_CA_FILE",
     "RNACOS_CERT_FILE",
     "RNACOS_KEY_FILE",
@@ -420,28 +420,7 @@ fn without_empty(mut values: BTreeMap<String, String>) -> BTreeMap<String, Strin
 
 /// The setting whose name is at most three edits away.
 fn nearest(name: &str) -> Option<&'static str> {
-    let near = SETTINGS
-        .iter()
-        .map(|setting| (edits(name, setting.name), setting.name))
-        .min()?;
-    (near.0 <= 3).then_some(near.1)
-}
-
-/// Levenshtein distance.
-fn edits(a: &str, b: &str) -> usize {
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, x) in a.bytes().enumerate() {
-        let mut diagonal = i;
-        let mut left = i + 1;
-        for (cell, y) in row.iter_mut().skip(1).zip(b.bytes()) {
-            let replaced = diagonal + usize::from(x != y);
-            diagonal = *cell;
-            left = replaced.min(diagonal + 1).min(left + 1);
-            *cell = left;
-        }
-        row[0] = i + 1;
-    }
-    row.last().copied().unwrap_or(0)
+    domain::model::nearest(name, SETTINGS.iter().map(|setting| setting.name), 3)
 }
 
 /// A value with `***` in the place of the login, if it is an address with one.

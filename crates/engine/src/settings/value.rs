@@ -122,7 +122,11 @@ pub(super) fn within(value: &str, least: u64, most: u64) -> Parsed<u64> {
         .ok_or_else(expected)
 }
 
-pub(super) fn boolean(value: &str) -> Parsed<bool> {
+/// A Boolean, in any case.
+///
+/// # Errors
+/// The text is none.
+pub fn boolean(value: &str) -> Parsed<bool> {
     match value.to_ascii_lowercase().as_str() {
         "true" | "1" | "yes" | "on" => Ok(true),
         "false" | "0" | "no" | "off" => Ok(false),
@@ -216,6 +220,27 @@ pub fn interval(value: &str) -> Result<std::time::Duration, String> {
     let number: u64 = number.trim_end().parse().map_err(|_| expected())?;
     let seconds = number.checked_mul(seconds).filter(|&seconds| seconds > 0);
     seconds.map(std::time::Duration::from_secs).ok_or_else(expected)
+}
+
+/// A comma list of origins, as browsers send them.
+pub(super) fn origins(value: &str) -> Parsed<Vec<String>> {
+    let origin = |text: &str| {
+        let text = text.trim().trim_end_matches('/').to_ascii_lowercase();
+        let (_, host) = text.split_once("://")?;
+        (!host.is_empty() && !host.contains(['/', '*', ' '])).then_some(text)
+    };
+    let origins: Option<_> = value.split(',').map(origin).collect();
+    origins.ok_or_else(|| "a comma list of origins such as https://tools.example.com is expected".to_owned())
+}
+
+/// A comma list of host names.
+pub(super) fn host_names(value: &str) -> Parsed<Vec<String>> {
+    let name = |text: &str| {
+        let text = text.trim().to_ascii_lowercase();
+        (!text.is_empty() && !text.contains([':', '/', '*', ' '])).then_some(text)
+    };
+    let names: Option<_> = value.split(',').map(name).collect();
+    names.ok_or_else(|| "a comma list of host names such as nacos.example.com is expected".to_owned())
 }
 
 /// A comma list of networks.

@@ -58,7 +58,7 @@ impl Groups {
         let parsed = |text: &str| Dn::parse(text).ok_or_else(|| SetUpError(format!("{text} is not a DN")));
         let base = settings.group_base.as_deref();
         let base = base.map(|text| parsed(text).map(|dn| (dn, text))).transpose()?;
-        let named = settings.roles.groups().map(|(_, name)| {
+        let named = settings.roles.groups().map(|(role, name)| {
             let (dn, text) = match &base {
                 Some((dn, text)) if !name.contains('=') => {
                     (dn.child(name), format!("cn={},{text}", dn_escape(name)))
@@ -66,6 +66,9 @@ impl Groups {
                 _ => (parsed(name)?, name.to_owned()),
             };
             let is_outside = base.as_ref().is_some_and(|(base, _)| !dn.is_within(base));
+            if is_outside {
+                tracing::warn!(role, group = name, "RNACOS_LDAP_ROLES grants a role to a group outside RNACOS_LDAP_GROUP_BASE_DN, which version 0.3 ignored; remove the entry if that is not intended");
+            }
             Ok((name.into(), Group { dn, text, is_outside }))
         });
         Ok(Groups {

@@ -11,9 +11,12 @@ use mysql_async::prelude::Queryable as _;
 
 use super::rows::{attributes, change, content, text};
 use super::{Reader, broken, name};
-use crate::item::{Config, HISTORY_BYTES_MAX, Item, Left, Name, PastChange};
+use crate::item::{Config, Found, HISTORY_BYTES_MAX, Item, Left, Name, PastChange};
+use crate::notice::Topic;
 use crate::source::Result;
 
+/// Time by which a change may be in the future without a notice, ms. Clocks differ, and Nacos runs during the import.
+const CLOCK_SKEW_MS: i64 = 10 * 60_000;
 /// Maximum number of configs that are read at a time.
 const CONFIGS_AT_ONCE: usize = 500;
 /// Contents are read at a time until they have this size, in bytes.
@@ -197,6 +200,20 @@ impl Reader<'_> {
         wanted.clear();
         for mut config in waiting.drain(..) {
             config.history = changes.remove(&config.name).unwrap_or_default();
+            if let Some(zone) = &self.zone {
+                config
+                    .history
+                    .iter_mut()
+                    .for_each(|change| change.at_ms = zone.to_utc_ms(change.at_ms));
+            }
+            if config
+                .history
+                .iter()
+                .any(|change| change.at_ms > self.now_ms + CLOCK_SKEW_MS)
+            {
+                self.hand(Found::Notice(Topic::TimeZone, Some(config.name.to_string())))
+                    .await?;
+            }
             self.hand(Item::Config(Box::new(config))).await?;
         }
         Ok(())

@@ -104,6 +104,7 @@ impl Records {
             },
             id,
             description: String::new(),
+            is_implicit: false,
         })))
     }
 }

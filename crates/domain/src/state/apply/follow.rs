@@ -5,10 +5,10 @@ use std::sync::Arc;
 use raft::Index;
 
 use super::{ApplyFault, Pending};
-use crate::follow::{Edit, FollowRefusal, Task};
+use crate::follow::{Edit, FollowRefusal, Followed, Note, RegistryId, Task};
 use crate::naming::Replicated;
 use crate::state::State;
-use crate::state::command::LEVEL_4;
+use crate::state::command::{LEVEL_4, LEVEL_5};
 use crate::state::outcome::Outcome;
 use crate::state::rows::{follow as rows, naming};
 
@@ -32,7 +32,15 @@ impl State {
             return put_task(pending, &task, &report);
         }
         let Some((mut task, report)) = before else {
-            return Ok(Outcome::FollowRefused(FollowRefusal::Nothing));
+            let is_base = |(_, note): &(Followed, Option<Note>)| {
+                note.is_none_or(|note| note.registry() != RegistryId::FOLLOWED)
+            };
+            return match edit {
+                Edit::Note(notes) if self.level >= LEVEL_5 && notes.iter().all(is_base) => {
+                    put_notes(pending, notes)
+                }
+                _ => Ok(Outcome::FollowRefused(FollowRefusal::Nothing)),
+            };
         };
         match edit {
             Edit::Begin(_) => {}
@@ -45,12 +53,7 @@ impl State {
                 return put_task(pending, &task, &report);
             }
             Edit::Report(report) => return put_task(pending, &task, &report),
-            Edit::Note(notes) => {
-                for (about, note) in notes {
-                    let row = note.as_ref().map(rows::note);
-                    pending.write(rows::NOTES, rows::note_key(&about), row)?;
-                }
-            }
+            Edit::Note(notes) => return put_notes(pending, notes),
             Edit::Copy(copies) => {
                 for (service, endpoint, set) in copies {
                     let key = naming::endpoint_key(&service, &endpoint);
@@ -64,7 +67,9 @@ impl State {
                 }
             }
             Edit::End => {
-                for table in [rows::NOTES, rows::COPIES] {
+                // From level 5 on, the notes outlast the task as the sync base.
+                let notes = (self.level < LEVEL_5).then_some(rows::NOTES);
+                for table in notes.into_iter().chain([rows::COPIES]) {
                     if pending.naming.any(&self.tables, table, &[])? {
                         return Ok(Outcome::FollowRefused(FollowRefusal::NotEmpty));
                     }
@@ -75,6 +80,13 @@ impl State {
         }
         Ok(Outcome::FollowDone)
     }
+}
+
+fn put_notes(pending: &mut Pending, notes: Vec<(Followed, Option<Note>)>) -> Result<Outcome, ApplyFault> {
+    for (about, note) in notes {
+        pending.write(rows::NOTES, rows::note_key(&about), note.as_ref().map(rows::note))?;
+    }
+    Ok(Outcome::FollowDone)
 }
 
 fn put_task(pending: &mut Pending, task: &Task, report: &str) -> Result<Outcome, ApplyFault> {

@@ -435,6 +435,16 @@ fn read_proposal(pending: &mut Pending, id: u64) -> Result<Option<Proposal>, App
     Ok(row.map(rows::read_proposal).transpose()?)
 }
 
+/// The reason in the audit row of a new administrator, who could help to relax an approval rule.
+pub(super) const NEW_ADMINISTRATOR: &str = "administrator created while approval rules exist";
+
+pub(super) fn creates_administrator(command: &Command) -> bool {
+    let Command::Access(edit) = command else {
+        return false;
+    };
+    matches!(&**edit, crate::access::Edit::Bind { role, .. } if &**role == crate::access::ADMINISTRATOR)
+}
+
 /// The reason of a change that nobody has approved.
 pub(super) fn emergency(author: &Author) -> String {
     format!("{}{}", audit::EMERGENCY_MARK, author.emergency)

@@ -10,7 +10,9 @@ use super::naming::{
     service_key_to_wire,
 };
 use super::{CommandError, NAMING_BATCH_MAX, key_from_wire, key_to_wire, md5_from_wire, namespace_from_wire};
-use crate::follow::{Agreed, Edit, Followed, Note, Phase, Registered, Side, TEXT_BYTES_MAX, Task};
+use crate::follow::{
+    Agreed, Edit, Followed, Note, Phase, Registered, RegistryId, Side, TEXT_BYTES_MAX, Task,
+};
 use crate::model::{Endpoint, Md5, ServiceKey};
 
 pub(super) fn to_wire(edit: &Edit) -> wire::FollowEdit {
@@ -67,6 +69,7 @@ pub(in crate::state) fn task_to_wire(task: &Task) -> wire::FollowTask {
         confirmed: task.confirmed,
         read_only: task.is_read_only,
         decrypts: task.decrypts,
+        bases: task.bases.iter().map(|id| id.0).collect(),
     }
 }
 
@@ -85,6 +88,7 @@ pub(in crate::state) fn task_from_wire(task: wire::FollowTask) -> Result<Task, C
         confirmed: task.confirmed,
         is_read_only: task.read_only,
         decrypts: task.decrypts,
+        bases: each(task.bases, |id| Ok(RegistryId(id)))?,
     })
 }
 
@@ -127,6 +131,7 @@ fn note_to_wire((about, note): &(Followed, Option<Note>)) -> wire::FollowNote {
         Followed::Config(key) => About::Config(key_to_wire(key)),
         Followed::Persistent(service, endpoint) => About::Persistent(place_to_wire(service, endpoint)),
         Followed::Copy(service, endpoint) => About::Copy(place_to_wire(service, endpoint)),
+        Followed::Namespace(id) => About::Namespace(id.as_str().to_owned()),
     };
     wire::FollowNote {
         about: Some(about),
@@ -142,6 +147,7 @@ fn note_from_wire(note: wire::FollowNote) -> Result<(Followed, Option<Note>), Co
             let (service, endpoint) = place_from_wire(place)?;
             Followed::Persistent(service, endpoint)
         }
+        About::Namespace(id) => Followed::Namespace(namespace_from_wire(&id)?),
         About::Copy(place) => {
             let (service, endpoint) = place_from_wire(place)?;
             Followed::Copy(service, endpoint)
@@ -154,7 +160,12 @@ pub(in crate::state) fn memory_to_wire(note: &Note) -> wire::FollowMemory {
     let bytes = |md5: &Md5| Bytes::copy_from_slice(md5.as_bytes());
     match note {
         Note::Made => wire::FollowMemory::default(),
-        Note::Agreed { agreed, lost } => wire::FollowMemory {
+        Note::Agreed {
+            agreed,
+            lost,
+            registry,
+        } => wire::FollowMemory {
+            registry: registry.0,
             theirs: bytes(&agreed.theirs),
             ours: bytes(&agreed.ours),
             lost: lost.as_ref().map(bytes).unwrap_or_default(),
@@ -173,6 +184,7 @@ pub(in crate::state) fn memory_from_wire(memory: wire::FollowMemory) -> Result<N
             ours: md5_from_wire(&memory.ours)?,
         },
         lost: lost.transpose()?,
+        registry: RegistryId(memory.registry),
     })
 }
 
@@ -222,6 +234,7 @@ mod tests {
             confirmed: 3,
             is_read_only: true,
             decrypts: true,
+            bases: vec![RegistryId(7)],
         };
         assert!(!format!("{task:?}").contains("\"p\""));
         let copy = Registered {
@@ -234,10 +247,14 @@ mod tests {
             Edit::Turn(Phase::Dropping),
             Edit::Confirm,
             Edit::Note(vec![
-                (config.clone(), Some(Note::Agreed { agreed, lost: None })),
+                (config.clone(), Some(Note::base(agreed, RegistryId(7)))),
+                (
+                    Followed::Namespace(dev.clone()),
+                    Some(Note::base(Agreed::EXISTS, RegistryId(7))),
+                ),
                 (
                     Followed::Persistent(service.clone(), endpoint.clone()),
-                    Some(Note::Agreed { agreed, lost }),
+                    Some(Note::followed(agreed, lost)),
                 ),
                 (
                     Followed::Copy(service.clone(), endpoint.clone()),

@@ -8,7 +8,7 @@ use storage::Table;
 use super::naming::endpoint_key;
 use super::{ONLY, RowError, row_error};
 use crate::follow::{Followed, Note, Phase, Report, Task};
-use crate::model::{ConfigKey, Endpoint, ServiceKey};
+use crate::model::{ConfigKey, Endpoint, NamespaceId, ServiceKey};
 use crate::state::command::{memory_from_wire, memory_to_wire, task_from_wire, task_to_wire};
 
 pub(in crate::state) use crate::kinds::tables::{COPIES, NOTES, TASK};
@@ -23,6 +23,7 @@ const IN_NOTES: &str = "notes of the follower";
 const CONFIG: u8 = b'c';
 const PERSISTENT: u8 = b'p';
 const COPY: u8 = b'm';
+const NAMESPACE: u8 = b'n';
 
 pub(in crate::state) fn task(task: &Task, report: &str) -> Bytes {
     let row = wire::FollowTaskRow {
@@ -65,6 +66,7 @@ pub(in crate::state) fn note_key(about: &Followed) -> Vec<u8> {
         Followed::Config(key) => (CONFIG, key.as_bytes().to_vec()),
         Followed::Persistent(service, endpoint) => (PERSISTENT, endpoint_key(service, endpoint)),
         Followed::Copy(service, endpoint) => (COPY, endpoint_key(service, endpoint)),
+        Followed::Namespace(id) => (NAMESPACE, id.as_str().as_bytes().to_vec()),
     };
     let mut key = Vec::with_capacity(rest.len() + 1);
     key.put_u8(kind);
@@ -86,6 +88,9 @@ pub(in crate::state) fn read_note_key(key: &[u8]) -> Result<Followed, RowError> 
             let (service, endpoint) = place(rest)?;
             Followed::Copy(service, endpoint)
         }
+        NAMESPACE => Followed::Namespace(NamespaceId::new(
+            str::from_utf8(rest).map_err(row_error(IN_NOTES))?,
+        )),
         _ => return Err(malformed()),
     })
 }

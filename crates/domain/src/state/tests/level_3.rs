@@ -213,6 +213,7 @@ fn follow(random: &mut Random) -> follow::Edit {
         3 => Edit::Confirm,
         4..=5 => {
             let note = Note::Agreed {
+                registry: follow::RegistryId::FOLLOWED,
                 agreed: Agreed {
                     theirs: md5(random),
                     ours: md5(random),

@@ -1,0 +1,43 @@
+//! The list of writes that `rnacos follow` prints before it begins.
+
+use serde_json::Value;
+
+use crate::output::{counted, field, one_line};
+
+const NO_BASE: &str = "There is no sync base with that registry: no import by version 0.5 or later has recorded one. Everything that only one side \
+has counts as new, even if the other side has deleted it, and every difference is a conflict.\n";
+
+/// The writes to each side, one per line. It is empty if the server has sent no plan.
+pub(super) fn text(plan: &Value, registry: &str, is_read_only: bool) -> String {
+    if plan.is_null() {
+        return String::new();
+    }
+    let here = section("this cluster", &plan["here"]);
+    if is_read_only {
+        return here;
+    }
+    let no_base = if plan["hasBase"] == true { "" } else { NO_BASE };
+    let copies = counted(&plan["copiesThere"], "ephemeral instance");
+    let there = section(registry, &plan["there"]);
+    format!("{no_base}{there}It also gets the config rnacos.follow, and copies of {copies}.\n{here}")
+}
+
+fn section(side: &str, writes: &Value) -> String {
+    let writes = writes.as_array().map(Vec::as_slice).unwrap_or_default();
+    let colon = if writes.is_empty() { "." } else { ":" };
+    let mut text = format!("{} to {side}{colon}\n", counted(writes.len(), "write"));
+    for write in writes {
+        let sign = match write["action"].as_str() {
+            Some("create") => '+',
+            Some("delete") => '-',
+            _ => '~',
+        };
+        let conflict = if write["isConflict"] == true {
+            " (conflict)"
+        } else {
+            ""
+        };
+        text.push_str(&format!("{sign} {}{conflict}\n", one_line(&field(write, "item"))));
+    }
+    text
+}

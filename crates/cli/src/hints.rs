@@ -1,0 +1,160 @@
+//! Catches mistyped namespaces and groups. Hints come only from lists that the server shows to this user. A server that
+//! refuses a list gets the command as it is.
+
+use std::collections::BTreeSet;
+
+use crate::Failure;
+use crate::output::warn;
+use client::{Client, ClientError, Key};
+use domain::model::{UnknownNamespace, nearest};
+
+/// Maximum number of groups that a hint names.
+const GROUPS_MAX: usize = 5;
+
+/// Warns of a namespace that does not exist.
+///
+/// # Errors
+/// The ID is the display name of a namespace, and nothing is stored under it; or the server does not answer.
+pub(crate) async fn check_namespace(client: &mut Client, id: &str) -> Result<(), Failure> {
+    if matches!(id.trim(), "" | "public") {
+        return Ok(());
+    }
+    let all = match client.namespaces().await {
+        Ok(all) => all,
+        Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
+        // The command itself reports a failed login or a missing leader.
+        Err(_) => return Ok(()),
+    };
+    let all: Vec<_> = all.iter().map(|it| (it.id.as_str(), it.name.as_str())).collect();
+    let Some(unknown) = UnknownNamespace::find(id, &all) else {
+        return Ok(());
+    };
+    if unknown.is_display_name && !has_data(client, id).await {
+        return Err(Failure::NotDone(format!(
+            "{unknown}, or add --force-namespace to use {id} as an ID"
+        )));
+    }
+    warn(unknown);
+    Ok(())
+}
+
+async fn has_data(client: &mut Client, id: &str) -> bool {
+    // Prompts and skills are neither configs nor services.
+    for kind in domain::ai::resource::Kind::ALL {
+        if client
+            .resource_names(kind, id)
+            .await
+            .is_ok_and(|names| names.is_some_and(|names| !names.is_empty()))
+        {
+            return true;
+        }
+    }
+    client.config_count(id).await.is_ok_and(|count| count > 0)
+        || client.service_count(id).await.is_ok_and(|count| count > 0)
+}
+
+/// The message for a config that does not exist.
+pub(crate) async fn missing_config(client: &mut Client, (namespace, group, data_id): Key<'_>) -> String {
+    let groups = groups_of_config(client, namespace, data_id).await;
+    format!(
+        "there is no config {namespace}/{group}/{data_id}{}",
+        elsewhere(groups, group)
+    )
+}
+
+/// The message for a service without instances.
+pub(crate) async fn missing_service(client: &mut Client, (namespace, group, name): Key<'_>) -> String {
+    let groups = groups_of_service(client, namespace, name).await;
+    match groups.contains(group) {
+        true => format!("service {namespace}/{group}/{name} has no instances"),
+        false => format!(
+            "there is no service {namespace}/{group}/{name}{}",
+            elsewhere(groups, group)
+        ),
+    }
+}
+
+/// Warns if a new config is the first of its group, and another group is probably meant.
+pub(crate) async fn check_group_of_config(client: &mut Client, (namespace, group, data_id): Key<'_>) {
+    let Ok(similar) = client.configs(namespace, group, "").await else {
+        return;
+    };
+    if similar.iter().any(|it| it.group == group) {
+        return;
+    }
+    let is_small = client
+        .config_count(namespace)
+        .await
+        .is_ok_and(|count| count <= LISTED_MAX);
+    let listed = client
+        .configs(namespace, "", if is_small { "" } else { data_id })
+        .await;
+    let listed = listed.unwrap_or_default();
+    warn_of_new_group(
+        group,
+        data_id,
+        listed.iter().map(|it| (it.group.as_str(), it.data_id.as_str())),
+    );
+}
+
+/// Number of configs up to which all of a namespace are listed to find a similar group.
+const LISTED_MAX: u64 = 2_000;
+
+/// The same for an instance that is about to be registered.
+pub(crate) async fn check_group_of_service(client: &mut Client, (namespace, group, name): Key<'_>) {
+    let listed = client.services(namespace, "").await.unwrap_or_default();
+    warn_of_new_group(
+        group,
+        name,
+        listed.iter().map(|it| (it.group.as_str(), it.name.as_str())),
+    );
+}
+
+/// `existing` are the groups and names in the namespace.
+pub(crate) fn warn_of_new_group<'a>(
+    group: &str,
+    name: &str,
+    existing: impl Iterator<Item = (&'a str, &'a str)> + Clone,
+) {
+    let groups: BTreeSet<_> = existing.clone().map(|(group, _)| group).collect();
+    if groups.contains(group) {
+        return;
+    }
+    let with_name = existing
+        .filter(|(_, other)| *other == name)
+        .map(|(group, _)| group);
+    let similar = nearest(group, groups, (group.chars().count() / 4).min(2));
+    if let Some(meant) = similar.or_else(|| nearest(group, with_name, usize::MAX)) {
+        warn(format_args!("group {group} is new; did you mean {meant}?"));
+    }
+}
+
+async fn groups_of_config(client: &mut Client, namespace: &str, data_id: &str) -> BTreeSet<String> {
+    let listed = client.configs(namespace, "", data_id).await.unwrap_or_default();
+    listed
+        .iter()
+        .filter(|it| it.data_id == data_id)
+        .map(|it| it.group.to_string())
+        .collect()
+}
+
+async fn groups_of_service(client: &mut Client, namespace: &str, name: &str) -> BTreeSet<String> {
+    let listed = client.services(namespace, name).await.unwrap_or_default();
+    listed
+        .into_iter()
+        .filter(|it| it.name == name)
+        .map(|it| it.group)
+        .collect()
+}
+
+fn elsewhere(mut groups: BTreeSet<String>, group: &str) -> String {
+    groups.remove(group);
+    match &*Vec::from_iter(groups.into_iter().take(GROUPS_MAX)) {
+        [] => String::new(),
+        [only] => format!("; it exists in group {only}: use -g {only}"),
+        several => format!(
+            "; it exists in the groups {}: select one with -g",
+            several.join(", ")
+        ),
+    }
+}

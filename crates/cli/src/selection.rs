@@ -1,0 +1,234 @@
+//! Makes sure that a command reaches the server that the user has selected. A URL, a profile, a data directory and a port
+//! each select one, and not every command uses all of them. None of them is ignored without a warning.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs as _, UdpSocket};
+use std::path::PathBuf;
+
+use crate::output::warn;
+use crate::{Failure, profile};
+use domain::model::nearest;
+use engine::local_command::LocalNode;
+use engine::settings::{self, COMMAND_LINE, Settings};
+
+const DATA_DIR: [&str; 2] = ["RNACOS_DATA_DIR", "RNACOS_CONFIG_DB_DIR"];
+const HTTP_PORT: [&str; 1] = ["RNACOS_HTTP_PORT"];
+
+/// Everything on the command line and in the environment that can select a server.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Selection {
+    /// The value of `--url`, or of its variable for a command that has the flag.
+    pub(crate) url: Option<String>,
+    /// The same for `--profile`.
+    pub(crate) profile: Option<String>,
+    /// Settings that are given as flags.
+    pub(crate) flags: BTreeMap<String, String>,
+    pub(crate) environment: BTreeMap<String, String>,
+    /// The settings file, and its values.
+    pub(crate) file: (PathBuf, BTreeMap<String, String>),
+}
+
+impl Selection {
+    /// For a command that uses the HTTP API. Sets the address of the local node in the settings.
+    ///
+    /// # Errors
+    /// A flag selects a node that is not running, or another one than the URL.
+    pub(crate) fn select_server(&self, settings: &mut Settings) -> Result<(), Failure> {
+        self.warn_of_unused_variables();
+        let directory = settings.storage.dir.clone();
+        let node = self.is_given(&DATA_DIR).then(|| LocalNode::of(&directory));
+        let (directory, url) = (directory.display(), self.effective_url());
+        let network = &mut settings.network;
+        match node {
+            Some(LocalNode::Running(node)) => {
+                let port = node.http.port();
+                if url.is_none() && self.is_given(&HTTP_PORT) && ![0, port].contains(&network.http_port) {
+                    let why = format!(
+                        "the node with the data directory {directory} has HTTP port {port}, not {}",
+                        network.http_port
+                    );
+                    // Without a flag for the directory, the port is the more specific choice.
+                    if !self.is_flag(&DATA_DIR) {
+                        warn(why);
+                        return Ok(());
+                    }
+                    self.reject(&HTTP_PORT, &why, "remove one of --data-dir and --http-port")?;
+                }
+                if !self.is_flag(&HTTP_PORT) || network.http_port == 0 || url.is_none() {
+                    (network.host, network.http_port, network.grpc_port) =
+                        (node.http.ip(), port, node.grpc_port);
+                }
+            }
+            Some(LocalNode::Stopped) if url.is_none() || self.is_flag(&DATA_DIR) => {
+                let why = format!("no node is running with the data directory {directory}");
+                self.reject(&DATA_DIR, &why, "start it, or select a server with --url alone")?;
+            }
+            Some(LocalNode::Unknown) if self.is_flag(&DATA_DIR) && !self.is_given(&HTTP_PORT) => {
+                warn(format_args!(
+                    "cannot read the port of the node from {directory}; set --http-port, unless it is {}",
+                    network.http_port
+                ));
+            }
+            _ => {}
+        }
+        let is_local = matches!(node, Some(LocalNode::Running(_))) || self.is_given(&HTTP_PORT);
+        let local = SocketAddr::new(network.host, network.http_port);
+        match url.filter(|url| is_local && !is_at(url, local)) {
+            Some(url) => {
+                let why = format!(
+                    "the URL {} is not that of the local node at {local}, which the settings select",
+                    domain::model::without_login(&url)
+                );
+                self.reject(
+                    &[&DATA_DIR[..], &HTTP_PORT].concat(),
+                    &why,
+                    "remove --data-dir and --http-port, or --url, RNACOS_URL and --profile",
+                )
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// For a command that does not use the HTTP API. `instead` says what it uses.
+    pub(crate) fn warn_of_unused_url(&self, instead: &str) {
+        for (name, value) in [("RNACOS_URL", &self.url), ("RNACOS_PROFILE", &self.profile)] {
+            if value.is_some() || self.environment.get(name).is_some_and(|value| !value.is_empty()) {
+                warn(format_args!("{name} is ignored: this command uses {instead}"));
+            }
+        }
+    }
+
+    /// For a command that talks to a node through its data directory.
+    ///
+    /// # Errors
+    /// `--http-port` selects another node.
+    pub(crate) fn select_directory(&self, settings: &Settings) -> Result<(), Failure> {
+        let directory = settings.storage.dir.display();
+        self.warn_of_unused_url(&format!("the node with the data directory {directory}"));
+        match LocalNode::of(&settings.storage.dir) {
+            LocalNode::Running(node)
+                if self.is_given(&HTTP_PORT)
+                    && ![0, node.http.port()].contains(&settings.network.http_port) =>
+            {
+                let why = format!(
+                    "the node with the data directory {directory} has HTTP port {}, not {}",
+                    node.http.port(),
+                    settings.network.http_port
+                );
+                self.reject(&HTTP_PORT, &why, "select the node with --data-dir")
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// For `rnacos cluster` without `--at`: the gRPC address of the node whose data directory is given.
+    ///
+    /// # Errors
+    /// `--data-dir` selects a node that is not running.
+    pub(crate) fn select_member(&self, settings: &Settings) -> Result<Option<String>, Failure> {
+        if !self.is_given(&DATA_DIR) || self.is_given(&["RNACOS_RAFT_NODE_ADDR", "RNACOS_RAFT_JOIN_ADDR"]) {
+            return Ok(None);
+        }
+        let directory = &settings.storage.dir;
+        match LocalNode::of(directory) {
+            LocalNode::Running(node) => Ok(Some(
+                SocketAddr::new(reachable(node.http.ip()), node.grpc_port).to_string(),
+            )),
+            LocalNode::Stopped => {
+                let why = format!(
+                    "no node is running with the data directory {}",
+                    directory.display()
+                );
+                self.reject(&DATA_DIR, &why, "select a member with --at")
+                    .map(|()| None)
+            }
+            LocalNode::Unknown => Ok(None),
+        }
+    }
+
+    /// Fails if one of these settings is a flag. A variable or a file may be meant for a server in the same environment,
+    /// so those only get a warning.
+    fn reject(&self, names: &[&str], why: &str, advice: &str) -> Result<(), Failure> {
+        if self.is_flag(names) {
+            return Err(Failure::NotDone(format!("{why}; {advice}")));
+        }
+        warn(why);
+        Ok(())
+    }
+
+    fn is_flag(&self, names: &[&str]) -> bool {
+        has_any(&self.flags, names)
+    }
+
+    fn is_given(&self, names: &[&str]) -> bool {
+        [&self.flags, &self.environment, &self.file.1]
+            .iter()
+            .any(|values| has_any(values, names))
+    }
+
+    /// An invalid profile is reported when the client is created.
+    fn effective_url(&self) -> Option<String> {
+        let given = self
+            .url
+            .as_ref()
+            .map(|url| settings::unquoted(url).unwrap_or_else(|| url.clone()));
+        given.or_else(|| profile::read(self.profile.as_ref()?).ok()?.remove("RNACOS_URL"))
+    }
+
+    fn warn_of_unused_variables(&self) {
+        let (path, file) = &self.file;
+        for name in ["RNACOS_URL", "RNACOS_PROFILE", "RNACOS_NAMESPACE"] {
+            if file.contains_key(name) && !self.environment.contains_key(name) {
+                warn(format_args!(
+                    "{name} in {} is ignored: commands read it from the environment or a profile",
+                    path.display()
+                ));
+            }
+        }
+        if has_any(&self.environment, &["RNACOS_PROTECTED"]) {
+            warn("RNACOS_PROTECTED is ignored in the environment: set it in a profile");
+        }
+        let is_unknown =
+            |name: &&String| settings::find(name).is_none() && !COMMAND_LINE.contains(&name.as_str());
+        for name in self.environment.keys().filter(is_unknown) {
+            // Kubernetes sets RNACOS_PORT for a Service of this name, and NACOS_URL belongs to other tools.
+            let is_ours = name.to_ascii_uppercase().starts_with("RNACOS_");
+            if let Some(meant) = nearest(name, COMMAND_LINE, 2).filter(|_| is_ours) {
+                warn(format_args!(
+                    "the variable {name} is ignored; did you mean {meant}?"
+                ));
+            }
+        }
+    }
+}
+
+fn has_any(values: &BTreeMap<String, String>, names: &[&str]) -> bool {
+    names
+        .iter()
+        .any(|name| values.get(*name).is_some_and(|value| !value.trim().is_empty()))
+}
+
+/// The address at which this machine reaches a port that listens on `ip`.
+pub(crate) fn reachable(ip: IpAddr) -> IpAddr {
+    if ip.is_unspecified() {
+        Ipv4Addr::LOCALHOST.into()
+    } else {
+        ip
+    }
+}
+
+/// Whether a URL leads to the local node that listens on this address. An invalid URL is reported later.
+fn is_at(url: &str, node: SocketAddr) -> bool {
+    let Ok(url) = client::nacos_url(url) else {
+        return true;
+    };
+    let is_node = |at: SocketAddr| match node.ip().is_unspecified() {
+        // Only an address of this machine can be bound.
+        true => UdpSocket::bind((at.ip(), 0)).is_ok(),
+        false => at.ip() == node.ip(),
+    };
+    url.port == node.port()
+        && (url.host.as_str(), url.port)
+            .to_socket_addrs()
+            .is_ok_and(|mut all| all.any(is_node))
+}

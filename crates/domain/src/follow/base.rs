@@ -1,0 +1,130 @@
+//! The sync base: the MD5s that this cluster and another registry had when they last agreed on a config, a persistent
+//! instance or a namespace. Import, `follow` and export read and update the same notes, so each of them knows which side
+//! has changed since any of the others ran.
+
+use std::collections::BTreeMap;
+
+use super::{Agreed, Followed};
+use crate::model::{ConfigKey, Md5, without_login};
+
+/// Identifies the registry of a note by a hash of its address. It is stored, so all versions must compute the same.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct RegistryId(pub u64);
+
+impl RegistryId {
+    /// The registry of the current follow task, whichever address it has.
+    pub const FOLLOWED: RegistryId = RegistryId(0);
+
+    /// The ID for an address. Scheme, login, the default port and the default path do not affect it.
+    pub fn of(address: &str) -> RegistryId {
+        let address = without_login(address.trim()).to_lowercase();
+        let place = address.split_once("://").map_or(&*address, |(_, place)| place);
+        let place = place.trim_end_matches('/');
+        let place = place.strip_suffix("/nacos").unwrap_or(place);
+        let place = place.strip_suffix(":8848").unwrap_or(place);
+        let digest = Md5::of(place.as_bytes()).0;
+        let hash = digest
+            .iter()
+            .take(8)
+            .fold(0, |hash, byte| hash << 8 | u64::from(*byte));
+        RegistryId(hash.max(1))
+    }
+
+    /// Parses what [`std::fmt::Display`] writes. [`RegistryId::FOLLOWED`] is refused: it is internal to the follower.
+    pub fn from_hex(text: &str) -> Option<RegistryId> {
+        u64::from_str_radix(text, 16)
+            .ok()
+            .filter(|id| *id != 0)
+            .map(RegistryId)
+    }
+}
+
+impl std::fmt::Display for RegistryId {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
+}
+
+/// The base of one config, persistent instance or namespace.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BaseEntry {
+    /// The config, instance or namespace.
+    pub about: Followed,
+    /// The MD5s of both sides.
+    pub agreed: Agreed,
+    /// The other side.
+    pub registry: RegistryId,
+}
+
+impl Agreed {
+    /// The base of a namespace, which records only that both sides had it.
+    pub const EXISTS: Agreed = Agreed::on(Md5([0; 16]));
+
+    /// Both sides have this MD5.
+    pub const fn on(md5: Md5) -> Agreed {
+        Agreed {
+            theirs: md5,
+            ours: md5,
+        }
+    }
+}
+
+/// Selects the IDs in a base that denote the registry at `addresses`, whose configs have the MD5s that `md5_there` returns.
+///
+/// Nacos has no cluster ID, and one registry is reached through its nodes, a load balancer and its database. So another ID
+/// also counts if most of its configs are unchanged there. An unrelated or empty registry fails that test, and its missing
+/// configs are not taken for deletions.
+pub fn matching_registries(
+    base: &[BaseEntry],
+    addresses: &[RegistryId],
+    md5_there: impl Fn(&ConfigKey) -> Option<Md5>,
+) -> Vec<RegistryId> {
+    let mut majorities = BTreeMap::<RegistryId, i64>::new();
+    for entry in base {
+        let majority = majorities.entry(entry.registry).or_default();
+        if let Followed::Config(key) = &entry.about {
+            *majority += if md5_there(key) == Some(entry.agreed.theirs) {
+                1
+            } else {
+                -1
+            };
+        }
+    }
+    majorities.retain(|id, majority| addresses.contains(id) || *majority > 0);
+    majorities.into_keys().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::NamespaceId;
+
+    #[test]
+    fn spellings_of_an_address_have_one_id() {
+        let id = RegistryId::of("http://nacos.example:8848");
+        for same in ["Nacos.example", "http://ann:secret@nacos.example:8848/nacos/"] {
+            assert_eq!(RegistryId::of(same), id, "{same}");
+        }
+        assert_ne!(RegistryId::of("nacos.example:8849"), id);
+        assert_eq!(RegistryId::of("a"), RegistryId(0x0cc1_75b9_c0f1_b6a8));
+    }
+
+    #[test]
+    fn base_applies_by_address_or_if_most_configs_are_unchanged() {
+        let (database, node) = (RegistryId::of("db:3306/nacos"), RegistryId::of("node"));
+        let md5 = Md5::of(b"content");
+        let base = ["a", "b", "c"].map(|data_id| BaseEntry {
+            about: Followed::Config(ConfigKey::new(&NamespaceId::default(), "g", data_id)),
+            agreed: Agreed::on(md5),
+            registry: database,
+        });
+        let matching = |address, present: &[&str]| {
+            matching_registries(&base, &[address], |key| {
+                present.contains(&key.data_id()).then_some(md5)
+            })
+        };
+        assert_eq!(matching(node, &["a", "b"]), [database]);
+        assert_eq!(matching(node, &["a"]), []);
+        assert_eq!(matching(database, &[]), [database]);
+    }
+}

@@ -1,0 +1,89 @@
+//! Suggestions for mistyped names.
+
+/// The candidate with the fewest edits to `name`, if there are at most `edits_max`. Case does not count.
+pub fn nearest<'a>(
+    name: &str,
+    candidates: impl IntoIterator<Item = &'a str>,
+    edits_max: usize,
+) -> Option<&'a str> {
+    let name = name.to_lowercase();
+    let distances = candidates
+        .into_iter()
+        .map(|it| (strsim::osa_distance(&name, &it.to_lowercase()), it));
+    distances
+        .min()
+        .filter(|(edits, _)| *edits <= edits_max)
+        .map(|(_, it)| it)
+}
+
+/// An ID that no namespace has.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnknownNamespace {
+    given: String,
+    /// The ID of the namespace that was probably meant.
+    suggestion: Option<String>,
+    /// Whether the given text is the display name of that namespace.
+    pub is_display_name: bool,
+}
+
+impl UnknownNamespace {
+    /// Looks an ID up among namespaces, each with its ID and its display name; `None` if it exists.
+    pub fn find(given: &str, namespaces: &[(&str, &str)]) -> Option<UnknownNamespace> {
+        let given = given.trim();
+        if matches!(given, "" | "public") || namespaces.iter().any(|(id, _)| *id == given) {
+            return None;
+        }
+        let names = namespaces.iter().flat_map(|(id, name)| [*id, *name]);
+        let exact = namespaces.iter().find(|(_, name)| *name == given);
+        let near = nearest(given, names, given.chars().count().div_ceil(2));
+        let meant = exact.or_else(|| {
+            namespaces
+                .iter()
+                .find(|(id, name)| near.is_some_and(|near| [*id, *name].contains(&near)))
+        });
+        Some(UnknownNamespace {
+            given: given.to_owned(),
+            suggestion: meant.map(|(id, _)| (*id).to_owned()),
+            is_display_name: exact.is_some(),
+        })
+    }
+}
+
+impl std::fmt::Display for UnknownNamespace {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let given = &self.given;
+        match &self.suggestion {
+            Some(id) if self.is_display_name => write!(
+                f,
+                "{given} is the display name of a namespace, not its ID; use {id}"
+            ),
+            Some(id) => write!(f, "namespace {given} does not exist; did you mean {id}?"),
+            None => write!(
+                f,
+                "namespace {given} does not exist; `rnacos namespace ls` lists the IDs"
+            ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::UnknownNamespace;
+
+    #[test]
+    fn unknown_id_names_the_namespace_that_was_meant() {
+        let all = [("prod", "Production"), ("test", "prod-old"), ("3f2c", "生产")];
+        let message = |given| {
+            UnknownNamespace::find(given, &all)
+                .map(|it| it.to_string())
+                .unwrap_or_default()
+        };
+        assert_eq!(message("prod") + &message("public"), "");
+        assert!(message("Production").ends_with("not its ID; use prod"));
+        assert!(message("生产").ends_with("use 3f2c"));
+        for typo in ["prdo", "PROD", "production"] {
+            assert!(message(typo).ends_with("did you mean prod?"), "{typo}");
+        }
+        assert!(message("warehouse").ends_with("lists the IDs"));
+    }
+}

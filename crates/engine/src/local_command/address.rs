@@ -1,0 +1,69 @@
+//! Tells commands where the node of a data directory listens, so that `--data-dir` cannot reach another node.
+
+use std::fs::{self, File, TryLockError};
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+/// The file in the data directory.
+const FILE: &str = "address";
+
+/// The addresses of a running node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeAddress {
+    /// Address of the HTTP port.
+    pub http: SocketAddr,
+    /// The gRPC port.
+    pub grpc_port: u16,
+    /// The process that has written the file. An older version leaves that of its predecessor in place.
+    pid: u32,
+}
+
+/// The state of the node of a data directory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LocalNode {
+    /// It listens at this address.
+    Running(NodeAddress),
+    /// No process uses the directory.
+    Stopped,
+    /// The directory is not readable, or the node is starting or older than version 0.5.
+    Unknown,
+}
+
+impl NodeAddress {
+    /// Writes the addresses of this process.
+    ///
+    /// # Errors
+    /// The directory is not writable.
+    pub fn store(directory: &Path, http: SocketAddr, grpc_port: u16) -> io::Result<()> {
+        let pid = std::process::id();
+        let address = NodeAddress { http, grpc_port, pid };
+        fs::write(directory.join(FILE), serde_json::to_vec(&address)?)
+    }
+}
+
+impl LocalNode {
+    /// Finds the node of a data directory. A node that starts at this moment waits for the lock, which is released at once.
+    pub fn of(directory: &Path) -> LocalNode {
+        let lock = storage::Paths {
+            root: directory.to_owned(),
+        }
+        .lock();
+        match File::open(&lock).map(|file| file.try_lock_shared()) {
+            Ok(Err(TryLockError::WouldBlock)) => {}
+            Ok(Ok(())) => return LocalNode::Stopped,
+            Err(error) if error.kind() == ErrorKind::NotFound => return LocalNode::Stopped,
+            Ok(Err(TryLockError::Error(_))) | Err(_) => return LocalNode::Unknown,
+        }
+        let stored = fs::read(directory.join(FILE)).ok();
+        let address = stored.and_then(|json| serde_json::from_slice::<NodeAddress>(&json).ok());
+        // Windows does not let others read a locked file.
+        let owner = fs::read_to_string(&lock)
+            .ok()
+            .and_then(|pid| pid.trim().parse().ok());
+        let address = address.filter(|address| owner.is_none_or(|pid: u32| pid == address.pid));
+        address.map_or(LocalNode::Unknown, LocalNode::Running)
+    }
+}

@@ -1,0 +1,84 @@
+//! Refuses requests that a page of another site has caused in a user's browser. Such a page can reach a server on loopback
+//! or in the company's network, and a form needs no CORS permission. Clients other than browsers send none of the headers
+//! that are checked for writes.
+
+use std::net::IpAddr;
+
+use http::StatusCode;
+
+use super::cookie::MARK;
+use super::reply::Reply;
+use super::request::Request;
+use super::routes::{Access, Call, Route, Verb};
+use crate::service::access::Identity;
+
+/// Endings of names that no public DNS server can resolve.
+const PRIVATE_SUFFIXES: [&str; 4] = [".localhost", ".local", ".internal", ".test"];
+
+/// The refusal of a request, if it must be refused. A client that has shown credentials is trusted: another site has none.
+pub(super) fn refusal(call: &Call<'_>) -> Option<Box<Reply>> {
+    let (node, request) = (&call.services.node, call.request);
+    let is_allowed = |origin: &str| node.trusted.origins.iter().any(|allowed| allowed == origin);
+    let why = if !node.trusted.hosts.is_empty() && !is_known_host(request, &node.trusted.hosts) {
+        "the Host header is not allowed: add the name to RNACOS_HTTP_ALLOWED_HOSTS"
+    } else if call.who == Identity::Nobody
+        && writes(call.route)
+        && is_cross_site(request)
+        && !request.header("origin").is_some_and(is_allowed)
+    {
+        "a page of another site may not write without a login: add its origin to RNACOS_HTTP_ALLOWED_ORIGINS"
+    } else {
+        return None;
+    };
+    Some(Box::new(call.route.dialect.refuse(StatusCode::FORBIDDEN, why)))
+}
+
+fn writes(route: &Route) -> bool {
+    match route.access {
+        // Nacos moves clients with GET.
+        Access::OperatorWrite => true,
+        Access::ConfigRead | Access::ConfigList | Access::NamingRead | Access::NamingList => false,
+        _ => route.verb != Verb::Get && !route.path.ends_with("/login"),
+    }
+}
+
+fn is_cross_site(request: &Request) -> bool {
+    if let Some(site) = request.header("sec-fetch-site") {
+        return !matches!(site, "same-origin" | "none");
+    }
+    // Browsers send that header only to HTTPS and loopback. Behind a proxy that replaces `Host`, the console is recognized by
+    // its own header, which other sites cannot set.
+    let Some(origin) = request
+        .header("origin")
+        .filter(|_| request.header(MARK).is_none())
+    else {
+        return false;
+    };
+    let origin = origin.split_once("://").map_or(origin, |(_, host)| host);
+    // `proxy_set_header Host $host` of nginx drops the port.
+    let is_same = |host: &str| {
+        [origin, without_port(origin)]
+            .iter()
+            .any(|own| own.eq_ignore_ascii_case(host.trim()))
+    };
+    let hosts = ["host", "x-forwarded-host"]
+        .into_iter()
+        .filter_map(|name| request.header(name));
+    !hosts.flat_map(|hosts| hosts.split(',')).any(is_same)
+}
+
+/// Whether the name in `Host` cannot belong to a site that resolves its own name to this server.
+fn is_known_host(request: &Request, allowed: &[String]) -> bool {
+    let host = without_port(request.header("host").unwrap_or_default()).to_ascii_lowercase();
+    !host.contains('.')
+        || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
+        || PRIVATE_SUFFIXES.iter().any(|suffix| host.ends_with(suffix))
+        || allowed.contains(&host)
+}
+
+fn without_port(host: &str) -> &str {
+    let split = host
+        .rsplit_once(':')
+        .filter(|(_, port)| port.parse::<u16>().is_ok());
+    split.map_or(host, |(name, _)| name)
+}

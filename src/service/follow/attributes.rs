@@ -1,0 +1,35 @@
+//! Keeps the attributes of read-only copies current, such as the type by which SDKs parse a config. Notifications and
+//! MD5s cover only the content, and the attributes cannot be corrected here.
+
+use super::error::{Result, of_one};
+use super::follower::Follower;
+use super::keys::name;
+use client::{Attributes, Client};
+use domain::model::{ConfigKey, Md5};
+
+impl Follower {
+    /// Copies the attributes of each config whose content is equal on both sides.
+    pub(super) async fn copy_attributes(&self, client: &mut Client) -> Result<()> {
+        let state = &self.parts.configs.state;
+        for id in &self.task.namespaces {
+            for listed in client.configs_with_attributes(id.as_public_str()).await? {
+                let key = ConfigKey::new(id, &listed.group, &listed.data_id);
+                let Some(here) = state.get(&key) else { continue };
+                let is_equal = |theirs: &Attributes| theirs.stored(key.data_id()) == *here.attributes;
+                if listed.attributes.as_deref().is_some_and(is_equal) {
+                    continue;
+                }
+                let Some(there) = client.config(name(&key)).await? else {
+                    continue;
+                };
+                if Md5::of(there.content.as_bytes()) == here.md5 && !is_equal(&there.attributes) {
+                    let published = self.publish_here(&key, there.content, &there.attributes, Some(here.md5));
+                    if let Err(error) = of_one(published.await)? {
+                        tracing::warn!(config = super::keys::path(&key), %error, "cannot copy the attributes of a config");
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+}

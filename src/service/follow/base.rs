@@ -1,0 +1,131 @@
+//! Reads and writes the sync base (`domain::follow::base`).
+
+use std::sync::Arc;
+
+use super::{Follow, Followed, Note};
+use crate::service::outcome::unreadable;
+use domain::follow::{Agreed, BaseEntry, RegistryId};
+use domain::state::{LEVEL_5, ReadError};
+use engine::error::{Error, Result};
+
+impl Follow {
+    /// The whole base. The notes of a running task count as the base with its registry. Blocks.
+    ///
+    /// # Errors
+    /// The tables cannot be read.
+    pub fn base(&self) -> Result<Vec<BaseEntry>> {
+        let task = self
+            .task()?
+            .map(|(task, _)| task)
+            .filter(|task| !task.is_read_only);
+        let mut base = Vec::new();
+        let read = self.state.for_each_followed(|about, note| {
+            let registry = match &task {
+                Some(task) if task.uses(&about, note) => task.registry_id(),
+                _ => note.registry(),
+            };
+            let is_base = registry != RegistryId::FOLLOWED && !matches!(about, Followed::Copy(..));
+            if let Some(agreed) = note.agreed().filter(|_| is_base) {
+                base.push(BaseEntry {
+                    about,
+                    agreed,
+                    registry,
+                });
+            }
+        });
+        read.map_err(unreadable)?;
+        Ok(base)
+    }
+
+    /// Whether the cluster can store a base.
+    pub fn stores_base(&self) -> bool {
+        self.state.feature_level() >= LEVEL_5
+    }
+
+    /// The base of each of these, with whichever registry.
+    pub(in crate::service) async fn bases_of(
+        &self,
+        subjects: Vec<Option<Followed>>,
+    ) -> Result<Vec<Option<Agreed>>> {
+        let state = Arc::clone(&self.state);
+        let read = tokio::task::spawn_blocking(move || {
+            let base = |about: Option<Followed>| match about {
+                Some(about) => Ok(state.follow_note(&about)?.and_then(Note::agreed)),
+                None => Ok(None),
+            };
+            subjects
+                .into_iter()
+                .map(base)
+                .collect::<std::result::Result<_, ReadError>>()
+        });
+        read.await
+            .map_err(|error| Error::Internal(error.to_string()))?
+            .map_err(unreadable)
+    }
+
+    /// Stores and removes entries of the base. It skips followed namespaces, whose notes only the follower writes.
+    ///
+    /// # Errors
+    /// The feature level is below 5; otherwise as for any write.
+    pub async fn store_base(&self, mut entries: Vec<(Followed, Option<BaseEntry>)>) -> Result<()> {
+        self.log.needs_level(LEVEL_5, "the sync base needs")?;
+        if let Some((task, _)) = self.task()? {
+            entries.retain(|(about, _)| !task.covers(&about.namespace_id()));
+        }
+        let note = |entry: BaseEntry| Note::base(entry.agreed, entry.registry);
+        self.note(
+            entries
+                .into_iter()
+                .map(|(about, entry)| (about, entry.map(note)))
+                .collect(),
+        )
+        .await
+    }
+
+    /// The whole base, for callers that must not block.
+    ///
+    /// # Errors
+    /// The tables cannot be read.
+    pub async fn read_base(self: &Arc<Self>) -> Result<Vec<BaseEntry>> {
+        let follow = Arc::clone(self);
+        let read = tokio::task::spawn_blocking(move || follow.base()).await;
+        read.map_err(|error| Error::Internal(error.to_string()))?
+    }
+
+    /// Moves the entries of these IDs to `registry`. An import does not see what the source has deleted, so those entries
+    /// would stay under the old ID alone, where nothing shows that they belong to the registry.
+    ///
+    /// # Errors
+    /// As [`Follow::store_base`].
+    pub async fn merge_bases(self: &Arc<Self>, aliases: &[RegistryId], registry: RegistryId) -> Result<()> {
+        let mut base = self.read_base().await?;
+        base.retain(|entry| entry.registry != registry && aliases.contains(&entry.registry));
+        if base.is_empty() {
+            return Ok(());
+        }
+        let moved = base
+            .into_iter()
+            .map(|entry| (entry.about.clone(), Some(BaseEntry { registry, ..entry })));
+        self.store_base(moved.collect()).await
+    }
+
+    /// Stores notes of the follower. Each keeps the conflict of the note that it replaces.
+    pub(super) async fn update_notes(
+        &self,
+        mut notes: Vec<(Followed, Option<Note>)>,
+    ) -> super::error::Result<()> {
+        if notes.is_empty() {
+            return Ok(());
+        }
+        let state = Arc::clone(&self.state);
+        let notes = tokio::task::spawn_blocking(move || {
+            for (about, note) in &mut notes {
+                if let Some(note @ Note::Agreed { .. }) = note {
+                    *note = note.after(state.follow_note(about)?);
+                }
+            }
+            Ok::<_, ReadError>(notes)
+        });
+        Ok(self.note(notes.await??).await?)
+    }
+}

@@ -1,0 +1,265 @@
+//! Computes the first comparison of a task without carrying it out, so that operators see it before anything is written.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::error::Result;
+use super::follower::{Follower, FollowerParts};
+use super::instances::TheirServices;
+use super::keeping::{Subject, Tools};
+use super::keys::{named, path};
+use super::pool::Pool;
+use super::theirs::{Theirs, is_followed};
+use super::{Report, Side, Task};
+use domain::follow::{
+    Comparison, MAPPING_GROUP, Plan, RegistryId, Step, Target, There, Verb, is_conflict, matching_registries,
+};
+use domain::model::{Endpoint, NamespaceId, ServiceKey, UnknownNamespace};
+use engine::error::Error;
+
+/// The writes of the first comparison.
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Preview {
+    /// Whether a base tells which side has changed. Without one, everything that only one side has counts as new.
+    pub has_base: bool,
+    /// Writes to the other registry.
+    pub there: Vec<PlannedWrite>,
+    /// Writes to this cluster.
+    pub here: Vec<PlannedWrite>,
+    /// Number of ephemeral instances here that get a copy there.
+    pub copies_there: usize,
+    /// Named namespaces that do not exist there.
+    pub warnings: Vec<String>,
+}
+
+/// One write.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct PlannedWrite {
+    /// Kind and name, such as `config prod/shop/app.yaml`.
+    pub item: String,
+    /// `create`, `update` or `delete`.
+    pub action: &'static str,
+    /// Whether it discards a change of the side that is written.
+    pub is_conflict: bool,
+}
+
+impl Preview {
+    fn add(&mut self, side: Side, item: String, action: &'static str, is_conflict: bool) {
+        let writes = match side {
+            Side::Theirs => &mut self.there,
+            Side::Ours => &mut self.here,
+        };
+        writes.push(PlannedWrite {
+            item,
+            action,
+            is_conflict,
+        });
+    }
+
+    fn add_instances(
+        &mut self,
+        service: &ServiceKey,
+        plan: &Plan,
+        there: &There,
+        here: &BTreeSet<&Endpoint>,
+    ) {
+        let mut add = |side, at: &Endpoint, action| {
+            self.add(
+                side,
+                format!("instance {at} of {}", named(service)),
+                action,
+                plan.conflicts.contains(at),
+            );
+        };
+        let registered = |target| {
+            plan.writes
+                .iter()
+                .filter(move |it| it.verb == Verb::Register && it.target == target)
+        };
+        for write in registered(Target::Persistent) {
+            add(
+                Side::Theirs,
+                &write.endpoint,
+                action(there.persistent.contains_key(&write.endpoint)),
+            );
+        }
+        for (at, _) in &plan.stored {
+            add(Side::Ours, at, action(here.contains(at)));
+        }
+        for (side, at, _) in &plan.removed {
+            add(*side, at, "delete");
+        }
+        self.copies_there += registered(Target::Copy).count();
+    }
+}
+
+fn action(exists: bool) -> &'static str {
+    if exists { "update" } else { "create" }
+}
+
+/// Compares both sides, and sets the bases of the task. With `ignores_base`, it adopts none.
+pub(super) async fn preview(
+    parts: &Arc<FollowerParts>,
+    task: &mut Task,
+    ignores_base: bool,
+) -> Result<Preview> {
+    let mut tools = Tools::new(open(parts, task).await?);
+    let listed = list_namespaces(parts, task, &mut tools).await?;
+    let names: Vec<_> = listed
+        .iter()
+        .map(|it| (it.id.as_str(), it.name.as_str()))
+        .collect();
+    let unknown = task
+        .namespaces
+        .iter()
+        .filter_map(|id| UnknownNamespace::find(id.as_public_str(), &names));
+    let warnings = unknown
+        .map(|unknown| format!("in the other registry, {unknown}"))
+        .collect();
+    let created_there = listed.iter().map(|it| NamespaceId::new(&it.id)).collect();
+    let theirs = Theirs::list(&mut tools).await?;
+    if !ignores_base && !task.is_read_only {
+        let mut base = parts.follow.read_base().await?;
+        base.retain(|entry| task.covers(&entry.about.namespace_id()));
+        let addresses: Vec<_> = task.urls().map(RegistryId::of).collect();
+        task.bases
+            .extend(matching_registries(&base, &addresses, |key| theirs.md5(key)));
+        task.bases.sort_unstable();
+        task.bases.dedup();
+        // Below that level, only the notes of a running task exist.
+        task.bases.retain(|_| parts.follow.stores_base());
+        tools.follower = open(parts, task).await?;
+    }
+    let mut tools = tools.switched();
+    let services = TheirServices::list(&mut tools).await?;
+    let follower = &tools.follower;
+    let mut preview = Preview {
+        has_base: follower.memory().has_base(),
+        warnings,
+        ..Preview::default()
+    };
+    follower.preview_namespaces(&created_there, &mut preview);
+    follower.preview_configs(&theirs, &mut preview);
+    follower.preview_instances(&services, &tools.pool, &mut preview);
+    preview.there.sort_unstable();
+    preview.here.sort_unstable();
+    Ok(preview)
+}
+
+async fn open(parts: &Arc<FollowerParts>, task: &Task) -> Result<Arc<Follower>> {
+    let report = parts
+        .follow
+        .task()?
+        .map_or_else(Report::default, |(_, report)| report);
+    let follower = Follower::open(parts, task.clone(), report, false).await;
+    Ok(follower.ok_or_else(|| Error::Internal("cannot read the sync base".to_owned()))?)
+}
+
+/// Sets the namespaces to compare, and returns those that were created there.
+pub(super) async fn list_namespaces<K>(
+    parts: &FollowerParts,
+    task: &Task,
+    tools: &mut Tools<K>,
+) -> Result<Vec<client::Namespace>> {
+    let client = tools.pool.connect(task).await?;
+    let created = client.namespaces().await?;
+    let follower = &tools.follower;
+    follower.find_uncreated(client).await?;
+    let ours = parts.namespaces.all().into_iter().map(|one| one.id.clone());
+    let others = ours
+        .chain(follower.used_here())
+        .chain(task.namespaces.iter().cloned());
+    let listed = created
+        .iter()
+        .map(|one| NamespaceId::new(&one.id))
+        .chain([NamespaceId::default()])
+        .collect();
+    follower
+        .add_namespaces(client, listed, others.collect(), &mut Vec::new())
+        .await?;
+    tools.namespaces = follower.memory().namespaces.iter().cloned().collect();
+    Ok(created)
+}
+
+impl Follower {
+    fn preview_namespaces(&self, theirs: &BTreeSet<NamespaceId>, preview: &mut Preview) {
+        let ours: BTreeSet<_> = self
+            .parts
+            .namespaces
+            .all()
+            .into_iter()
+            .map(|one| one.id.clone())
+            .collect();
+        let shared = self.report().kept.namespaces.clone();
+        for id in theirs.symmetric_difference(&ours) {
+            let side = if theirs.contains(id) {
+                Side::Ours
+            } else {
+                Side::Theirs
+            };
+            let is_created = match self.task.is_read_only {
+                true => side == Side::Ours,
+                false => !shared.contains(id.as_str()),
+            };
+            if is_created && self.task.covers(id) && !id.is_default() {
+                preview.add(side, format!("namespace {id}"), "create", false);
+            }
+        }
+    }
+
+    fn preview_configs(&self, theirs: &Theirs, preview: &mut Preview) {
+        for key in self.all_configs(theirs) {
+            if !theirs.covers(&key) || !is_followed(&key) {
+                continue;
+            }
+            let there = theirs.md5(&key);
+            let here = self.parts.configs.state.get(&key).map(|entry| entry.md5);
+            let base = self.memory().configs.get(&key).copied();
+            let step = self.task.step(there, here, base);
+            let is_merged =
+                key.group() == MAPPING_GROUP && !self.task.is_read_only && there.and(here).is_some();
+            let mut add = |side, action| {
+                let is_conflict = !is_merged && is_conflict(step, there, here, base);
+                preview.add(side, format!("config {}", path(&key)), action, is_conflict);
+            };
+            match step {
+                Step::CopyTo(_) | Step::Settle(_) if is_merged => {
+                    add(Side::Theirs, "update");
+                    add(Side::Ours, "update");
+                }
+                Step::CopyTo(Side::Theirs) | Step::Settle(Side::Ours) => {
+                    add(Side::Theirs, action(there.is_some()))
+                }
+                Step::CopyTo(Side::Ours) | Step::Settle(Side::Theirs) => {
+                    add(Side::Ours, action(here.is_some()))
+                }
+                Step::RemoveFrom(side) => add(side, "delete"),
+                Step::Nothing | Step::Agree(_) | Step::Forget | Step::OnlyHere => {}
+            }
+        }
+    }
+
+    fn preview_instances(&self, theirs: &TheirServices, pool: &Pool, preview: &mut Preview) {
+        let mut ours: BTreeMap<_, _> = self.list_here();
+        ours.retain(|name, _| self.task.covers(&name.namespace_id()));
+        for name in theirs.services.keys() {
+            ours.entry(name.clone()).or_default();
+        }
+        let (rules, now_ms, nothing) = (self.rules(pool.product), self.now_ms(), There::default());
+        for (name, here) in &ours {
+            let there = theirs.services.get(name).unwrap_or(&nothing);
+            let mut known = self.memory().services.remove(name).unwrap_or_default();
+            let plan = known.compare(Comparison {
+                now_ms,
+                there,
+                here,
+                rules,
+            });
+            preview.add_instances(name, &plan, there, &here.persistent.keys().collect());
+        }
+    }
+}

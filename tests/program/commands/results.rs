@@ -1,0 +1,208 @@
+//! A command reports what has happened, and says when that is only a part of what was asked.
+
+use super::with_users::TestServer;
+use support::process::output;
+
+#[test]
+fn undo_skips_publishes_that_changed_nothing() {
+    let server = TestServer::start();
+    let publish = |content: &str, message: &str| {
+        server.ask("POST", &format!("/v3/admin/cs/config?namespaceId=prod&groupName=DEFAULT_GROUP&dataId=a&content={content}&changeMessage={message}"));
+    };
+    publish("good", "r6");
+    publish("bad", "r7");
+    // The repetition is by another user, so it does not count as a part of the first release.
+    let token = server.add_user("job", "prod:*:*", "rw");
+    let target = "/nacos/v3/admin/cs/config?namespaceId=prod&groupName=DEFAULT_GROUP&dataId=a&content=bad&changeMessage=r7";
+    assert_eq!(server.node.ask_as(&token, "POST", target).status, 200);
+    server.ok("config undo prod -m r7 --yes");
+    assert_eq!(server.ok("config get a -n prod"), "good");
+    publish("good", "r8");
+    server
+        .run("config undo prod -m r8 --yes")
+        .ends(1, "nothing to revert");
+}
+
+#[test]
+fn undo_by_message_prefers_the_releases_of_the_caller() {
+    let server = TestServer::start();
+    let [ann, bob] = [("ann", "prod:shop:*"), ("bob", "prod:pay:*")]
+        .map(|(name, resource)| server.add_user(name, resource, "rw"));
+    server.ok(&format!(
+        "config put a one -n prod -g shop -m deploy --token {ann}"
+    ));
+    server.ok(&format!(
+        "config put a one -n prod -g pay -m deploy --token {bob}"
+    ));
+    server.ok(&format!("config undo prod -m deploy --yes --token {ann}"));
+    server
+        .run("config get a -n prod -g shop")
+        .ends(1, "there is no config");
+    server.ok("config get a -n prod -g pay");
+}
+
+#[test]
+fn rollback_removes_a_newer_description() {
+    let server = TestServer::start();
+    server.ok("config put a one");
+    server.ask(
+        "POST",
+        "/v1/cs/configs?group=DEFAULT_GROUP&dataId=a&content=new&desc=newer",
+    );
+    let versions = server.json("config history a");
+    server.ok(&format!(
+        "config rollback a {}",
+        versions[1]["id"].as_str().expect("a version")
+    ));
+    assert!(!server.ok("config get a --json").contains("newer"));
+}
+
+#[test]
+fn approvals_reports_the_rules_that_apply_afterwards() {
+    let server = TestServer::start();
+    assert!(
+        server
+            .ok("namespace approvals prod 1 --of-group secret")
+            .starts_with("changes in prod require 1 approval for group secret\n")
+    );
+    server
+        .run("namespace approvals prod 0")
+        .ends(1, "require 1 approval for group secret");
+}
+
+#[test]
+fn partial_results_say_that_they_are_partial() {
+    let server = TestServer::start();
+    let token = server.add_user("bob", "prod:*:*", "rw");
+    for namespace in ["prod", "public"] {
+        server.ok(&format!("service register db 10.0.0.7:80 -n {namespace}"));
+        server.ok(&format!("config put {namespace}.txt one -n {namespace}"));
+    }
+    let done = server.run(&format!("machine take-out 10.0.0.7 --yes --json --token {token}"));
+    assert!(done.ends(0, "other namespaces").contains("other namespaces"));
+    assert_eq!(server.run("machine take-out 10.0.0.7 --yes").stderr, "");
+    assert_eq!(
+        server
+            .run("changes --limit 2")
+            .ends(0, "only the newest 2 changes")
+            .lines()
+            .count(),
+        3
+    );
+    let own = server
+        .run(&format!("changes --token {token}"))
+        .ends(0, "within your permissions");
+    assert!(own.contains("prod.txt") && !own.contains("public.txt"), "{own}");
+}
+
+#[test]
+fn missing_objects_fail_only_with_must_exist() {
+    let server = TestServer::start();
+    for command in [
+        "agent rm a",
+        "prompt rm a",
+        "skill rm a",
+        "service deregister a 10.0.0.1:80",
+        "role remove a nacos",
+        "permission revoke a public:*:* r",
+        "service callers a",
+        "config history a",
+    ] {
+        server.run(command).ends(0, "warning: ");
+        server.run(&format!("{command} --must-exist")).ends(1, "rnacos: ");
+    }
+}
+
+#[test]
+fn scheduled_change_names_what_it_still_needs() {
+    let server = TestServer::start();
+    let token = server.add_user("ann", "prod:*:*", "rw");
+    server.ok("config put a one -n prod");
+    server.ok("namespace approvals prod 1");
+    let later = format!("-n prod --at 2099-01-01T00:00Z --token {token}");
+    server
+        .run(&format!("config put a two --if-md5 {} {later}", "0".repeat(32)))
+        .ends(1, "the MD5 of");
+    server
+        .run(&format!("config propose a two {later}"))
+        .ends(0, "0 of 1 required approvals");
+}
+
+#[test]
+fn second_administrator_is_an_emergency_while_a_rule_exists() {
+    let server = TestServer::start();
+    let [ann, _] = ["ann", "bob"].map(|name| server.add_user(name, "prod:*:*", "r"));
+    let route = "/v3/console/rnacos/access/administrators?username=";
+    assert_eq!(
+        server
+            .node
+            .ask_as(&ann, "POST", &format!("/nacos{route}ann"))
+            .status,
+        403
+    );
+    server.ask("POST", &format!("{route}bob"));
+    let emergencies = || server.ask("GET", "/v3/console/rnacos/activity?emergency=true");
+    assert!(!emergencies().contains("bob"));
+    server.ok("namespace approvals prod 1");
+    assert_eq!(
+        server
+            .node
+            .ask_as(&ann, "POST", "/nacos/v1/auth/roles?role=ROLE_ADMIN&username=ann")
+            .status,
+        403
+    );
+    server.run("role add ROLE_ADMIN ann").ends(0, "as an emergency");
+    assert!(emergencies().contains("ann"), "{}", emergencies());
+    let refused = server
+        .node
+        .ask_as(&ann, "POST", "/nacos/v1/auth/roles?role=ROLE_ADMIN&username=bob");
+    assert!(
+        refused.body.contains("is not permitted to create"),
+        "{}",
+        refused.body
+    );
+}
+
+#[test]
+fn one_reader_cannot_use_up_the_comments() {
+    let server = TestServer::start();
+    let bots = ["first", "second"].map(|name| server.add_user(name, "public:*:*", "r"));
+    let id = &server.json("config propose a one")["proposal"];
+    let comment = format!("/v3/console/rnacos/proposals?id={id}&action=comment&text=checked");
+    for (bot, accepted) in bots.iter().zip([50, 30]) {
+        let statuses = (0..60).map(|_| server.node.ask_as(bot, "PUT", &format!("/nacos{comment}")).status);
+        assert_eq!(statuses.filter(|status| *status == 200).count(), accepted);
+    }
+    server.ask("PUT", &comment);
+}
+
+#[test]
+fn excluded_configs_are_neither_pulled_nor_pruned() {
+    let server = TestServer::start();
+    for name in [".env", "kept", "a"] {
+        server.ok(&format!("config put {name} one"));
+    }
+    server.run("config pull tree --dry-run").ends(1, "");
+    server.ok("config pull tree --exclude .env --exclude DEFAULT_GROUP/k*");
+    assert!(
+        server
+            .ok("config push tree --prune --yes --exclude kept")
+            .contains("0 deleted, 1 equal")
+    );
+}
+
+#[test]
+fn zip_is_exported_into_a_pipe() {
+    let server = TestServer::start();
+    server.ok("config put a one");
+    let mut command = std::process::Command::new(support::process::program());
+    command
+        .env_clear()
+        .args(["export", "zip", "/dev/stdout", "-e", "env"]);
+    let done = output(command.current_dir(server.directory.path()));
+    assert!(
+        done.status.success() && done.stdout.starts_with(b"PK"),
+        "{done:?}"
+    );
+    assert!(!String::from_utf8_lossy(&done.stdout).contains("the configs of"));
+}

@@ -1,0 +1,173 @@
+//! Import, `follow` and export share one base. A second server stands for Nacos; `tests/suites/migration` runs the same
+//! steps against its mock and against the real one.
+
+use super::with_users::{PASSWORD, TestServer};
+use support::wait::until_blocking;
+
+/// This cluster, after it has imported the configs `a` to `f` and one instance of each of `db` and `cache`.
+struct Imported {
+    here: TestServer,
+    there: TestServer,
+    /// The address of the other registry, with its login.
+    remote: String,
+}
+
+impl Imported {
+    fn start() -> Imported {
+        let (here, there) = (TestServer::start(), TestServer::start());
+        ["a", "b", "c", "d", "e", "f"]
+            .iter()
+            .for_each(|name| put(&there, name, "old"));
+        there.ok("service register db 10.0.0.1:80");
+        there.ok("service register cache 10.0.0.1:80");
+        let remote = format!("{} --remote-user nacos --remote-password {PASSWORD}", there.url());
+        here.ok(&format!("import nacos {remote} --without-users"));
+        Imported { here, there, remote }
+    }
+
+    /// Each kind of change once.
+    fn diverge(&self) {
+        let (here, there) = (&self.here, &self.there);
+        put(here, "a", "here");
+        put(there, "b", "there");
+        here.ok("config rm c");
+        there.ok("config rm d");
+        put(here, "e", "here");
+        put(there, "e", "there");
+        here.ok("service deregister db 10.0.0.1:80");
+        there.ok("service deregister cache 10.0.0.1:80");
+    }
+}
+
+fn put(server: &TestServer, name: &str, content: &str) {
+    server.ask(
+        "POST",
+        &format!("/v1/cs/configs?group=DEFAULT_GROUP&dataId={name}&content={content}"),
+    );
+}
+
+/// The contents of `a` to `f`, and the numbers of instances of `db` and `cache`.
+fn state(server: &TestServer) -> String {
+    let get = |target: String| server.node.ask("GET", &format!("/nacos/v1{target}"));
+    let configs = ["a", "b", "c", "d", "e", "f"]
+        .map(|name| get(format!("/cs/configs?group=DEFAULT_GROUP&dataId={name}")));
+    let configs = configs.map(|answer| {
+        if answer.status == 200 {
+            answer.body
+        } else {
+            "-".to_owned()
+        }
+    });
+    let instances = ["db", "cache"].map(|name| {
+        get(format!("/ns/instance/list?serviceName={name}"))
+            .body
+            .matches("\"port\"")
+            .count()
+    });
+    format!("{} {instances:?}", configs.join(" "))
+}
+
+#[test]
+fn follow_lists_its_writes_and_keeps_the_change_of_each_side() {
+    let sides = Imported::start();
+    let Imported { here, there, remote } = &sides;
+    sides.diverge();
+    let (before, planned) = (state(there), here.ok(&format!("follow nacos {remote} --dry-run")));
+    let to_there = "\n~ config public/DEFAULT_GROUP/a\n- config public/DEFAULT_GROUP/c\n- instance 10.0.0.1:80:DEFAULT of public/DEFAULT_GROUP/db\n";
+    assert!(
+        planned.starts_with("3 writes") && planned.contains(to_there),
+        "{planned}"
+    );
+    assert!(
+        planned.contains("~ config public/DEFAULT_GROUP/e (conflict)"),
+        "{planned}"
+    );
+    assert_eq!(state(there), before);
+    there
+        .run("config get rnacos.follow")
+        .ends(1, "there is no config");
+    assert!(here.ok(&format!("follow nacos {remote}")).contains(to_there));
+    for side in [here, there] {
+        until_blocking("both sides have all changes", || {
+            state(side) == "here there - - there old [0, 0]"
+        });
+    }
+    let status = here.ok("follow status");
+    let conflicts: Vec<_> = status
+        .lines()
+        .filter(|line| line.starts_with("conflict"))
+        .collect();
+    assert_eq!(
+        conflicts,
+        ["conflict, changed on both sides: public/DEFAULT_GROUP/e"]
+    );
+
+    // The base outlasts the task.
+    until_blocking("following ends", || here.run("follow finish").code == 0);
+    until_blocking("the task is gone", || here.run("follow status").code == 1);
+    put(there, "a", "newer");
+    here.ok(&format!(
+        "export nacos {remote} --policy overwrite --prune --without-users"
+    ));
+    assert_eq!(state(there), "newer there - - there old [0, 0]");
+}
+
+#[test]
+fn export_and_import_keep_what_only_the_target_has_changed() {
+    let sides = Imported::start();
+    let Imported { here, there, remote } = &sides;
+    sides.diverge();
+    let exported = here.ok(&format!(
+        "export nacos {remote} --policy overwrite --prune --without-users"
+    ));
+    assert_eq!(state(there), "here there - - here old [0, 0]");
+    assert_eq!(exported.matches("conflict").count(), 1, "{exported}");
+    put(here, "a", "newer");
+    here.ok("config rm f");
+    here.ok(&format!(
+        "import nacos {remote} --policy overwrite --without-users"
+    ));
+    assert_eq!(state(here), "newer there - old here - [0, 1]");
+    here.ok(&format!(
+        "import nacos {remote} --policy overwrite --without-users --ignore-base"
+    ));
+    assert_eq!(state(here), "here there - old here old [0, 1]");
+}
+
+#[test]
+fn base_does_not_apply_to_another_registry() {
+    let (sides, empty) = (Imported::start(), TestServer::start());
+    let remote = format!("{} --remote-user nacos --remote-password {PASSWORD}", empty.url());
+    let planned = sides.here.ok(&format!("follow nacos {remote} --dry-run"));
+    assert!(
+        planned.starts_with("There is no sync base") && planned.contains("0 writes to this cluster"),
+        "{planned}"
+    );
+    sides.here.ok(&format!("export nacos {remote} --without-users"));
+    assert_eq!(state(&empty), "old old old old old old [1, 1]");
+    // The same registry under another name still has its base.
+    sides.there.ok("config rm a");
+    let planned = sides.here.ok(&format!(
+        "follow nacos {} --dry-run",
+        sides.remote.replace("127.0.0.1", "localhost")
+    ));
+    assert!(
+        planned.contains("1 write to this cluster:\n- config public/DEFAULT_GROUP/a"),
+        "{planned}"
+    );
+}
+
+#[test]
+fn read_only_copy_follows_a_change_of_the_type() {
+    let (here, there) = (TestServer::start(), TestServer::start());
+    there.ok("config put a one -n prod --type text");
+    here.ok(&format!(
+        "follow rnacos {} --remote-user nacos --remote-password {PASSWORD} --namespaces prod",
+        there.url()
+    ));
+    until_blocking("it is copied", || here.run("config get a -n prod").code == 0);
+    there.ok("config put a one -n prod --type yaml");
+    until_blocking("its type is copied", || {
+        here.ok("config ls -n prod").contains("yaml")
+    });
+}

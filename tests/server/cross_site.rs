@@ -1,0 +1,69 @@
+//! Pages of other sites cannot write to a server without logins.
+
+use support::door::Door;
+
+async fn publish(server: &Door, headers: &str) -> u16 {
+    let target = "/nacos/v1/cs/configs?dataId=a&group=g&content=1";
+    let request = format!(
+        "POST {target} HTTP/1.1\r\n{}\r\ncontent-length: 0\r\n\r\n",
+        headers.replace("; ", "\r\n")
+    );
+    server.raw(request).await.status
+}
+
+#[tokio::test]
+async fn writes_from_other_sites_are_refused() {
+    let server = Door::open(&[("RNACOS_HTTP_ALLOWED_ORIGINS", "https://tools.example")]).await;
+    for (headers, status) in [
+        (
+            "host: a:8848; origin: https://other.example; sec-fetch-site: cross-site",
+            403,
+        ),
+        (
+            "host: localhost:8848; origin: http://localhost:3000; sec-fetch-site: same-site",
+            403,
+        ),
+        ("host: a:8848; origin: http://other.example", 403),
+        ("host: a:8848; origin: http://a:3000", 403),
+        ("host: a:8848; origin: null", 403),
+        ("host: a:8848", 200),
+        ("host: a:8848; origin: http://a:8848", 200),
+        (
+            "host: a:8848; origin: https://tools.example; sec-fetch-site: cross-site",
+            200,
+        ),
+        // Behind reverse proxies.
+        (
+            "host: a:8848; origin: https://nacos.example; sec-fetch-site: same-origin",
+            200,
+        ),
+        ("host: nacos.example; origin: http://nacos.example:8080", 200),
+        (
+            "host: a:8848; origin: http://nacos.example; x-forwarded-host: nacos.example",
+            200,
+        ),
+        (
+            "host: a:8848; origin: http://nacos.example; x-rnacos-console: 1",
+            200,
+        ),
+    ] {
+        assert_eq!(publish(&server, headers).await, status, "{headers}");
+    }
+    server.close().await;
+}
+
+#[tokio::test]
+async fn public_host_names_must_be_allowed() {
+    let server = Door::open(&[("RNACOS_HTTP_ALLOWED_HOSTS", "nacos.example")]).await;
+    for host in [
+        "nacos.example:80",
+        "localhost:8848",
+        "127.0.0.1",
+        "[::ffff:1.2.3.4]:80",
+        "host.docker.internal",
+    ] {
+        assert_eq!(publish(&server, &format!("host: {host}")).await, 200, "{host}");
+    }
+    assert_eq!(publish(&server, "host: rebound.example:8848").await, 403);
+    server.close().await;
+}
