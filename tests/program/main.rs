@@ -1,6 +1,7 @@
 //! Tests of the program `rnacos` as operators use it: the server process, its commands, upgrades and data folders.
 
 mod commands;
+mod contract;
 mod dev;
 mod gathering;
 mod kinds;

@@ -1,0 +1,141 @@
+//! The contract of the command line with scripts: exit codes, JSON documents, table columns and defaults. Sentences for
+//! people are not part of it.
+//!
+//! `tests/fixtures/released/f9e5643.commands.txt` is what version 0.4 does for the cases in `contract/cases.txt`. To record
+//! it again, set `RECORD_WITH` to the path of that program. JSON documents may gain fields.
+
+mod observe;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+use std::path::Path;
+
+use self::observe::{CASES, help_of_all_commands, run_cases};
+use support::process::program;
+
+const RECORDED: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/tests/fixtures/released/f9e5643.commands.txt"
+);
+
+/// The deliberate differences from version 0.4: the case, and what it does now. With `--json`, only its exit code is compared.
+const DIFFERENCES: &[(&str, &str)] = &[
+    // A display name is not an ID.
+    ("config put a.yaml one -n Production --dry-run", "1 nothing"),
+    // Nothing is relaxed.
+    ("namespace approvals prod 0 --of-group sandbox", "1 nothing"),
+    // These succeed again, as in version 0.3.
+    (
+        "config history b.yaml -n prod",
+        "0 VERSION|WHEN (UTC)|WHAT|WHO|RELEASE|WHY",
+    ),
+    ("service callers absent", "0 WHAT|NAME|COUNT|WHERE"),
+    ("service deregister db 10.0.0.9:80", "0 text"),
+    ("role remove dev eve", "0 text"),
+    ("permission revoke dev test:*:* r", "0 text"),
+    ("agent rm absent", "0 text"),
+    ("prompt rm absent", "0 text"),
+    ("skill rm absent", "0 text"),
+    ("skill push nightly", "0 text"),
+    // These were refused.
+    ("role add ROLE_ADMIN bob", "0 text"),
+    ("changes $ANN", "0 WHEN (UTC)|WHO|WHAT|TO WHAT"),
+];
+
+/// Commands that refused or ignored `--json` in version 0.4, and now print a document.
+const NEW_JSON: &[&str] = &[
+    "user ",
+    "role ",
+    "permission ",
+    "recover ",
+    "backup cat ",
+    "config diff ",
+    "config history a.yaml $VERSION",
+];
+
+/// Commands that print no data.
+const WITHOUT_JSON: &[&str] = &["completions", "man"];
+
+/// What a failure prints with `--json`, where version 0.4 printed nothing.
+const FAILURE: &str = "1 json .done:bool .message:string";
+
+fn parse(recorded: &str) -> BTreeMap<&str, &str> {
+    recorded
+        .lines()
+        .filter_map(|line| line.split_once(" => "))
+        .collect()
+}
+
+/// Whether an observation has the exit code and all fields of an earlier one.
+fn includes(now: &str, before: &str) -> bool {
+    let words = |text| BTreeSet::from_iter(str::split(text, ' '));
+    now == before || (before.contains(" json") && words(before).is_subset(&words(now)))
+}
+
+fn observe(program: &Path) -> String {
+    let [plain, json] = std::thread::scope(|scope| {
+        [false, true]
+            .map(|json| scope.spawn(move || run_cases(program, json)))
+            .map(|run| run.join().expect("the cases run"))
+    });
+    let mut observed = plain + &json;
+    for (command, help) in help_of_all_commands(program) {
+        for (flag, default) in observe::defaults(&help) {
+            writeln!(observed, "default of {command} {flag} => {default}").expect("it is a string");
+        }
+    }
+    observed
+}
+
+#[test]
+fn commands_keep_the_contract_of_version_0_4() {
+    if let Some(released) = std::env::var_os("RECORD_WITH") {
+        std::fs::write(RECORDED, observe(Path::new(&released))).expect("the file is writable");
+    }
+    let (recorded, observed) = (
+        std::fs::read_to_string(RECORDED).expect("a recording"),
+        observe(&program()),
+    );
+    let (recorded, observed) = (parse(&recorded), parse(&observed));
+    let mut broken = String::new();
+    for (case, before) in &recorded {
+        let now = observed.get(case).copied().unwrap_or("missing");
+        let plain = case.strip_suffix(" --json");
+        let difference = DIFFERENCES
+            .iter()
+            .find(|(named, _)| *named == plain.unwrap_or(case));
+        let is_kept = match (plain, difference) {
+            (None, Some((_, expected))) => now == *expected && now != *before,
+            (None, None) => now == *before,
+            (Some(plain), _)
+                if difference.is_some() || NEW_JSON.iter().any(|start| plain.starts_with(start)) =>
+            {
+                let code = observed[plain].split(' ').next().expect("an exit code");
+                now.starts_with(&format!("{code} json"))
+            }
+            (Some(_), _) if *before == "1 nothing" => includes(now, FAILURE),
+            (Some(_), _) => includes(now, before),
+        };
+        if !is_kept {
+            writeln!(broken, "{case}\n  0.4: {before}\n  now: {now}").expect("it is a string");
+        }
+    }
+    assert!(broken.is_empty(), "{broken}");
+}
+
+#[test]
+fn every_command_has_a_case_and_accepts_json() {
+    for (command, help) in help_of_all_commands(&program()) {
+        if help.contains("\nCommands:") && command != "backup" {
+            continue;
+        }
+        let has_case = CASES
+            .lines()
+            .any(|case| format!("{case} ").starts_with(&format!("{command} ")));
+        assert!(has_case, "add `{command}` to contract/cases.txt");
+        assert!(
+            help.contains("--json") || WITHOUT_JSON.contains(&&*command),
+            "{command} lacks --json"
+        );
+    }
+}

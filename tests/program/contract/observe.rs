@@ -1,0 +1,248 @@
+//! Runs the cases with one version of the program, and reduces each result to what scripts rely on.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::path::Path;
+use std::process::{Command, Output, Stdio};
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use support::ports;
+use support::process::{Node, output, output_of};
+use support::wait::until_blocking;
+
+pub(super) const CASES: &str = include_str!("cases.txt");
+const PASSWORD: &str = "correct-horse-9";
+
+/// The files that the cases name.
+const FILES: [(&str, &str); 7] = [
+    ("one", "value: 1\n"),
+    ("two", "value: 2\n"),
+    ("password", PASSWORD),
+    (
+        "mcp.json",
+        r#"{"serverSpecification": {"name": "weather", "protocol": "stdio", "versionDetail": {"version": "1.0.0"}}}"#,
+    ),
+    (
+        "agent.json",
+        r#"{"name": "planner", "version": "1.0.0", "protocolVersion": "0.3.0", "preferredTransport": "JSONRPC", "url": "http://10.0.0.1:80"}"#,
+    ),
+    (
+        "skill/SKILL.md",
+        "---\nname: pdf\ndescription: Reads PDF files\n---\nText\n",
+    ),
+    (
+        "nightly/SKILL.md",
+        "---\nname: pdf\ndescription: Reads PDF files\nversion: nightly\n---\nMore\n",
+    ),
+];
+
+/// A server, with the directory in which commands run.
+struct Site<'a> {
+    program: &'a Path,
+    directory: TempDir,
+    node: Node,
+}
+
+impl<'a> Site<'a> {
+    fn start(program: &'a Path, more: &str) -> Site<'a> {
+        let (directory, http) = (TempDir::new().expect("a directory"), ports::free());
+        let settings = format!(
+            "RNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={http}\nRNACOS_GRPC_PORT={}\nRNACOS_HTTP_CONSOLE_PORT=0\nRNACOS_DATA_DIR=db\n{more}",
+            ports::free()
+        );
+        for (name, content) in FILES.into_iter().chain([(".env", &*settings)]) {
+            let path = directory.path().join(name);
+            fs::create_dir_all(path.parent().expect("a parent")).expect("a directory");
+            fs::write(path, content).expect("a file");
+        }
+        let mut command = Command::new(program);
+        command.env_clear().current_dir(directory.path());
+        let node = Node::run(command, http, &directory.path().join("log"));
+        node.wait_until_ready();
+        until_blocking("the highest feature level", || {
+            let metrics = node.ask("GET", "/metrics").body;
+            let value = |name| metrics.lines().find_map(|line| line.strip_prefix(name));
+            value("rnacos_feature_level ")
+                .is_some_and(|level| Some(level) == value("rnacos_feature_level_known "))
+        });
+        Site {
+            program,
+            directory,
+            node,
+        }
+    }
+
+    fn run(&self, line: &str) -> Output {
+        let (line, input) = line.split_once(" < ").unwrap_or((line, ""));
+        let input = File::open(self.directory.path().join(input))
+            .ok()
+            .filter(|_| !input.is_empty());
+        let mut command = Command::new(self.program);
+        command
+            .env_clear()
+            .env("PATH", "/usr/bin:/bin")
+            .env("EDITOR", "true")
+            .current_dir(self.directory.path());
+        command
+            .args(line.split(' '))
+            .stdin(input.map_or_else(Stdio::null, Stdio::from));
+        output_of(
+            command
+                .stdout(Stdio::piped())
+                .stderr(Stdio::piped())
+                .spawn()
+                .expect("it starts"),
+        )
+    }
+
+    fn ids(&self, line: &str) -> Vec<u64> {
+        let rows: Vec<Value> = serde_json::from_slice(&self.run(line).stdout).expect("a list");
+        let id = |row: &Value| row["id"].as_u64().or_else(|| row["id"].as_str()?.parse().ok());
+        rows.iter().filter_map(id).collect()
+    }
+
+    /// The command line of a case. Text after ` -- ` only tells it from an equal case.
+    fn expand(&self, case: &str, other: &Site<'_>) -> String {
+        let mut line = case.split(" -- ").next().unwrap_or_default().to_owned();
+        if line.contains("$PROPOSAL") {
+            let newest = self.ids("config proposals --json").into_iter().max();
+            line = line.replace("$PROPOSAL", &newest.expect("a proposal").to_string());
+        }
+        if line.contains("$VERSION") {
+            let oldest = self.ids("config history a.yaml -n prod --json").into_iter().min();
+            line = line.replace("$VERSION", &oldest.expect("a version").to_string());
+        }
+        line.replace("$OTHER", &format!("http://{}", other.node.http()))
+            .replace("$ANN", &format!("--user ann --password {PASSWORD}"))
+            .replace("$ADMIN", &format!("--user nacos --password {PASSWORD}"))
+    }
+}
+
+/// One line for each case: `CASE => EXIT_CODE SHAPE`.
+pub(super) fn run_cases(program: &Path, json: bool) -> String {
+    let site = Site::start(
+        program,
+        &format!("RNACOS_INIT_ADMIN_PASSWORD={PASSWORD}\nRNACOS_WEBHOOK_NETWORKS=127.0.0.0/8\n"),
+    );
+    let other = Site::start(program, "RNACOS_ENABLE_CONSOLE_AUTH=false\n");
+    let flag = if json { " --json" } else { "" };
+    let observe = |case: &str| {
+        let line = site.expand(case, &other);
+        let (line, input) = line.split_at(line.find(" < ").unwrap_or(line.len()));
+        let done = site.run(&format!("{line}{flag}{input}"));
+        let code = done.status.code().expect("an exit code");
+        if json && code == 2 {
+            // Version 0.4 refuses the flag for some commands, and later cases need their effect.
+            site.run(&format!("{line}{input}"));
+        }
+        format!(
+            "{case}{flag} => {code} {}\n",
+            shape(&String::from_utf8_lossy(&done.stdout))
+        )
+    };
+    let observed = CASES
+        .lines()
+        .filter(|line| !line.starts_with('#'))
+        .map(observe)
+        .collect();
+    site.node.stop();
+    other.node.stop();
+    observed
+}
+
+/// The fields of a JSON document, the columns of a table, the content of a config, or just that there is text.
+fn shape(printed: &str) -> String {
+    let first = printed.lines().next().unwrap_or_default();
+    if let Some(Ok(document)) = serde_json::Deserializer::from_str(printed)
+        .into_iter::<Value>()
+        .next()
+        && !document.is_number()
+    {
+        let mut fields = BTreeSet::new();
+        add_fields("", &document, &mut fields);
+        return format!("json {}", Vec::from_iter(fields).join(" "));
+    }
+    match first {
+        "" => "nothing".to_owned(),
+        _ if first.starts_with("value: ") => format!("{printed:?}"),
+        _ if first.contains("  ") && first == first.to_uppercase() => {
+            let columns = first.split("  ").map(str::trim).filter(|name| !name.is_empty());
+            Vec::from_iter(columns).join("|")
+        }
+        _ => "text".to_owned(),
+    }
+}
+
+fn add_fields(path: &str, value: &Value, fields: &mut BTreeSet<String>) {
+    let kind = match value {
+        Value::Object(object) => {
+            return object
+                .iter()
+                .for_each(|(name, value)| add_fields(&format!("{path}.{name}"), value, fields));
+        }
+        Value::Array(items) => {
+            items
+                .iter()
+                .for_each(|item| add_fields(&format!("{path}[]"), item, fields));
+            "list"
+        }
+        // Many values are null until something has happened, such as the first comparison of `follow`.
+        Value::Null | Value::Number(_) => "number-or-null",
+        Value::Bool(_) => "bool",
+        Value::String(_) => "string",
+    };
+    fields.insert(format!("{path}:{kind}"));
+}
+
+/// The help of each command and each group of commands.
+pub(super) fn help_of_all_commands(program: &Path) -> Vec<(String, String)> {
+    let (mut pending, mut all) = (vec![String::new()], Vec::new());
+    while let Some(command) = pending.pop() {
+        let printed = output(
+            Command::new(program)
+                .env_clear()
+                .args(command.split_whitespace())
+                .arg("--help"),
+        );
+        let help = String::from_utf8(printed.stdout).expect("text");
+        let listed = help
+            .lines()
+            .skip_while(|line| *line != "Commands:")
+            .skip(1)
+            .take_while(|line| !line.is_empty());
+        let names = listed
+            .filter(|line| !line.starts_with("   "))
+            .filter_map(|line| line.split_whitespace().next());
+        pending.extend(
+            names
+                .filter(|name| *name != "help")
+                .map(|name| format!("{command} {name}").trim().to_owned()),
+        );
+        all.extend((!command.is_empty()).then_some((command, help)));
+    }
+    all
+}
+
+/// Each argument of a help text that has a default of one word. Longer ones are descriptions.
+pub(super) fn defaults(help: &str) -> Vec<(&str, &str)> {
+    let (mut argument, mut found) = ("", Vec::new());
+    for line in help.lines() {
+        let mut words = line.split_whitespace().take(2);
+        if line.len() - line.trim_start().len() <= 6 {
+            argument = words
+                .find(|word| word.starts_with("--") || word.starts_with(['[', '<']))
+                .unwrap_or_default();
+        }
+        let default = line
+            .split_once("[default: ")
+            .and_then(|(_, rest)| rest.split_once(']'));
+        found.extend(
+            default
+                .filter(|(default, _)| !default.contains(' '))
+                .map(|(default, _)| (argument, default)),
+        );
+    }
+    found
+}
