@@ -75,7 +75,7 @@ def main() -> int:
     move.add_options(parser)
     running.add_options(parser)
     options = parser.parse_args()
-    if options.mock or options.check_mock or options.case:
+    if options.mock or options.check_mock or options.case or options.round_trip:
         return running.run(options)
     if options.nacos or options.build:
         return move.run(options)

@@ -3,6 +3,7 @@
 import argparse
 import http.client
 import os
+import subprocess
 import tempfile
 import time
 from collections.abc import Callable, Sequence
@@ -12,6 +13,7 @@ from functools import partial
 from pathlib import Path
 from typing import Protocol
 
+import roundtrip
 import server
 from mock.access import ADMIN, ADMIN_PASSWORD
 from mock.check import compare_with
@@ -45,6 +47,9 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     group = parser.add_argument_group("single faults of a move")
     group.add_argument("--mock", action="store_true", help="run their cases against mocks of Nacos 2.5 and 3.0")
     group.add_argument("--case", metavar="NAMES", help="these cases, comma separated, or `all`; with --mock or --nacos")
+    group.add_argument("--round-trip", action="store_true", help="only the migration and the way back under a workload")
+    group.add_argument("--workload-seed", type=int, default=1, metavar="N", help="seed of that workload")
+    group.add_argument("--timezone", metavar="ZONE", help="time zone of --database")
     group.add_argument(
         "--check-mock", metavar="URL", help="compare the mock with this Nacos; its login is as for --nacos"
     )
@@ -59,11 +64,38 @@ def run(options: argparse.Namespace) -> int:
     if bool(options.nacos) == options.mock:
         raise SystemExit("the cases need either --mock or --nacos URL")
     binary, names = options.server.resolve(), [] if options.case in (None, "all") else options.case.split(",")
-    failed = (
-        against_mocks(binary, names) if options.mock else against_real(binary, Registry(options.nacos, *login), names)
-    )
+    if options.mock:
+        with ThreadPoolExecutor(1) as thread:
+            trip = None if names else thread.submit(round_trip_with_mock, binary, options.workload_seed)
+            failed = 0 if options.round_trip else against_mocks(binary, names)
+            failed += trip.result() if trip else 0
+    elif options.round_trip:
+        failed = round_trip_with_real(binary, options, login)
+    else:
+        failed = against_real(binary, Registry(options.nacos, *login), names)
     print(f"{failed} failures" if failed else "no failures")
     return min(1, failed)
+
+
+def round_trip_with_mock(binary: Path, seed: int) -> int:
+    with Mock(2, TOKEN_TTL_S) as mock:
+        failed = roundtrip.against_mock(binary, Registry(mock.url, ADMIN, ADMIN_PASSWORD), seed)
+    for gap in sorted(mock.nacos.gaps):
+        print(f"round trip: FAILED: the mock cannot answer {gap}", flush=True)
+    return failed + len(mock.nacos.gaps)
+
+
+def round_trip_with_real(binary: Path, options: argparse.Namespace, login: tuple[str, str]) -> int:
+    """The workload uses the last node, so `--restart` must kill another one."""
+    urls = options.nacos.split(",")
+    zone = ["--timezone", options.timezone] if options.timezone else []
+    database = [options.database, *zone] if options.database else []
+
+    def restart() -> None:
+        if options.restart:
+            subprocess.run(options.restart, shell=True, check=True)
+
+    return roundtrip.run(binary, Registry(urls[-1], *login), urls, options.workload_seed, 10, database, restart)
 
 
 def against_mocks(binary: Path, names: list[str]) -> int:

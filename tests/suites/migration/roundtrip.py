@@ -1,0 +1,140 @@
+"""Takes the steps of docs/migration.md and the way back while both sides change, and checks the result against a model."""
+
+import tempfile
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+from commands import must
+from faults.relay import Relay
+from faults.scene import IP, until
+from nodes import Cluster, Said
+from registry import GROUP, Registry, wait
+from workload import SERVICE, Workload
+
+# Items that never change. With them, the deletions stay below the share at which `follow` waits.
+CONSTANT_CONFIGS = 200
+CONSTANT_INSTANCES = 80
+
+
+class RoundTrip:
+    def __init__(self, cluster: Cluster, nacos: Registry, urls: list[str], seed: int, step_s: float) -> None:
+        """The commands use the first of `urls`, and `follow` all of them. The workload uses `nacos`."""
+        self.cluster, self.nacos, self.urls, self.step_s = cluster, nacos, urls, step_s
+        self.namespace = f"model-{seed}-{int(time.time())}"
+        self.workload = Workload(seed, self.namespace, {"Nacos": lambda: nacos, "rnacos": lambda: cluster.api})
+        self.conflicts: list[str] = []
+
+    def rnacos(self, *words: str) -> Said:
+        """Runs a command. Exit code 1 is normal while both sides change."""
+        # The URL of a database has its own login.
+        said = self.cluster.rnacos(*words, remote=None if "mysql" in words else self.nacos)
+        self.conflicts += [line for line in said.out.splitlines() if "conflict" in line]
+        return said
+
+    def copy(self, *words: str) -> Said:
+        """Runs an import or an export, and lets both sides diverge afterwards."""
+        self.workload.separate(False)
+        said = self.rnacos(*words)
+        must(" equal" in said.out or " created" in said.out, f"{words[0]} has failed: {said}")
+        self.workload.separate(True)
+        time.sleep(self.step_s)
+        return said
+
+    def fill(self) -> None:
+        path = self.nacos.route("/console/namespaces", "/admin/core/namespace")
+        names = dict.fromkeys(["customNamespaceId", "namespaceId", "namespaceName"], self.namespace)
+        self.nacos.json("POST", path, None, **names, namespaceDesc="")
+        for number in range(CONSTANT_CONFIGS):
+            self.nacos.publish(self.namespace, GROUP, f"constant-{number}", "1")
+        for port in range(1, CONSTANT_INSTANCES + 1):
+            key = {"namespaceId": self.namespace, "groupName": GROUP, "serviceName": SERVICE}
+            self.nacos.ask("POST", "/v1/ns/instance", None, **key, ip=IP, port=port, ephemeral=False)
+        for number in range(30):
+            self.workload.add("Nacos", is_instance=number % 2 == 0)
+
+    def follow(self) -> None:
+        self.workload.separate(False)
+        said = self.rnacos("follow", "nacos", ",".join(self.urls), "--namespaces", self.namespace, "--take-over")
+        must(said.code == 0 and "no sync base" not in said.out, f"follow does not begin with a base: {said}")
+        self.wait_compared()
+
+    def wait_compared(self) -> None:
+        def is_current() -> bool:
+            self.rnacos("follow", "status")
+            status = self.rnacos("follow", "status", "--json").json
+            return status.get("lagMs") is not None and status["lagMs"] < 2000 and not status["error"]
+
+        wait("a comparison of both sides", is_current, within=180, pause=0.5)
+
+    def finish(self) -> None:
+        self.rnacos("follow", "status")
+        wait("follow finish", lambda: self.rnacos("follow", "finish").code == 0, within=240, pause=1)
+        wait("the end of following", lambda: self.rnacos("follow", "status").out.startswith("no other registry"))
+
+    def run(self, database: list[str], kill_nacos: Callable[[], None]) -> str:
+        self.fill()
+        self.workload.start()
+        if database:
+            self.copy("import", "mysql", *database, "--without-users")
+        self.copy("import", "nacos", self.urls[0], "--without-users")
+        self.follow()
+        time.sleep(self.step_s)
+        leader = self.cluster.leader()
+        assert leader, "the cluster has no leader"
+        leader.kill()
+        time.sleep(self.step_s)
+        leader.start()
+        leader.wait_ready()
+        self.wait_compared()
+        kill_nacos()
+        self.wait_compared()
+        self.finish()
+        self.workload.separate(True)
+        time.sleep(self.step_s)
+        export = ["export", "nacos", self.urls[0], "--policy", "overwrite", "--prune", "--without-users"]
+        self.copy(*export)
+        self.workload.stopped.set()
+        self.workload.join()
+        must(self.workload.failure is None, f"the workload has failed: {self.workload.failure}")
+        said = self.copy(*export)
+        must(said.code == 0, f"the last export has failed: {said}")
+        until("Nacos after the way back", lambda: self.workload.violations("Nacos", self.conflicts), [], 10)
+        self.follow()
+        for side in self.workload.sides:
+            until(f"{side} after following again", lambda: self.workload.violations(side, self.conflicts), [], 90)  # noqa: B023
+        self.finish()
+        items = self.workload.items
+        writes = [value for item in items for _, value in item.history]
+        conflicts = sum(len(item.heads) > 1 for item in items)
+        return f"{len(writes)} writes to {len(items)} items, {writes.count(None)} deletions, {conflicts} conflicts"
+
+
+def run(
+    binary: Path, nacos: Registry, urls: list[str], seed: int, step_s: float, database: list[str], kill: Callable[[], None]
+) -> int:
+    """Returns the number of failures."""
+    with tempfile.TemporaryDirectory(prefix="migration-") as folder, Cluster(binary, Path(folder), 3) as cluster:
+        trip = RoundTrip(cluster, nacos, urls, seed, step_s)
+        try:
+            print(f"round trip, seed {seed}: passed: {trip.run(database, kill)}", flush=True)
+            return 0
+        except RuntimeError as error:
+            lines = (Path(folder) / "commands.log").read_text().splitlines()
+            commands = "\n".join(line for line in lines if "constant-" not in line and line[:1] not in ' {}"')
+            print(f"{commands[-20_000:]}\nround trip, seed {seed}: FAILED: {error}", flush=True)
+            return 1
+        finally:
+            trip.workload.stopped.set()
+
+
+def against_mock(binary: Path, nacos: Registry, seed: int) -> int:
+    """Two relays stand for two nodes of the mock. The first one freezes for longer than a request may take."""
+    with Relay(nacos.url) as first, Relay(nacos.url) as second:
+
+        def freeze() -> None:
+            first.is_open.clear()
+            time.sleep(12)
+            first.is_open.set()
+
+        return run(binary, nacos, [first.url, second.url], seed, 4, [], freeze)
