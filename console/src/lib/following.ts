@@ -46,6 +46,24 @@ export interface Status {
   leftOut?: string[];
   /** Configs that were changed on both sides. */
   lost: (ConfigName & { md5: string })[];
+  /** Persistent instances that were changed on both sides. */
+  instanceConflicts?: string[];
+}
+
+/** A write of the first comparison. */
+export interface PlannedWrite {
+  item: string;
+  action: 'create' | 'update' | 'delete';
+  isConflict: boolean;
+}
+
+/** The first comparison of both sides, before it is carried out. */
+export interface Plan {
+  /** Whether an earlier import, export or sync has recorded what both sides had. */
+  hasBase: boolean;
+  there: PlannedWrite[];
+  here: PlannedWrite[];
+  warnings: string[];
 }
 
 /** An application that still uses the other registry. */

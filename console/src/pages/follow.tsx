@@ -78,7 +78,7 @@ function Followed({ status }: { status: Status }) {
       </div>
       <Facts status={status} />
       <LeftOut all={status.leftOut ?? []} />
-      {status.lost.length > 0 && <Lost status={status} />}
+      {status.lost.length + (status.instanceConflicts?.length ?? 0) > 0 && <Lost status={status} />}
       {phase !== 'ending' && !status.isReadOnly && <Remaining status={status} />}
       {asked === 'finish' && <Finish onClose={() => setAsked(null)} />}
       <Dialog title={t('Change how it is followed')} open={asked === 'change'} onClose={() => setAsked(null)}>
@@ -258,6 +258,7 @@ function Lost({ status }: { status: Status }) {
             </span>
           </li>
         ))}
+        {status.instanceConflicts?.map(instance => <li key={instance}>{instance}</li>)}
       </ul>
     </>
   );

@@ -221,3 +221,16 @@ test('the last administrator is not offered what the server refuses', async () =
   assert.equal(await dialog.getByRole('button', { name: 'Revoke' }).count(), 0);
   assert.deepEqual(wrong, []);
 });
+
+test('a second administrator can be created', async () => {
+  await at.server.call('POST', '/nacos/v3/auth/user', { username: 'deputy', password: PASSWORD });
+  const { page, wrong } = await visit(at, 'access/roles?role=ROLE_ADMIN');
+  await page.getByRole('button', { name: 'Add a user…' }).click();
+  const dialog = page.getByRole('dialog');
+  await dialog.getByText('Administrators have all permissions.').waitFor();
+  await dialog.getByLabel('User').fill('deputy');
+  await confirm(page, 'Assign');
+  await page.getByRole('link', { name: 'deputy' }).waitFor();
+  await at.server.call('DELETE', '/nacos/v3/auth/role', { role: 'ROLE_ADMIN', username: 'deputy' });
+  assert.deepEqual(wrong, []);
+});

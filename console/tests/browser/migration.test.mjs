@@ -76,14 +76,14 @@ test('another registry is followed, and the page names who still uses it', async
   await page.getByLabel('Address').fill(other.address);
   await page.getByLabel('User there').fill('nacos');
   await page.getByLabel('Password there').fill('wrong');
-  const begin = async () => {
-    await page.getByRole('button', { name: 'Begin…' }).click();
-    await confirm(page, 'Begin');
-  };
+  const begin = () => page.getByRole('button', { name: 'Begin…' }).click();
   await begin();
   await page.getByText('The other registry rejects this login').waitFor();
   await page.getByLabel('Password there').fill(PASSWORD);
   await begin();
+  await page.getByRole('dialog').getByText(/^Writes to the other registry: \d/).waitFor();
+  await isAccessible(page);
+  await confirm(page, 'Begin');
   await page.getByText('Both sides are kept equal').waitFor({ timeout: 60_000 });
   // Its node reports every 10 s.
   await page.getByText('0 of 1 instances have moved').waitFor({ timeout: 60_000 });

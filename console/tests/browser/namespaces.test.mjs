@@ -83,7 +83,7 @@ test('all settings of a namespace are made on a phone, and a reader sees them wi
   await page.getByRole('button', { name: 'Set a rule…' }).click();
   const dialog = page.getByRole('dialog');
   await dialog.getByText('Could approve (2): nacos, writer').waitFor();
-  await dialog.getByText(/^Lowering the rule takes 2 administrators.*give an administrator the role/).waitFor();
+  await dialog.getByText(/^Relaxing this rule later requires 2 administrators.*assign the role ROLE_ADMIN/).waitFor();
   await dialog.getByLabel('Others who must approve').selectOption('2');
   await dialog.getByText(/^Too few: with the author it takes 3 users/).waitFor();
   await looksGood(page, 'rule-phone');
@@ -162,8 +162,8 @@ test('while a rule is lowered, the dialog does not count administrators by the l
   const { page, wrong } = await visit(at, 'namespaces/id/strict');
   const dialog = page.getByRole('dialog');
   await page.getByRole('button', { name: 'Change the rule…' }).click();
-  await dialog.getByText(/^Lowering the rule takes 3/).waitFor();
+  await dialog.getByText(/^Relaxing this rule later requires 3/).waitFor();
   await dialog.getByLabel('Others who must approve').selectOption('1');
-  await dialog.getByText(/^Lowering the rule takes/).waitFor({ state: 'detached' });
+  await dialog.getByText(/^Relaxing this rule later requires/).waitFor({ state: 'detached' });
   assert.deepEqual(wrong, []);
 });

@@ -186,4 +186,5 @@ export const access: Record<string, string> = {
   'There are more users and permissions than this page can list. Search for a role to see all that it has.': '用户和权限太多，本页无法全部列出。请搜索角色，查看它的全部用户和权限。',
   'Type it again': '再次输入',
   '{{count}} roles': '{{count}} 个角色',
+  'Administrators have all permissions. While an approval rule exists, this is audited and reported as an emergency.': '管理员拥有全部权限。存在审批规则时，此操作会按紧急操作审计并通知。',
 };

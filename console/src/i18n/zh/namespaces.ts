@@ -88,7 +88,7 @@ export const namespaces: Record<string, string> = {
   'It is not known who could approve.': '无法获知谁可以审批。',
   'Could approve ({{number}}): {{names}}': '可审批的用户（{{number}}）：{{names}}',
   'Too few: with the author it takes {{needed}} users who may write this. Otherwise a change cannot get its approvals.': '人数不足：连同申请人，需要 {{needed}} 个有写权限的用户，否则变更将无人审批。',
-  'Lowering the rule takes {{needed}} administrators, and there are only these: {{names}}. Further ones come from logins of the company. Otherwise give an administrator the role ROLE_EMERGENCY.': '放宽规则需要 {{needed}} 位管理员，目前只有：{{names}}。更多管理员需通过企业登录获得；否则请授予某位管理员 ROLE_EMERGENCY 角色。',
+  'Relaxing this rule later requires {{needed}} administrators. Current administrators: {{names}}. To add one, assign the role ROLE_ADMIN to a user.': '之后放宽此规则需要 {{needed}} 位管理员。当前的管理员：{{names}}。如需增加，请为用户分配 ROLE_ADMIN 角色。',
   'Open users and roles': '打开用户和角色',
   'Needs no approval': '无需审批的内容',
   'Configs that no rule names': '规则未涉及的配置',

@@ -39,8 +39,8 @@ export const server: Record<string, string> = {
   '{} is not a JSON list: {}': '{1} 不是 JSON 列表：{2}',
   'a key must have 1 to {} bytes': '键的长度须为 1 到 {1} 字节',
   'at most {} keys may differ in a namespace': '每个命名空间最多允许 {1} 个键不同',
-  'too few administrators can approve this proposal. Further ones come from logins of the company. An administrator with the role ROLE_EMERGENCY can lower the rule in an emergency':
-    '能审批该申请的管理员不足。更多管理员需通过企业登录获得。紧急情况下，拥有 ROLE_EMERGENCY 角色的管理员可直接降低规则',
+  'too few administrators can approve this proposal. Assign the role ROLE_ADMIN to another user, then propose it again. An administrator with the role ROLE_EMERGENCY can relax the rule in an emergency':
+    '能审批该申请的管理员不足。请为另一位用户分配 ROLE_ADMIN 角色，然后重新申请。紧急情况下，拥有 ROLE_EMERGENCY 角色的管理员可直接放宽规则',
   'there is no such proposal': '没有该变更申请',
   'the proposal has ended': '该变更申请已结束',
   'the proposal was changed meanwhile: look at it again': '该变更申请已被修改：请重新查看',
@@ -63,7 +63,9 @@ export const server: Record<string, string> = {
   'a proposal changes configs, or a prompt or a skill: withdraw it and open another one': '变更申请只能修改配置，或修改一个提示词或技能：请撤回后另建变更申请',
   'there is no namespace with the id {}: `rnacos namespace ls` shows the ids': '不存在 ID 为 {1} 的命名空间',
   'too few users could approve changes of {}/{}: {} may write them, and the rule takes {} with the author. Give more users the permission to write': '能批准 {1}/{2} 变更的用户不足：{3} 人有写权限，而规则连同作者需要 {4} 人。请为更多用户授予写权限',
-  'lowering these rules takes {} administrators, and the cluster has {}. Further ones come from logins of the company. Otherwise lower them in an emergency, with the role {}': '降低这些规则需要 {1} 名管理员，集群中只有 {2} 名。更多管理员需通过企业登录获得；否则请由拥有 {3} 角色的用户紧急降低',
+  'relaxing these rules later requires {} administrators, and the cluster has {}. To add one, assign the role {} in the console, or run `rnacos role add {} USER`': '之后放宽这些规则需要 {1} 名管理员，集群中只有 {2} 名。如需增加，请在控制台中分配 {3} 角色，或执行 rnacos role add {4} USER',
+  'the proposal has {} of {} required approvals, and is published at the scheduled time only if it has all by then': '该申请已获得 {1} 个批准（共需 {2} 个），只有在计划时间前获得全部批准才会发布',
+  'proposal {} has too many comments; the rest are reserved for other users': '变更申请 {1} 的评论过多，剩余名额保留给其他用户',
   'the proposal needs more approvals': '该变更申请需要更多批准',
   'whoever has set the time may not publish all of these configs': '设置时间的用户无权发布所有这些配置',
   '{}; nothing was published': '{1}；未发布任何内容',

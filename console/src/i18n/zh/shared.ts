@@ -4,6 +4,7 @@ export const shared: Record<string, string> = {
   '2 hours': '2 小时',
   '30 minutes': '30 分钟',
   '8 hours': '8 小时',
+  Delete: '删除',
   Access: '访问控制',
   Action: '操作',
   Address: '地址',

@@ -17,16 +17,21 @@ export function useAllowed(): Record<string, string> {
   return { r: t('read'), w: t('write'), rw: t('read and write') };
 }
 
+export const ADMINISTRATORS = 'ROLE_ADMIN';
+
 /** One request for each user: what some have got and others have not is told for each of them. */
 export function AssignRole({ role, user, onClose }: { role?: string; user?: string; onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const [results, setResults] = useState<{ user: string; error: string }[]>([]);
+  const [typed, setTyped] = useState(role);
   const assign = async (form: FormData): Promise<unknown> => {
     const users = text(form, 'user').split(',').map(user => user.trim()).filter(Boolean);
     const done: typeof results = [];
     for (const user of users) {
-      const error = await post('v3/auth/role', { role: text(form, 'role'), username: user }).then(
+      // The route of Nacos refuses the role of administrators.
+      const path = text(form, 'role') === ADMINISTRATORS ? 'v3/console/rnacos/access/administrators' : 'v3/auth/role';
+      const error = await post(path, { role: text(form, 'role'), username: user }).then(
         () => '',
         (refused: unknown) => (refused instanceof Error ? refused.message : String(refused)),
       );
@@ -38,7 +43,8 @@ export function AssignRole({ role, user, onClose }: { role?: string; user?: stri
   };
   return (
     <FormDialog title={t('Assign a role')} action={t('Assign')} onClose={onClose} onDo={assign}>
-      <RoleField role={role} autoFocus={!role} />
+      <RoleField role={role} autoFocus={!role} onType={setTyped} />
+      {typed === ADMINISTRATORS && <p className="warn">{t('Administrators have all permissions. While an approval rule exists, this is audited and reported as an emergency.')}</p>}
       <Field name={t('User')} help={t('Separate several users with commas.')}>
         <input name="user" required autoFocus={!!role} defaultValue={user} list="known-users" autoComplete="off" />
         <Offered id="known-users" path="v3/auth/user/list" field="username" />

@@ -13,7 +13,7 @@ import { Empty, Loaded } from '../../ui/loaded';
 import { Resource } from '../../ui/namespace';
 import { FormDialog, Pager, SearchField, useFilters } from '../../ui/parts';
 import { useTell } from '../../ui/told';
-import { AddPermission, AssignRole, useAllowed } from './grant';
+import { ADMINISTRATORS, AddPermission, AssignRole, useAllowed } from './grant';
 import { useLossText } from './loss';
 import { useIsLastAdministrator } from './people';
 
@@ -23,8 +23,6 @@ const FEW = 8;
 /** Rows of one request, and the most requests for a list. Beyond that, the page asks for a search. */
 const ASKED = 1_000;
 const PAGES_MAX = 20;
-
-const ADMINISTRATORS = 'ROLE_ADMIN';
 
 type Grant = { role: string; resource: string; action: string };
 
@@ -135,8 +133,7 @@ function RoleRow({ role: { name: role, users, permissions }, onAsk }: { role: Ro
             </li>
           ))}
         />
-        {/* The server refuses to assign ROLE_ADMIN, as Nacos does. */}
-        {!isAdministrators && asking(t('Add a user…'), { what: 'assign', role })}
+        {asking(t('Add a user…'), { what: 'assign', role })}
       </td>
       <td>
         {isAdministrators && <p className="second">{t('Administrator: all permissions')}</p>}

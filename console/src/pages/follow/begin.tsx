@@ -3,13 +3,14 @@
 import { type FormEvent, useEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Refusal, post } from '../../api';
-import type { Status } from '../../lib/following';
+import type { Plan, Status } from '../../lib/following';
 import { punct } from '../../lib/punctuation';
 import { idsOf } from '../../lib/registry';
 import { useRefresh } from '../../session';
 import { Field, FormDialog } from '../../ui/parts';
 import { Login } from '../import/login';
 import { understood } from '../import/said';
+import { PlannedWrites } from './plan';
 import { FOLLOW } from './status';
 
 /** What the server says if another cluster follows the registry. */
@@ -22,7 +23,7 @@ export function Begin({ now, onDone }: { now?: Status; onDone?: () => void }) {
   const [typed, setTyped] = useState({ url: now?.url ?? '', user: now?.user ?? '', password: '', configs: now?.decides ?? 'theirs', namespaces: now?.namespaces.join(', ') ?? '', takeOver: false, decrypt: now?.decrypts ?? false });
   const [busy, setBusy] = useState(false);
   const [said, setSaid] = useState('');
-  const [asks, setAsks] = useState(false);
+  const [plan, setPlan] = useState<Plan | null>(null);
   const form = useRef<HTMLFormElement>(null);
   const isTaken = TAKEN.test(said);
   const { about, words } = understood(isTaken ? '' : said);
@@ -34,19 +35,19 @@ export function Begin({ now, onDone }: { now?: Status; onDone?: () => void }) {
     event.preventDefault();
     // The same registry is followed already.
     if (now) void begin();
-    else setAsks(true);
+    else void send<Plan>(`${FOLLOW}/plan`, setPlan);
   };
   /** What is refused is told beside its field. */
-  const begin = (): Promise<void> => {
+  const send = <T,>(path: string, then: (answer: T) => unknown): Promise<unknown> => {
     setBusy(true);
     setSaid('');
     const { url, user, password, configs, namespaces, takeOver, decrypt } = typed;
-    return post(FOLLOW, { url: url.trim(), remoteUser: user.trim(), remotePassword: password, decrypt, configs, namespaces: idsOf(namespaces), takeOver, readOnly: now?.isReadOnly ?? false })
-      .then(refresh)
-      .then(onDone)
+    return post<T>(path, { url: url.trim(), remoteUser: user.trim(), remotePassword: password, decrypt, configs, namespaces: idsOf(namespaces), takeOver, readOnly: now?.isReadOnly ?? false })
+      .then(then)
       .catch((error: unknown) => setSaid(error instanceof Refusal ? error.said : String(error)))
       .finally(() => setBusy(false));
   };
+  const begin = (): Promise<unknown> => send(FOLLOW, () => refresh().then(onDone));
   return (
     <form className="stack" ref={form} onSubmit={submit} aria-label={t('Follow another registry')}>
       <Field name={t('Address')} help={t('Such as http://10.0.0.1:8848; several nodes with commas between them. The nodes of this cluster must reach them.')} error={about === 'address' ? words : ''}>
@@ -94,11 +95,11 @@ export function Begin({ now, onDone }: { now?: Status; onDone?: () => void }) {
           </button>
         )}
       </div>
-      {asks && (
-        <FormDialog title={t('Follow {{url}}?', { url: typed.url.trim() })} action={t('Begin')} onClose={() => setAsks(false)} onDo={begin}>
-          <p>{t('Configs and instances that only one side has are copied to the other one at once, also into the other registry.')}</p>
+      {plan && (
+        <FormDialog title={t('Follow {{url}}?', { url: typed.url.trim() })} action={t('Begin')} onClose={() => setPlan(null)} onDo={begin}>
+          <PlannedWrites plan={plan} />
           <p>
-            {t('If a config differs:')} {typed.configs === 'ours' ? t('this cluster wins') : t('the other registry wins')}{punct('.')}{' '}
+            {t('In a conflict:')} {typed.configs === 'ours' ? t('this cluster wins') : t('the other registry wins')}{punct('.')}{' '}
             <span className="second">{t('The text that has lost is in the history of the config.')}</span>
           </p>
         </FormDialog>

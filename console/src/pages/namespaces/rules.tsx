@@ -102,7 +102,7 @@ export function Consequences({ outlook, saysLocked = true, onCoverAi }: { outloo
     <>
       {isLocked && (
         <p className="warn">
-          {t('Lowering the rule takes {{needed}} administrators, and there are only these: {{names}}. Further ones come from logins of the company. Otherwise give an administrator the role ROLE_EMERGENCY.', { needed: needed + 1, names: someOf(administrators) })}
+          {t('Relaxing this rule later requires {{needed}} administrators. Current administrators: {{names}}. To add one, assign the role ROLE_ADMIN to a user.', { needed: needed + 1, names: someOf(administrators) })}
         </p>
       )}
       {saysLocked && (isLocked || isShort) && (
