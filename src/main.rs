@@ -69,7 +69,7 @@ fn serve(loaded: Loaded, run: impl AsyncFnOnce(Settings) -> ExitCode) -> ExitCod
 
 async fn run(settings: Settings) -> ExitCode {
     let Ok(mut signals) = StopSignals::listen() else {
-        return refuse("signals cannot be received");
+        return refuse("failed to install signal handlers");
     };
     loop {
         let started = tokio::select! {
@@ -116,7 +116,7 @@ async fn run(settings: Settings) -> ExitCode {
 /// Runs the server of `rnacos dev`. It is never repaired, because its data are thrown away.
 async fn run_dev(dev: &Dev) -> Result<(), String> {
     let endings = dev.endings();
-    let mut endings = endings.map_err(|error| format!("signals cannot be received: {error}"))?;
+    let mut endings = endings.map_err(|error| format!("failed to install signal handlers: {error}"))?;
     // Not cancelled: a thread of the start could make the folder again after it was deleted.
     let (server, settings) = dev.start(Server::start).await?;
     let ready = async {

@@ -218,7 +218,7 @@ impl Server {
         while !self.reader.upgrade().is_some_and(is_prepared) {
             anyhow::ensure!(
                 clock::now() < until,
-                "the server is not ready after a minute: see its log"
+                "the server did not become ready within one minute: see its log"
             );
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
@@ -237,7 +237,7 @@ impl Server {
             // The core's loop has ended without reporting a failure. Nothing else would end the process in this case.
             status = status.wait_for(|status| status.failure.is_some()) => match status {
                 Ok(status) => status.failure.clone().unwrap_or_default(),
-                Err(_) => "the core has stopped".to_owned(),
+                Err(_) => "the Raft core has stopped".to_owned(),
             },
         }
     }
@@ -301,7 +301,7 @@ impl Server {
     /// # Errors
     /// The folder cannot be opened.
     pub async fn repair(self) -> anyhow::Result<()> {
-        tracing::warn!("this node has a damaged table: it starts anew and repairs itself");
+        tracing::warn!("this node has a corrupt table; restarting to repair it");
         let settings = self.settings.clone();
         self.end().await;
         folder::open(folder::take_again(&settings).await?, &settings, true)
@@ -332,8 +332,8 @@ impl Server {
         let status = handle.status();
         if status.leads() && status.raft.configuration.voters.len() > 1 && status.failure.is_none() {
             match handle.transfer(None, clock::now() + HAND_OVER_WITHIN).await {
-                Ok(()) => tracing::info!("leadership handed over"),
-                Err(refusal) => tracing::warn!(%refusal, "leadership not handed over: the others will elect"),
+                Ok(()) => tracing::info!("transferred leadership"),
+                Err(refusal) => tracing::warn!(%refusal, "failed to transfer leadership; the other nodes will elect a leader"),
             }
         }
         clients.begin();
@@ -342,12 +342,12 @@ impl Server {
         let stopped = node.drained(shutdown_timeout).await;
         let closing = tokio::task::spawn_blocking(move || discovery.close());
         if !matches!(tokio::time::timeout(shutdown_timeout, closing).await, Ok(Ok(()))) {
-            tracing::warn!("the newest instances may not be on the disk: clients will register them again");
+            tracing::warn!("the most recent instances may not have been saved to disk; clients will register them again");
         }
         network.begin();
         let hung_up = network.drained(shutdown_timeout).await;
         if !(answered && stopped && hung_up) {
-            tracing::warn!(answered, stopped, hung_up, "not everything ended in time");
+            tracing::warn!(answered, stopped, hung_up, "graceful shutdown timed out");
         }
         answered && stopped && hung_up
     }
@@ -381,7 +381,7 @@ fn core_parts(
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> anyhow::Result<T> {
     tokio::task::spawn_blocking(work)
         .await
-        .context("a thread of the server panicked")
+        .context("a server thread panicked")
 }
 
 fn random_seed() -> u64 {

@@ -31,7 +31,7 @@ pub(super) async fn serve(listener: TcpListener, answerer: Arc<Answerer>, tasks:
         let (stream, asker) = match listener.accept().await {
             Ok(accepted) => accepted,
             Err(error) => {
-                tracing::debug!(%error, "a DNS connection was not accepted");
+                tracing::debug!(%error, "failed to accept DNS connection");
                 sleep(ERROR_PAUSE).await;
                 continue;
             }
@@ -51,7 +51,7 @@ pub(super) async fn serve(listener: TcpListener, answerer: Arc<Answerer>, tasks:
         let task = tasks.spawn(async move {
             tokio::select! {
                 () = stopped => {}
-                error = connection.serve() => tracing::debug!(%error, %asker, "a DNS connection has ended"),
+                error = connection.serve() => tracing::debug!(%error, %asker, "DNS connection closed"),
             }
         });
         open.push((heard_us, task));
@@ -123,7 +123,7 @@ impl Connection {
         self.answerer.counters.count_tcp(outcome);
         match u16::try_from(scratch.answer().len()) {
             Ok(length @ 1..) => Ok([&length.to_be_bytes(), scratch.answer()].concat()),
-            _ => Err(io::Error::other("the message gets no answer")),
+            _ => Err(io::Error::other("dropped the DNS message without a response")),
         }
     }
 }

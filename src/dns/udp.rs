@@ -25,7 +25,7 @@ pub(super) async fn serve(socket: UdpSocket, answerer: Arc<Answerer>) {
             // Windows reports here that an earlier asker has closed its port.
             Err(error) if error.kind() == ErrorKind::ConnectionReset => continue,
             Err(error) => {
-                tracing::debug!(%error, "a DNS question was not received");
+                tracing::debug!(%error, "failed to receive DNS query");
                 sleep(ERROR_PAUSE).await;
                 continue;
             }
@@ -44,7 +44,7 @@ pub(super) async fn serve(socket: UdpSocket, answerer: Arc<Answerer>) {
         if !scratch.answer().is_empty()
             && let Err(error) = socket.send_to(scratch.answer(), asker).await
         {
-            tracing::debug!(%error, %asker, "a DNS answer was not sent");
+            tracing::debug!(%error, %asker, "failed to send DNS response");
         }
     }
 }

@@ -73,7 +73,7 @@ pub(super) async fn run(
 }
 
 /// Answer to requests beyond the bound of the node.
-pub(super) const TOO_MANY: &str = "too many requests at a time, nothing was done";
+pub(super) const TOO_MANY: &str = "too many concurrent requests, nothing was done";
 
 /// Whoever is charged for a request.
 pub(super) fn client(call: &Call) -> Client {

@@ -110,22 +110,22 @@ impl Encoding {
 #[derive(Debug, thiserror::Error)]
 pub(super) enum BodyError {
     /// The client has closed or reset the stream, or the connection was lost.
-    #[error("the stream broke off")]
+    #[error("the stream was interrupted")]
     Gone,
     /// The message did not arrive in time.
-    #[error("the message was not whole within {} s", BODY_WITHIN.as_secs())]
+    #[error("the message was not fully received within {} s", BODY_WITHIN.as_secs())]
     Late,
     /// The bytes are not a gRPC message, or it is too long.
     #[error(transparent)]
     Frame(#[from] FrameError),
     /// The message is compressed in an unsupported way.
-    #[error("a message compressed by something other than gzip")]
+    #[error("unsupported message compression: only gzip is supported")]
     Encoding,
     /// The compressed message is damaged or too long.
-    #[error("a compressed message that is damaged or larger than {0} bytes")]
+    #[error("the compressed message is corrupt or larger than {0} bytes")]
     Compressed(usize),
     /// The memory budget is used up.
-    #[error("too many large requests at a time")]
+    #[error("too many concurrent large requests")]
     NoRoom,
 }
 
@@ -134,13 +134,13 @@ impl BodyError {
     pub(super) fn status(&self) -> GrpcStatus {
         let (code, message) = match self {
             BodyError::Gone => ("1", "cancelled"),
-            BodyError::Late => ("4", "the request was not whole in time"),
+            BodyError::Late => ("4", "timed out receiving the request"),
             BodyError::Frame(FrameError::TooLong { .. }) | BodyError::Compressed(_) => {
-                ("8", "a message is larger than 10485760 bytes or damaged")
+                ("8", "the message is corrupt or larger than 10485760 bytes")
             }
             BodyError::Frame(FrameError::Flag(_)) => ("13", "not a gRPC message"),
-            BodyError::Encoding => ("12", "only gzip is understood"),
-            BodyError::NoRoom => ("8", "too many large requests at a time"),
+            BodyError::Encoding => ("12", "only gzip compression is supported"),
+            BodyError::NoRoom => ("8", "too many concurrent large requests"),
         };
         GrpcStatus { code, message }
     }

@@ -262,7 +262,7 @@ impl Connections {
         self.metrics.setups.fetch_add(1, Ordering::Relaxed);
         self.metrics.registered.fetch_add(1, Ordering::Relaxed);
         let before = self.lock().insert(client.line.id, client);
-        assert!(before.is_none(), "one stream of a connection stands at a time");
+        assert!(before.is_none(), "a connection has at most one active stream");
     }
 
     /// Unregisters a client. All state kept for it is dropped before this returns.

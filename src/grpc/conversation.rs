@@ -213,9 +213,9 @@ impl Conversation {
     ) -> EncodedAnswer {
         let name = payload.type_name();
         if is_node_only(name) {
-            let refusal = format!("{name} is for nodes, and is not taken from clients.");
+            let refusal = format!("{name} is only accepted from cluster nodes, not from clients.");
             self.gateway
-                .complain(self.line.remote, "was refused", &format_args!("{refusal}"));
+                .complain(self.line.remote, "request was rejected", &format_args!("{refusal}"));
             return EncodedAnswer::error(code::BAD_REQUEST, &refusal);
         }
         if self.gateway.readiness.is_loading() {
@@ -374,7 +374,7 @@ impl Conversation {
         let Ok(_room) = self.answers.try_acquire_many(room) else {
             self.gateway.metrics.overrun.fetch_add(1, Ordering::Relaxed);
             self.gateway
-                .complain(self.line.remote, "was cut short", &"it does not take its answers");
+                .complain(self.line.remote, "response was aborted", &"the client is not reading its responses");
             stream.send_reset(Reason::ENHANCE_YOUR_CALM);
             return;
         };
@@ -383,7 +383,7 @@ impl Conversation {
             .is_err()
         {
             self.gateway
-                .complain(self.line.remote, "was cut short", &"it took an answer too slowly");
+                .complain(self.line.remote, "response was aborted", &"the client read the response too slowly");
             stream.send_reset(Reason::CANCEL);
         }
     }

@@ -72,7 +72,7 @@ pub(super) async fn watch(gateway: Arc<Gateway>) {
         if let Some(who) = gone.line() {
             tracing::info!(
                 clients = gone.count,
-                "clients are gone, their connections are closed: {who}"
+                "closed the connections of unresponsive clients: {who}"
             );
         }
     }
@@ -129,7 +129,7 @@ impl Gone {
             // Writing to a string never fails.
             let _ = write!(
                 self.examples,
-                "{comma}{id} of {ip:?} (silent {silent} s, stuck {stuck} s)"
+                "{comma}{id} from {ip:?} (no message for {silent} s, send queue blocked for {stuck} s)"
             );
         }
         self.count += 1;
@@ -139,7 +139,7 @@ impl Gone {
     fn line(&self) -> Option<String> {
         let others = match self.count.saturating_sub(EXAMPLES_MAX) {
             0 => String::new(),
-            others => format!(", and {others} others"),
+            others => format!(", and {others} more"),
         };
         (self.count > 0).then(|| format!("{}{others}", self.examples))
     }

@@ -330,7 +330,7 @@ impl Table {
     pub(super) fn new(rows: impl Iterator<Item = &'static Row>) -> Table {
         let rows: Vec<_> = rows.collect();
         let by_name: HashMap<_, _> = rows.iter().enumerate().map(|(at, row)| (row.name, at)).collect();
-        assert!(by_name.len() == rows.len(), "a type of request has one handler");
+        assert!(by_name.len() == rows.len(), "each request type has exactly one handler");
         Table { rows, by_name }
     }
 
@@ -381,7 +381,7 @@ pub(super) async fn handle(row: &'static Row, call: Call) -> EncodedAnswer {
     caught.unwrap_or_else(|_panic| {
         // The panic hook has already logged the message.
         metrics.panics.fetch_add(1, Relaxed);
-        EncodedAnswer::error(code::FAILED, "a fault of this server; the outcome is not known")
+        EncodedAnswer::error(code::FAILED, "internal server error; the outcome of the request is unknown")
     })
 }
 
@@ -433,7 +433,7 @@ pub(super) fn bad_body(call: &Call, error: &nacos::ReadError) -> EncodedAnswer {
     let kind = call.payload.type_name();
     call.gateway
         .malformed(call.client.remote, &format_args!("{kind}: {error}"));
-    EncodedAnswer::error(code::BAD_REQUEST, &format!("{kind} cannot be read: {error}"))
+    EncodedAnswer::error(code::BAD_REQUEST, &format!("failed to parse {kind}: {error}"))
 }
 
 /// Text sent by a node that has not loaded its data yet.

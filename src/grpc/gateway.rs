@@ -109,7 +109,7 @@ impl Gateway {
     pub(super) fn services(&self) -> &Arc<Services> {
         match &self.services {
             Some(services) => services,
-            None => unreachable!("a handler that needs services is in the table of a server that has them"),
+            None => unreachable!("handlers that need services are registered only on a server that has services"),
         }
     }
 
@@ -152,13 +152,13 @@ impl Gateway {
     /// Counts a malformed request, and logs it once a minute for each address.
     pub(super) fn malformed(&self, remote: SocketAddr, why: &dyn fmt::Display) {
         self.metrics.malformed.fetch_add(1, Relaxed);
-        self.complain(remote, "sent what cannot be read", why);
+        self.complain(remote, "sent a malformed message", why);
     }
 
     /// Logs a client's mistake once a minute for each address.
     pub(super) fn complain(&self, remote: SocketAddr, what: &str, why: &dyn fmt::Display) {
         if let Some(silent) = self.nonsense.note(remote.ip(), clock::now()) {
-            warn!(%remote, silent, "a client {what}: {why}");
+            warn!(%remote, silent, "client {what}: {why}");
         }
     }
 }

@@ -203,7 +203,7 @@ impl MessageQueue {
             trailers.insert("grpc-status", HeaderValue::from_static("14"));
             trailers.insert(
                 "grpc-message",
-                HeaderValue::from_static("the server closes this connection"),
+                HeaderValue::from_static("the server is closing this connection"),
             );
             // An error means that the connection is closed, which the client notices anyway.
             let _ = stream.send_trailers(trailers);

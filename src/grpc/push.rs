@@ -32,10 +32,10 @@ pub enum PushError {
     #[error("the client reads too slowly")]
     Busy,
     /// No acknowledgement arrived in time. The client may nevertheless have handled the push.
-    #[error("no acknowledgement in time")]
+    #[error("timed out waiting for the acknowledgement")]
     Late,
     /// The client could not handle the push.
-    #[error("the client answered error {code}: {message}")]
+    #[error("the client returned error {code}: {message}")]
     Refused {
         /// `errorCode` of the client's answer.
         code: i32,
@@ -43,7 +43,7 @@ pub enum PushError {
         message: String,
     },
     /// The client is no longer connected, so a retry is useless.
-    #[error("the client is gone")]
+    #[error("the client has disconnected")]
     Gone,
 }
 

@@ -127,7 +127,7 @@ fn review(gateway: &Gateway, client: &Arc<Client>) {
         let user = rights.identities.first().map(Identity::name).unwrap_or_default();
         tracing::info!(
             target: "rnacos::audit", user, remote = %client.remote, ended, revived,
-            "the permissions of a client have changed: it is told of other configs and services"
+            "client permissions changed; updated its config listeners and service subscriptions"
         );
     }
 }

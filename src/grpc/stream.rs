@@ -207,7 +207,7 @@ impl Stream {
                 Ok(setup) => self.set_up(payload, &setup),
                 Err(error) => {
                     self.complain(&error);
-                    Err(End::Refused("its setup cannot be read"))
+                    Err(End::Refused("malformed connection setup request"))
                 }
             };
         }
@@ -233,7 +233,7 @@ impl Stream {
         // The Rust SDK sends its setup before the server check.
         if self.client.is_none() && self.conversation.check_limits().is_err() {
             gateway.metrics.setups_refused.fetch_add(1, Ordering::Relaxed);
-            return Err(End::Refused("its address has too many connections"));
+            return Err(End::Refused("too many connections from this address"));
         }
         // A second setup is ignored.
         let Some(queue) = self.queue.take() else {
@@ -250,7 +250,7 @@ impl Stream {
         if client.setup.version.starts_with(SENDS_IN_PIECES) {
             client.line.acknowledge_at_once();
         }
-        debug!(id = %client.id, version = %client.setup.version, "a client was registered");
+        debug!(id = %client.id, version = %client.setup.version, "registered client");
         self.client = Some(client.clone());
         self.conversation.register(client.clone());
         // Clients that did not send any abilities do not know this message and would log an error.
@@ -264,7 +264,7 @@ impl Stream {
                 ..SetupAckRequest::default()
             });
             // The client waits for this message and would give up without it, so it has to connect again.
-            sent.map_err(|_| End::Refused("it takes nothing"))?;
+            sent.map_err(|_| End::Refused("failed to send the setup acknowledgement"))?;
         }
         self.conversation.gateway.registered(&client);
         Ok(())
@@ -280,7 +280,7 @@ impl Stream {
         match end {
             End::Over => {}
             End::Refused(why) => {
-                debug!(remote = %line.remote, "a client was not registered: {why}");
+                debug!(remote = %line.remote, "rejected client registration: {why}");
                 line.hang_up();
             }
             End::Malformed(error) => {
@@ -344,5 +344,5 @@ fn cut(text: &str) -> &str {
 
 const SECOND_STREAM: GrpcStatus = GrpcStatus {
     code: "8",
-    message: "a connection has one stream",
+    message: "only one stream is allowed per connection",
 };

@@ -53,7 +53,7 @@ pub(super) fn refuse(payload: &Payload) -> Option<EncodedAnswer> {
         .read::<Ack<'_>>()
         .ok()
         .and_then(|request| request.request_id);
-    let message = "this server does not have this part of the AI registry";
+    let message = "this AI registry API is not supported by this server";
     let answer = ErrorResponse::failed(NOT_SERVED, message).answering(id);
     Some(EncodedAnswer::failed(
         nacos::frame_as(&answer_type, &answer),

@@ -139,7 +139,7 @@ fn begin(call: Call<'_>) -> Result<Answer> {
         }
         if !services.access.is_setup_code(&code) {
             let text =
-                "the set-up code is missing or wrong: every node prints it in its log (parameter setupCode)";
+                "the setup code (parameter setupCode) is missing or wrong: every node prints it in its log";
             return Err(Error::Invalid(text.to_owned()));
         }
         let (user, password) = services.access.accounts.begin(password.as_deref(), from).await?;

@@ -51,7 +51,7 @@ impl Answer {
                 let written = write(&services, &mut list);
                 list.draft.end(written);
             });
-            let ended = |_| Err(Error::Internal("the list was not written to its end".to_owned()));
+            let ended = |_| Err(Error::Internal("failed to write the complete list".to_owned()));
             let content = content.await.unwrap_or_else(ended)?;
             Ok(reply::with_content(dialect.content_type(), content))
         })

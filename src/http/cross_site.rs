@@ -26,7 +26,8 @@ pub(super) fn refusal(call: &Call<'_>) -> Option<Box<Reply>> {
         && is_cross_site(request)
         && !request.header("origin").is_some_and(is_allowed)
     {
-        "a page of another site may not write without a login: add its origin to RNACOS_HTTP_ALLOWED_ORIGINS"
+        "cross-origin write requests require authentication: add the origin to RNACOS_HTTP_ALLOWED_ORIGINS to allow \
+         them"
     } else {
         return None;
     };

@@ -198,7 +198,7 @@ impl Dialect {
             Dialect::Plain => reply::reply(
                 StatusCode::METHOD_NOT_ALLOWED,
                 Some(TEXT),
-                "this method is not served here",
+                "method not allowed",
             ),
         }
     }

@@ -45,7 +45,7 @@ impl Seek for Upload {
             SeekFrom::End(by) => self.bytes.checked_add_signed(by),
             SeekFrom::Current(by) => self.at.checked_add_signed(by),
         };
-        self.at = at.ok_or_else(|| io::Error::other("before the beginning of the file"))?;
+        self.at = at.ok_or_else(|| io::Error::other("cannot seek before the start of the file"))?;
         Ok(self.at)
     }
 }

@@ -19,34 +19,34 @@ pub(super) const PARAMETERS_MAX: usize = 10_000;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Broken {
     /// A `%` is not followed by two hexadecimal digits.
-    #[error("a % in the parameters is not followed by two hexadecimal digits")]
+    #[error("invalid percent-encoding in the parameters: % must be followed by two hexadecimal digits")]
     Escape,
     /// The decoded bytes are not UTF-8.
-    #[error("the parameters are not UTF-8")]
+    #[error("the parameters are not valid UTF-8")]
     Encoding,
     /// There are more than [`PARAMETERS_MAX`] parameters.
-    #[error("more than {PARAMETERS_MAX} parameters")]
+    #[error("the request has more than {PARAMETERS_MAX} parameters")]
     TooMany,
     /// The `Content-Type` of a multipart form does not name its boundary.
     #[error(
-        "the Content-Type multipart/form-data names no boundary: let the client write this header itself"
+        "Content-Type multipart/form-data has no boundary: let the HTTP client set this header"
     )]
     NoBoundary,
     /// The last boundary of a multipart form is missing.
-    #[error("the multipart form does not end with its boundary, which stands at the beginning of a line")]
+    #[error("the multipart form has no closing boundary at the start of a line")]
     Unfinished,
     /// A part of a multipart form has no name.
     #[error("a part of the multipart form has no name (Content-Disposition: form-data; name=...)")]
     NoName,
     /// A part is not valid in its charset, which is UTF-8 by default.
     #[error(
-        "the part {} of the form is not UTF-8, or not of the charset that it names: save the file as UTF-8, or name \
+        "form part {} is not valid UTF-8, or does not match its declared charset: save the file as UTF-8, or specify \
          its charset (curl: -F 'content=@file;type=text/plain;charset=gbk')",
         quoted(.0)
     )]
     Charset(String),
     /// A part uses an encoding such as base64, which RFC 7578 no longer allows in forms.
-    #[error("the part {} of the form has a Content-Transfer-Encoding: send it as it is", quoted(.0))]
+    #[error("form part {} uses Content-Transfer-Encoding, which is not supported: send it unencoded", quoted(.0))]
     TransferEncoding(String),
 }
 

@@ -16,7 +16,8 @@ impl Call<'_> {
         };
         if ["dryRun", "propose", "atMs"].into_iter().any(is_set) {
             return Err(Error::Invalid(
-                "this route publishes at once: /v3/console/rnacos/releases has dry runs, proposals and given times"
+                "this endpoint publishes immediately: use /v3/console/rnacos/releases for dry runs, proposals and \
+                 scheduled releases"
                     .to_owned(),
             ));
         }

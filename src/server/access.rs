@@ -34,8 +34,8 @@ pub(super) async fn prepare(
 ) {
     if settings.open_access_refused {
         tracing::warn!(
-            "RNACOS_ENABLE_CONSOLE_AUTH=false counts only with RNACOS_SDK_HOST=127.0.0.1, and a RNACOS_CONSOLE_HOST on \
-             loopback: users, roles and permissions need a login"
+            "RNACOS_ENABLE_CONSOLE_AUTH=false is ignored unless RNACOS_SDK_HOST=127.0.0.1 and RNACOS_CONSOLE_HOST is \
+             a loopback address: managing users, roles and permissions requires a login"
         );
     }
     let cluster = node.cluster_name();
@@ -57,7 +57,7 @@ async fn begin(
     if let Some((user, password)) = &settings.first_administrator {
         say_if_quoted(reader, user, password).await;
     }
-    let failures = FailureLog::new("preparing access control");
+    let failures = FailureLog::new("initializing access control");
     loop {
         let directory = reader.access();
         let has_administrator = directory.has_begun() || settings.first_administrator.is_none();
@@ -84,9 +84,9 @@ async fn begin(
                     propose(handle, &failures, edit).await;
                 }
                 Ok(Err(error)) => {
-                    return tracing::error!("RNACOS_INIT_ADMIN_PASSWORD cannot be used: {error}");
+                    return tracing::error!("invalid RNACOS_INIT_ADMIN_PASSWORD: {error}");
                 }
-                Err(error) => return tracing::error!(%error, "the first administrator was not made"),
+                Err(error) => return tracing::error!(%error, "failed to create the first administrator"),
             }
         }
     }
@@ -97,8 +97,8 @@ async fn begin(
             tracing::info!("Open {url} and enter the code {code}");
         }
         tracing::info!(
-            "there is no administrator yet. To make one: curl -X POST '{url}/nacos/v1/auth/users/admin' \
-             -d 'setupCode={code}' -d 'password=...'"
+            "there is no administrator yet; to create one, run: curl -X POST '{url}/nacos/v1/auth/users/admin' -d \
+             'setupCode={code}' -d 'password=...'"
         );
     }
 }
@@ -113,8 +113,9 @@ async fn say_if_quoted(reader: &Reader, user: &str, password: &settings::Secret)
     let is_quoted = tokio::task::spawn_blocking(move || stored.verify(&quoted)).await;
     if is_quoted.unwrap_or(false) {
         tracing::warn!(
-            "the password of {user} begins and ends with a quote, as RNACOS_INIT_ADMIN_PASSWORD did when an earlier version \
-             created the user: log in with the quotes, or set another password (rnacos user reset-password {user})"
+            "the password of {user} starts and ends with a quote, because an earlier version created the user from a \
+             quoted RNACOS_INIT_ADMIN_PASSWORD: include the quotes when you log in, or set a new password (rnacos \
+             user reset-password {user})"
         );
     }
 }
@@ -136,7 +137,7 @@ async fn keep_secrets(
         .cloned()
         .collect();
     let mut is_stored = false;
-    let failures = FailureLog::new("storing the secrets for tokens");
+    let failures = FailureLog::new("storing the token secrets");
     loop {
         let directory = reader.access();
         let is_urgent = !is_stored && (directory.secret().is_none() || reader.feature_level() >= LEVEL_3);
@@ -186,7 +187,7 @@ async fn propose(handle: &Handle, failures: &FailureLog, edit: Edit) -> bool {
         .await;
     match failures.check(proposed) {
         Some(Outcome::AccessDone | Outcome::AccessRefused(_)) => return true,
-        Some(other) => tracing::warn!(outcome = ?other, "access control could not be prepared"),
+        Some(other) => tracing::warn!(outcome = ?other, "failed to initialize access control"),
         None => {}
     }
     false

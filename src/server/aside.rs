@@ -35,8 +35,8 @@ pub(super) fn bytes(data_dir: &Path) -> u64 {
 /// The text of the warning.
 pub(super) fn sentence(bytes: u64) -> String {
     format!(
-        "{} MiB lie in aside/ of the data folder: what could not be used was kept there and is not needed by this node; \
-         look at it and delete it when the node is well",
+        "aside/ in the data directory contains {} MiB of quarantined files that this node does not need; inspect and \
+         delete them once the node is healthy",
         bytes >> 20
     )
 }

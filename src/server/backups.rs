@@ -30,7 +30,7 @@ pub(super) async fn make(backups: Arc<Backups>, plan: Plan, wall_clock: Arc<Wall
     let every_ms = i64::try_from(plan.every.as_millis()).unwrap_or(i64::MAX);
     let (of_node, dir) = (Arc::clone(&backups), plan.dir.clone());
     if let Err(error) = super::blocking(move || resume(&of_node, &dir)).await {
-        tracing::warn!(%error, "the existing backups cannot be listed");
+        tracing::warn!(%error, "failed to list existing backups");
     }
     let mut last = clock::now();
     loop {
@@ -40,7 +40,8 @@ pub(super) async fn make(backups: Arc<Backups>, plan: Plan, wall_clock: Arc<Wall
             .map(|now_ms| now_ms.saturating_sub(backups.results().good_ms));
         if age_ms.is_some_and(|age_ms| age_ms < -FUTURE_FROM_MS) {
             tracing::warn!(
-                "the time of the last backup lies in the future, so the clock is or was wrong: creating a backup now"
+                "the timestamp of the last backup is in the future, so the clock is or was wrong; creating a backup \
+                 now"
             );
         } else if age_ms.is_none_or(|age_ms| age_ms < every_ms) && last.elapsed() < plan.every {
             // The monotonic clock keeps the schedule while the wall clock is wrong.
@@ -55,10 +56,10 @@ pub(super) async fn make(backups: Arc<Backups>, plan: Plan, wall_clock: Arc<Wall
         match made {
             Ok((_, bytes)) => {
                 last = started;
-                tracing::info!(dir = %plan.dir.display(), bytes, "made a backup");
+                tracing::info!(dir = %plan.dir.display(), bytes, "created backup");
             }
             Err(error) => {
-                tracing::error!(dir = %plan.dir.display(), "no backup could be made, it is tried again: {error}");
+                tracing::error!(dir = %plan.dir.display(), "failed to create backup, will retry: {error}");
                 tokio::time::sleep(AGAIN_AFTER).await;
             }
         }
@@ -94,7 +95,7 @@ fn list(backups: &Backups, dir: &Path) -> (Vec<Listed>, Vec<Listed>) {
         Ok(entries) => entries,
         Err(error) => {
             if error.kind() != io::ErrorKind::NotFound {
-                tracing::warn!(%error, dir = %dir.display(), "the backups cannot be listed, so old ones are not removed");
+                tracing::warn!(%error, dir = %dir.display(), "failed to list backups; old backups were not deleted");
             }
             return Default::default();
         }
@@ -110,7 +111,7 @@ fn list(backups: &Backups, dir: &Path) -> (Vec<Listed>, Vec<Listed>) {
             manifest: backup.manifest,
         }),
         Err(error) => {
-            tracing::warn!(%error, "a backup cannot be read: it is neither counted nor deleted");
+            tracing::warn!(%error, "failed to read backup; it is neither counted nor deleted");
             None
         }
     };

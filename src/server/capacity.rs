@@ -25,16 +25,16 @@ fn warnings(capacity: &Capacity, machine_bytes: usize) -> Vec<String> {
     let memory_bytes = capacity.memory_bytes();
     if (1..memory_bytes).contains(&machine_bytes) {
         warnings.push(format!(
-            "RNACOS_MEMORY is {} MiB, but the machine or the control group allows only {} MiB: lower it, or this node may \
-             be killed before it refuses clients",
+            "RNACOS_MEMORY is {} MiB, but the host or cgroup allows only {} MiB: lower it, or this node may run out \
+             of memory before it rejects clients",
             memory_bytes >> 20,
             machine_bytes >> 20
         ));
     }
     if (1..capacity.full_bytes()).contains(&memory_bytes) {
         warnings.push(format!(
-            "the limits of this node allow clients to use {} MiB of memory, and it has {} MiB: with very many clients or \
-             instances it may be killed before it refuses them (docs/operations.md, \"Capacity\")",
+            "the limits of this node allow clients to use {} MiB of memory, but it has only {} MiB: with very many \
+             clients or instances, it may run out of memory before it rejects them (docs/operations.md, \"Capacity\")",
             capacity.full_bytes() >> 20,
             memory_bytes >> 20
         ));
@@ -44,8 +44,8 @@ fn warnings(capacity: &Capacity, machine_bytes: usize) -> Vec<String> {
     let is_chosen = memory_bytes != machine_bytes || capacity.has_chosen_connections();
     if possible < wanted && (is_chosen || possible < CONNECTIONS_MIN) {
         warnings.push(format!(
-            "the limit of open files allows {possible} gRPC connections, not {wanted}. Raise it: LimitNOFILE= for systemd, \
-             `ulimit -n` in a shell"
+            "the open file limit allows only {possible} of {wanted} gRPC connections: raise it with LimitNOFILE= in \
+             systemd, or `ulimit -n` in a shell"
         ));
     }
     warnings

@@ -36,7 +36,7 @@ impl Certificates {
             let folder = folder.clone();
             let loaded = blocking(move || Tls::load_or_kept(files, protocol, Some(&folder))).await?;
             Ok(Some(
-                loaded.with_context(|| format!("TLS: correct or unset {names}"))?,
+                loaded.with_context(|| format!("invalid TLS configuration: fix or unset {names}"))?,
             ))
         };
         let grpc = "RNACOS_GRPC_TLS_CERT_FILE and RNACOS_GRPC_TLS_KEY_FILE";
@@ -44,7 +44,7 @@ impl Certificates {
         let is_required = settings.cluster.peer_tls.as_ref().is_some_and(|tls| tls.required);
         if is_required && grpc.is_none() {
             anyhow::bail!(
-                "RNACOS_PEER_TLS=require needs a certificate, by which other nodes can call this one: set \
+                "RNACOS_PEER_TLS=require needs a certificate so that other nodes can connect to this node: set \
                  RNACOS_GRPC_TLS_CERT_FILE and RNACOS_GRPC_TLS_KEY_FILE"
             );
         }
@@ -83,7 +83,7 @@ impl Certificates {
             let keep = move || kept.keep(&folder);
             shutdown.spawn_while_running(tls.pair().clone().follow("the TLS certificate", keep.clone()));
             if let Some(clients) = tls.clients() {
-                let name = "the list of authorities for clients (RNACOS_TLS_CLIENT_CA_FILE)";
+                let name = "the client CA bundle (RNACOS_TLS_CLIENT_CA_FILE)";
                 shutdown.spawn_while_running(clients.clone().follow(name, keep));
             }
         }

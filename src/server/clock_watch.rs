@@ -19,7 +19,7 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Ends with its task.
 pub(super) async fn run(handle: Handle, wall_clock: Arc<WallClock>) {
-    let failures = FailureLog::new("transferring the leadership to a node with a correct clock");
+    let failures = FailureLog::new("transferring leadership to a node with a correct clock");
     let (mut severity, mut since) = (0, clock::now());
     loop {
         tokio::time::sleep(CHECK_EVERY).await;
@@ -37,7 +37,7 @@ pub(super) async fn run(handle: Handle, wall_clock: Arc<WallClock>) {
         {
             tracing::warn!(
                 to = to.0,
-                "transferred the leadership, because the clock of this node is wrong"
+                "transferred leadership because the clock of this node is wrong"
             );
         }
     }
@@ -56,13 +56,15 @@ fn successor(handle: &Handle, among: &[NodeId]) -> Option<NodeId> {
 fn log(verdict: &Verdict) {
     match verdict {
         Verdict::Wrong(_) => tracing::warn!(
-            "the clock of this node is more than 60 s away from a majority of the cluster: it triggers nothing that is due by the wall clock. Check its time synchronization (NTP)"
+            "the clock of this node differs from a majority of the cluster by more than 60 s, so this node runs no \
+             tasks scheduled by wall-clock time; check its time synchronization (NTP)"
         ),
         Verdict::Disputed => tracing::warn!(
-            "the clocks of the members are more than 60 s apart, and no majority agrees: the leader acts on its own clock. Check the time synchronization (NTP) of all nodes"
+            "the clocks of the members differ by more than 60 s and no majority agrees, so the leader uses its own \
+             clock; check the time synchronization (NTP) of all nodes"
         ),
         Verdict::Confirmed | Verdict::Unconfirmed => {
-            tracing::info!("no member disagrees with the clock of this node any more")
+            tracing::info!("the clock of this node no longer differs from any other member")
         }
     }
 }

@@ -13,5 +13,5 @@ use engine::settings::{Company, Proxy};
 pub(super) async fn open(settings: &Company, proxy: Option<Proxy>) -> anyhow::Result<CompanyLogins> {
     let settings = settings.clone();
     let opened = blocking(move || CompanyLogins::new(&settings, proxy)).await?;
-    opened.context("logins with accounts of the company are impossible")
+    opened.context("failed to initialize SSO and LDAP login")
 }

@@ -70,7 +70,7 @@ pub(super) fn on_change(discovery: &Discovery, events: &[Event]) {
                 // The data read include all earlier changes.
                 changes.clear();
                 if let Err(error) = discovery.reload() {
-                    tracing::error!(%error, "persistent instances cannot be read: the previous ones stay in use, and reading is tried again");
+                    tracing::error!(%error, "failed to read persistent instances; keeping the previous list and retrying");
                 }
             }
             _ => {}

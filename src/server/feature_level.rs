@@ -42,8 +42,8 @@ pub(super) fn held(known: u32, settings: &Cluster) -> u32 {
         tracing::info!(
             held,
             known,
-            "RNACOS_FEATURE_LEVEL_MAX holds the feature level of the cluster: unset it when no node is to go back to \
-             an older version any more"
+            "RNACOS_FEATURE_LEVEL_MAX limits the feature level of the cluster: unset it once you no longer need to \
+             downgrade any node"
         );
     }
     held
@@ -67,10 +67,10 @@ pub(super) async fn raise(handle: Handle, reader: Arc<Reader>, peers: Arc<Peers>
                 tracing::info!(
                     from = level,
                     to = reached,
-                    "all members support the next feature level: raised; older versions can no longer be members"
+                    "raised the feature level because all members support it; older versions can no longer be members"
                 );
             }
-            Some(other) => tracing::warn!(outcome = ?other, "the feature level was not raised"),
+            Some(other) => tracing::warn!(outcome = ?other, "failed to raise the feature level"),
             None => {}
         }
     }

@@ -44,7 +44,8 @@ pub(super) async fn form(
         } => {
             if token.is_set() {
                 startup.set(
-                    "this node has an empty folder, and listens for an existing cluster before it founds one",
+                    "this node has an empty data directory and is checking for an existing cluster before it \
+                     bootstraps a new one",
                 );
                 grpc = listen_as_founder(settings, token, grpc, feature_level).await?;
             }
@@ -95,7 +96,8 @@ async fn listen_as_founder(
     let anteroom = Anteroom::open(&settings.cluster, token, grpc, feature_level);
     tracing::info!(
         seconds = FOUNDER_LISTENS.as_secs(),
-        "empty folder: listening for a cluster that counts this node as a member before founding one"
+        "the data directory is empty; checking whether this node is a member of an existing cluster before \
+         bootstrapping a new one"
     );
     let mut conflicts = anteroom.peers.conflicts();
     let listed = tokio::time::timeout(FOUNDER_LISTENS, conflicts.wait_for(Option::is_some)).await;
@@ -165,7 +167,8 @@ pub(super) async fn open(folder: Folder, settings: &Settings, repairs_state: boo
     if let Some(since) = opened.recovered.suspicion {
         tracing::error!(
             since_boot = since.0,
-            "this node may have lost what it acknowledged: it counts for nothing until a leader has seen it catch up"
+            "this node may have lost acknowledged writes; it does not count towards a quorum until a leader confirms \
+             that it has caught up"
         );
     }
     Ok(opened)

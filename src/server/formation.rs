@@ -68,8 +68,8 @@ pub(super) fn plan(folder: &Folder, settings: &settings::Cluster) -> anyhow::Res
     match folder.stage()? {
         Stage::Formed => Ok(FormationPlan::Open),
         Stage::Begun { node_id: found, .. } if found != node_id => bail!(
-            "the data folder was begun by node {found}, this node is {node_id}: set RNACOS_RAFT_NODE_ID={found}, or \
-             RNACOS_DATA_DIR to another folder"
+            "the data directory belongs to node {found}, but this is node {node_id}: set \
+             RNACOS_RAFT_NODE_ID={found}, or set RNACOS_DATA_DIR to another directory"
         ),
         Stage::Begun {
             incarnation,
@@ -106,9 +106,9 @@ pub(super) fn plan(folder: &Folder, settings: &settings::Cluster) -> anyhow::Res
             begun: false,
         }),
         Stage::Empty => bail!(
-            "the data folder is empty and node {node_id} is told neither to found a cluster nor to join one: set \
-             RNACOS_RAFT_JOIN_ADDR to the gRPC address of a member, or RNACOS_RAFT_AUTO_INIT=true on the one node that \
-             founds the cluster, or RNACOS_RAFT_MEMBERS to the addresses of all"
+            "the data directory is empty and node {node_id} is not configured to bootstrap or join a cluster: set \
+             RNACOS_RAFT_JOIN_ADDR to the gRPC address of a member, or RNACOS_RAFT_AUTO_INIT=true on the one node \
+             that bootstraps the cluster, or RNACOS_RAFT_MEMBERS to the addresses of all nodes"
         ),
     }
 }
@@ -126,7 +126,7 @@ pub(super) fn check_system(plan: FormationPlan) -> anyhow::Result<()> {
         bail!("{ONLY_ON_LINUX}. For a single node, unset RNACOS_RAFT_JOIN_ADDR and RNACOS_RAFT_MEMBERS");
     }
     tracing::warn!(
-        "power cuts were not tested on this system: use it for development, and Linux for production"
+        "recovery from power loss is untested on this platform: use it for development only, and Linux for production"
     );
     Ok(())
 }
@@ -166,13 +166,13 @@ pub(super) fn found(
         ..Configuration::default()
     };
     folder.finish(cluster_id, Some(&configuration))?;
-    tracing::info!(cluster = %cluster_id, node = id.0, "founded a cluster of one node");
+    tracing::info!(cluster = %cluster_id, node = id.0, "bootstrapped a single-node cluster");
     let has_peers = settings.token.is_some() || !super::peers::is_loopback(&settings.node_address);
     // With a list of members, the node asks the others before it founds a cluster.
     if has_peers && settings.members.is_empty() {
         tracing::info!(
-            "once a second node has joined, set RNACOS_RAFT_AUTO_INIT=false (or a join address) on this node: should it \
-             lose its disk, it cannot found a second cluster then"
+            "once a second node has joined, set RNACOS_RAFT_AUTO_INIT=false (or a join address) on this node, so \
+             that it cannot bootstrap a second cluster if it loses its disk"
         );
     }
     Ok(())
@@ -186,9 +186,9 @@ pub(super) fn conflict_sentence(conflict: &Conflict, node: u64) -> String {
         ..
     } = conflict;
     format!(
-        "node {node} is a member of cluster {cluster_id} (node {reported_by} says so), and its data is lost: remove it there with \
-         `rnacos cluster remove {node}`, then start it on an empty folder with RNACOS_RAFT_JOIN_ADDR set to a member and \
-         RNACOS_RAFT_AUTO_INIT=false"
+        "node {node} is a member of cluster {cluster_id} (reported by node {reported_by}) but has lost its data: \
+         remove it from that cluster with `rnacos cluster remove {node}`, then start it with an empty data \
+         directory, RNACOS_RAFT_JOIN_ADDR set to a member and RNACOS_RAFT_AUTO_INIT=false"
     )
 }
 
@@ -231,15 +231,15 @@ pub(super) async fn join(
     let join_address = match (&through, &settings.join_address) {
         (Some(address), _) | (None, Some(address)) => address,
         (None, None) => bail!(
-            "the data folder is that of a node that was about to join a cluster: set RNACOS_RAFT_JOIN_ADDR to the gRPC \
-             address of a member, or RNACOS_DATA_DIR to an empty folder"
+            "the data directory belongs to a node that was about to join a cluster: set RNACOS_RAFT_JOIN_ADDR to the \
+             gRPC address of a member, or RNACOS_DATA_DIR to an empty directory"
         ),
     };
-    startup.set(&format!("this node joins its cluster through {join_address}"));
+    startup.set(&format!("this node is joining the cluster through {join_address}"));
     if through.is_none() && is_own(join_address, &settings.node_address).await {
         bail!(
-            "RNACOS_RAFT_JOIN_ADDR={join_address} is this node's own address: name a member of the cluster there, or give \
-             all nodes the same RNACOS_RAFT_MEMBERS instead"
+            "RNACOS_RAFT_JOIN_ADDR={join_address} is this node's own address: set it to the address of a cluster \
+             member, or set the same RNACOS_RAFT_MEMBERS on all nodes instead"
         );
     }
     if !begun {
@@ -315,18 +315,18 @@ async fn ask_to_join(
             }
             Attempt::AskInstead(_) => "the leader is changing".to_owned(),
             Attempt::Refused(sentence) => {
-                bail!("{address} refused to let node {} join: {sentence}", member.id)
+                bail!("{address} rejected the join request of node {}: {sentence}", member.id)
             }
             Attempt::NotNow(obstacle) => obstacle,
         };
         startup.set(&format!(
-            "this node has not joined its cluster through {join_address} yet: {obstacle}"
+            "this node has not joined the cluster through {join_address} yet: {obstacle}"
         ));
         if clock::now() >= deadline {
             bail!(
-                "node {} could not join through {join_address} within {} s: {obstacle}. Check that a member runs there, \
-                 that RNACOS_RAFT_JOIN_ADDR names its gRPC port (HTTP port + 1000) and that no firewall stands between; \
-                 then start this node again",
+                "node {} failed to join through {join_address} within {} s: {obstacle}. Check that a member is \
+                 running at that address, that RNACOS_RAFT_JOIN_ADDR uses its gRPC port (HTTP port + 1000) and that \
+                 no firewall blocks the connection; then restart this node",
                 member.id,
                 JOIN_WITHIN.as_secs()
             );
@@ -335,8 +335,8 @@ async fn ask_to_join(
             next_log = clock::now() + LOG_EVERY;
             tracing::warn!(
                 obstacle,
-                "not joined yet, asking on for up to {} s: check that a member runs at {address} and that \
-                 RNACOS_RAFT_JOIN_ADDR names its gRPC port (HTTP port + 1000)",
+                "not joined yet, retrying for up to {} s: check that a member is running at {address} and that \
+                 RNACOS_RAFT_JOIN_ADDR uses its gRPC port (HTTP port + 1000)",
                 JOIN_WITHIN.as_secs()
             );
         }
@@ -363,7 +363,7 @@ async fn attempt(address: &str, credentials: &Credentials, member: &Member) -> A
     match client.call(&Call::Join(member.clone()), ATTEMPT_WITHIN).await {
         Ok(CallReply::Done(done)) => match done.cluster_id {
             Some(cluster_id) => Attempt::Joined(cluster_id),
-            None => Attempt::NotNow("the answer names no cluster".to_owned()),
+            None => Attempt::NotNow("the response contains no cluster ID".to_owned()),
         },
         Ok(CallReply::Refused(refused)) => match refused.why {
             WhyRefused::NotLeader(Some(leader)) => Attempt::AskInstead(leader.address),
@@ -372,7 +372,7 @@ async fn attempt(address: &str, credentials: &Credentials, member: &Member) -> A
                 Attempt::Refused(refused.sentence)
             }
         },
-        Ok(other) => Attempt::Refused(format!("an unexpected answer: {other:?}")),
+        Ok(other) => Attempt::Refused(format!("unexpected response: {other:?}")),
         Err(error) => Attempt::NotNow(with_causes(&error)),
     }
 }

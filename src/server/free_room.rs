@@ -62,9 +62,9 @@ pub(super) async fn run(cluster: Arc<Cluster>, handle: Handle, reader: Arc<Reade
             }
             Ok(rows) => tracing::warn!(
                 rows,
-                "the data volume is nearly full: the oldest rows of the configs' history were removed"
+                "the data volume is nearly full; deleted the oldest config history entries"
             ),
-            Err(error) => tracing::warn!(%error, "history could not be removed, it is tried again"),
+            Err(error) => tracing::warn!(%error, "failed to delete config history; retrying"),
         }
         known_index = handle.applied().0;
     }

@@ -117,7 +117,8 @@ pub(super) async fn gather(
     let conflicts = peers.conflicts();
     let begun = clock::now();
     let mut next_log = begun;
-    startup.set("this node has an empty folder, and asks the nodes of RNACOS_RAFT_MEMBERS for their cluster");
+    startup.set("this node has an empty data directory and is querying the nodes in RNACOS_RAFT_MEMBERS for an existing \
+         cluster");
     loop {
         let mut waits_for = Vec::new();
         for address in &others {
@@ -139,10 +140,10 @@ pub(super) async fn gather(
         }
         startup.set(&match waits_for.is_empty() {
             true => {
-                "this node waits until the first node of RNACOS_RAFT_MEMBERS founds the cluster".to_owned()
+                "this node is waiting for the first node in RNACOS_RAFT_MEMBERS to bootstrap the cluster".to_owned()
             }
             false => format!(
-                "this node waits for the nodes of RNACOS_RAFT_MEMBERS: {}",
+                "this node is waiting for these nodes in RNACOS_RAFT_MEMBERS: {}",
                 waits_for.join(", ")
             ),
         });
@@ -159,12 +160,12 @@ fn log_state(next_log: &mut Instant, waits_for: &[String], is_first: bool) {
     if waits_for.is_empty() {
         tracing::info!(
             is_first,
-            "every node of RNACOS_RAFT_MEMBERS is there, the first one founds the cluster"
+            "all nodes in RNACOS_RAFT_MEMBERS are reachable; the first one will bootstrap the cluster"
         );
     } else {
         tracing::warn!(
-            "empty folder, and no cluster is found: a new one is founded when every node of RNACOS_RAFT_MEMBERS answers. \
-             Missing: {}",
+            "the data directory is empty and no cluster was found; a new cluster will be bootstrapped once all nodes \
+             in RNACOS_RAFT_MEMBERS respond; waiting for: {}",
             waits_for.join(", ")
         );
     }
@@ -255,7 +256,7 @@ async fn remove_former(
     };
     let known = match call(Kind::Joiner, joiner(settings), &Call::WhoAreYou).await? {
         CallReply::Presence(presence) => presence.configuration.members.get(&member.id).cloned(),
-        other => return Err(format!("an unexpected answer: {other:?}")),
+        other => return Err(format!("unexpected response: {other:?}")),
     };
     let is_former = known.is_some_and(|known| {
         known.incarnation != member.incarnation && address::same(&known.address, &member.address)
@@ -268,7 +269,7 @@ async fn remove_former(
         CallReply::Done(_) => {
             tracing::warn!(
                 node = member.id.0,
-                "this node is a member but has lost its data: its previous incarnation is removed, and it joins again"
+                "this node is a member but has lost its data; removed its previous incarnation, rejoining the cluster"
             );
             Ok(Step::Done)
         }
@@ -276,6 +277,6 @@ async fn remove_former(
             WhyRefused::NotLeader(Some(leader)) => Ok(Step::Ask(leader.address)),
             _ => Err(refused.sentence),
         },
-        other => Err(format!("an unexpected answer: {other:?}")),
+        other => Err(format!("unexpected response: {other:?}")),
     }
 }

@@ -48,7 +48,8 @@ impl Checks {
                     let Some(handle) = handle else { return };
                     let command = Command::Naming(NamingCommand::Health(changes));
                     if let Err(error) = handle.propose(command, clock::now() + APPLIED_WITHIN).await {
-                        tracing::warn!(%error, "health changes could not be written to the log: the next checks will find them again");
+                        tracing::warn!(%error, "failed to write health status changes to the Raft log; the next health checks will \
+                             detect them again");
                     }
                 })
             }),
@@ -82,7 +83,7 @@ impl Checks {
         let mut rows = Vec::new();
         match self.reader.for_each_of_naming(|row| rows.push(row)) {
             Ok(_up_to) => self.probes.replace_all(rows),
-            Err(error) => tracing::error!(%error, "persistent instances cannot be read: restart this node"),
+            Err(error) => tracing::error!(%error, "failed to read persistent instances: restart this node"),
         }
     }
 

@@ -19,7 +19,7 @@ pub(super) async fn serve(access: Arc<Access>, folder: PathBuf) {
     let arrivals = match Arrivals::of(&folder) {
         Ok(arrivals) => arrivals,
         Err(error) => {
-            return tracing::error!(%error, "`rnacos user`, `role` and `permission` do not work until the next start");
+            return tracing::error!(%error, "`rnacos user`, `role` and `permission` are unavailable until the next restart");
         }
     };
     let mut logged = String::new();
@@ -32,7 +32,7 @@ pub(super) async fn serve(access: Arc<Access>, folder: PathBuf) {
             // The request is kept and tried again.
             Err(error) => {
                 if error != logged {
-                    tracing::warn!(%error, "a request of `rnacos user`, `role` or `permission` could not be carried out yet");
+                    tracing::warn!(%error, "failed to execute a request from `rnacos user`, `role` or `permission`; retrying");
                     logged = error;
                 }
                 tokio::time::sleep(AGAIN_AFTER).await;
@@ -68,6 +68,6 @@ pub(super) async fn store_address(settings: &Settings, ports: &Ports) {
     );
     let stored = blocking(move || NodeAddress::store(&directory, http, grpc.port())).await;
     if let Err(error) = stored.and_then(|stored| Ok(stored?)) {
-        tracing::warn!(%error, "cannot store the address of this node; commands need --http-port to find it");
+        tracing::warn!(%error, "failed to store the address of this node; commands need --http-port to find it");
     }
 }

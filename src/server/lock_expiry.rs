@@ -18,7 +18,7 @@ const WITHIN: Duration = Duration::from_secs(5);
 
 /// Ends expired leases. Ends with its task.
 pub(super) async fn end(handle: Handle, locks: Arc<AppliedLocks>) {
-    let failures = FailureLog::new("ending the expired leases of locks");
+    let failures = FailureLog::new("releasing expired lock leases");
     loop {
         locks.exist().await;
         tokio::time::sleep(CHECK_EVERY).await;

@@ -87,9 +87,9 @@ async fn cluster_at(address: &str, credentials: &Credentials) -> Option<ClusterI
 fn sentence(setting: &str, address: &str, other: ClusterId, configuration: &Configuration) -> String {
     let members: Vec<String> = configuration.members.keys().map(ToString::to_string).collect();
     format!(
-        "{setting} has no effect: {address} belongs to cluster {other}, and this data folder to another one, with the \
-         members {}. To let this node join that cluster, stop it, move its data folder away, and start it again. Configs that \
-         only this folder has must be copied before (rnacos config pull)",
+        "{setting} has no effect: {address} belongs to cluster {other}, but this data directory belongs to a \
+         different cluster (members: {}). To join that cluster, stop this node, move its data directory away, and \
+         start it again. First copy any configs that exist only in this data directory (rnacos config pull)",
         members.join(", ")
     )
 }

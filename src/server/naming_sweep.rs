@@ -156,10 +156,10 @@ async fn propose(handle: &Handle, empty: Services, gone: GoneInstances, failures
             Some(Outcome::NamingChanged(count)) => {
                 tracing::info!(
                     count,
-                    "settings of empty services and of gone instances are removed"
+                    "removed the settings of empty services and deregistered instances"
                 );
             }
-            Some(outcome) => tracing::warn!(?outcome, "empty services were not removed"),
+            Some(outcome) => tracing::warn!(?outcome, "failed to remove empty services"),
             None => return,
         }
     }

@@ -212,7 +212,7 @@ fn dns(
         Arc::clone(access),
         Arc::clone(registry),
     );
-    tracing::info!("this node answers DNS: {}", dns.summary());
+    tracing::info!("serving DNS: {}", dns.summary());
     Some(dns)
 }
 

@@ -70,7 +70,7 @@ impl PeerConnections {
         let logs = super::blocking(move || storage::recover::quarantined_logs(dir)).await;
         match logs.and_then(|logs| Ok(logs?)) {
             Ok(logs) => self.peers.set_quarantined_logs(logs),
-            Err(error) => tracing::warn!(%error, "the logs in aside/ cannot be listed"),
+            Err(error) => tracing::warn!(%error, "failed to list the quarantined logs in aside/"),
         }
     }
 

@@ -97,14 +97,14 @@ impl Peers {
             reader,
             has_token,
         };
-        assert!(self.running.set(running).is_ok(), "a node is started once");
+        assert!(self.running.set(running).is_ok(), "a node is started only once");
     }
 
     /// Begins to answer questions of other nodes.
     pub(super) fn attach_services(&self, services: &Arc<Services>) {
         assert!(
             self.services.set(Arc::downgrade(services)).is_ok(),
-            "a node is started once"
+            "a node is started only once"
         );
     }
 
@@ -148,7 +148,7 @@ impl Peers {
 
     async fn answer(&self, from: &PeerIdentity, call: Call) -> CallReply {
         let Some(running) = self.running.get() else {
-            return CallReply::refused(WhyRefused::Unavailable, "the node is starting: ask again");
+            return CallReply::refused(WhyRefused::Unavailable, "the node is starting: try again");
         };
         let Running { handle, reader, .. } = running;
         match call {
@@ -178,14 +178,14 @@ impl Peers {
         let Some(services) = self.services.get().and_then(Weak::upgrade) else {
             return CallReply::refused(
                 WhyRefused::Unavailable,
-                "the node is starting or stopping: ask again",
+                "the node is starting or stopping: try again",
             );
         };
         match services.answer_node(question).await {
             Some(answer) => CallReply::Answer(answer),
             None => CallReply::refused(
                 WhyRefused::UnknownCall,
-                "this version does not know the question: upgrade it",
+                "this node's version does not support the request: upgrade the node",
             ),
         }
     }
@@ -254,7 +254,7 @@ impl PeerService for Peers {
             tracing::debug!(
                 peer = from.identity.node_id.0,
                 count,
-                "messages dropped: the loop is behind"
+                "dropped Raft messages because the consensus loop is overloaded"
             );
         }
     }
@@ -312,9 +312,9 @@ impl PeerService for Peers {
         }
         let boot = self.local.get().boot;
         tracing::error!(
-            "this data folder is an older copy of itself: this is start number {boot}, and node {reported_by} has seen number \
-             {seen} before. What was acknowledged since may be missing here, so this node starts anew as suspect and is \
-             refilled by the others"
+            "this data directory is an older copy of itself: its boot number is {boot}, but node {reported_by} has \
+             already seen boot number {seen}. Acknowledged writes may be missing, so this node restarts as suspect \
+             and catches up from the other members"
         );
         self.old_copy.send_replace(Some(seen));
     }

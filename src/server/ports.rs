@@ -78,7 +78,7 @@ impl Ports {
     /// Carries out a step of the start, and answers probes meanwhile. The step may tell them what it waits for.
     pub(super) async fn during<T>(&self, step: impl Future<Output = T>) -> T {
         self.startup
-            .set("this node is starting, and reads its data folder");
+            .set("this node is starting and loading its data directory");
         let (startup, tls) = (&self.startup, self.certificates.http.as_ref());
         let console = async {
             match &self.console {
@@ -117,7 +117,7 @@ async fn bind_http(address: SocketAddr) -> anyhow::Result<TcpListener> {
     let listener = TcpListener::bind(address).await;
     let listener = listener.and_then(|listener| lengthen_backlog(&listener).map(|()| listener));
     listener.with_context(|| {
-        format!("cannot listen on {address} (HTTP port): stop the process that listens there, or set RNACOS_HTTP_PORT")
+        format!("cannot listen on {address} (HTTP port): stop the process that uses this port, or set RNACOS_HTTP_PORT")
     })
 }
 
@@ -128,7 +128,7 @@ async fn open_dns(settings: &Settings) -> anyhow::Result<Option<DnsPort>> {
     let port = DnsPort::check(dns, &settings.cluster.node_address).await;
     port.map(Some).with_context(|| {
         format!(
-            "cannot listen on {} (DNS, over UDP and TCP): set another RNACOS_DNS_PORT or RNACOS_DNS_HOST",
+            "cannot listen on {} (DNS, over UDP and TCP): change RNACOS_DNS_PORT or RNACOS_DNS_HOST",
             dns.address
         )
     })
@@ -143,11 +143,12 @@ async fn bind_console(network: &Network) -> anyhow::Result<Option<TcpListener>> 
         Ok(listener) => Ok(Some(listener)),
         Err(error) if network.console_is_wanted => Err(error).with_context(|| {
             format!(
-                "cannot listen on {address} (console): set another RNACOS_HTTP_CONSOLE_PORT, or 0 for none"
+                "cannot listen on {address} (console): change RNACOS_HTTP_CONSOLE_PORT, or set it to 0 to disable \
+                 this port"
             )
         }),
         Err(error) => {
-            tracing::warn!(%address, %error, "the console has no port of its own; the HTTP port serves it");
+            tracing::warn!(%address, %error, "failed to open the console port; the console is served on the HTTP port");
             Ok(None)
         }
     }

@@ -21,8 +21,8 @@ const AUTHOR: &str = "rnacos";
 
 /// Makes the changes when they are due. Ends with its task.
 pub(super) async fn put_back(handle: Handle, reader: Arc<Reader>, wall_clock: Arc<WallClock>) {
-    let reading = FailureLog::new("reading the instances that are taken out");
-    let writing = FailureLog::new("putting instances back");
+    let reading = FailureLog::new("reading offline instances");
+    let writing = FailureLog::new("bringing instances back online");
     loop {
         tokio::time::sleep(CHECK_EVERY).await;
         let Some(now_ms) = wall_clock.trusted_ms().filter(|_| handle.status().leads()) else {
@@ -60,7 +60,7 @@ pub(super) async fn put_back(handle: Handle, reader: Arc<Reader>, wall_clock: Ar
                     tracing::info!(
                         service = service.grouped(),
                         count = part.len(),
-                        "instances get traffic again: the time for which they were taken out is over"
+                        "brought instances back online because their offline period expired"
                     );
                 }
             }

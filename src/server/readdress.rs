@@ -31,12 +31,12 @@ pub(super) async fn announce(handle: Handle, transport: Transport, address: Stri
             tracing::info!(
                 from = own.address,
                 to = address,
-                "this node's address has changed: telling the cluster"
+                "the address of this node has changed; notifying the cluster"
             );
             if let Err(obstacle) = attempt(&handle, &transport, &status, member).await {
                 tracing::warn!(
                     obstacle,
-                    "the new address is not known to the cluster yet, trying again"
+                    "failed to update the address of this node in the cluster; retrying"
                 );
             }
         }
@@ -72,7 +72,7 @@ async fn attempt(
                 WhyRefused::NotLeader(_) | WhyRefused::Unavailable => obstacle = refused.sentence,
                 _ => return Err(refused.sentence),
             },
-            Ok(other) => obstacle = format!("an unexpected answer: {other:?}"),
+            Ok(other) => obstacle = format!("unexpected response: {other:?}"),
             Err(error) => obstacle = error.to_string(),
         }
     }

@@ -48,8 +48,8 @@ impl fmt::Display for Removal {
         let Removal { node, reported_by } = self;
         write!(
             f,
-            "node {node} was removed from the cluster (leader node {reported_by} says so) and serves nothing any more. Its \
-             data folder is left as it is; to let the node join again, start it on an empty folder with \
+            "node {node} was removed from the cluster (reported by leader node {reported_by}) and no longer serves \
+             requests. Its data directory is unchanged; to rejoin, start the node with an empty data directory, \
              RNACOS_RAFT_JOIN_ADDR set to a member and RNACOS_RAFT_AUTO_INIT=false"
         )
     }

@@ -57,7 +57,7 @@ pub(super) async fn watch(
             Step::Wait => 0,
             Step::HandOver(to) => {
                 if let Err(refusal) = handle.transfer(Some(to), clock::now() + HAND_OVER_WITHIN).await {
-                    tracing::warn!(%refusal, "this leader has a damaged table and could not hand over: this is tried again");
+                    tracing::warn!(%refusal, "this leader has a corrupt table and failed to transfer leadership; retrying");
                 }
                 0
             }

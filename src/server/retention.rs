@@ -111,7 +111,7 @@ impl Retention {
         };
         let rows = remove_history(&self.handle, before_ms, u64::MAX, retained).await?;
         if rows > 0 {
-            tracing::info!(rows, "retention removed expired rows of the config history");
+            tracing::info!(rows, "removed expired config history entries");
         }
         Ok(())
     }
@@ -132,7 +132,7 @@ impl Retention {
             rows_max,
         })
         .await?;
-        tracing::info!(rows, "retention removed expired rows of the audit log");
+        tracing::info!(rows, "removed expired audit log entries");
         Ok(())
     }
 }
@@ -169,7 +169,7 @@ async fn remove(handle: &Handle, rows_max: u64, portion: impl Fn(u32) -> Command
             .propose(portion(left.min(TRIM_ROWS_MAX)), clock::now() + TRIM_WITHIN)
             .await?;
         let Outcome::HistoryTrimmed { rows, more } = outcome else {
-            anyhow::bail!("the state answered {outcome:?}");
+            anyhow::bail!("unexpected state machine outcome: {outcome:?}");
         };
         removed += u64::from(rows);
         if !more || removed >= rows_max {

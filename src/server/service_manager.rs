@@ -47,6 +47,6 @@ fn feed_watchdog() {
 
 fn notify(state: ServiceState) {
     if let Err(error) = platform::tell_service_manager(state) {
-        tracing::warn!(%error, "the service manager (systemd) could not be notified");
+        tracing::warn!(%error, "failed to notify the service manager (systemd)");
     }
 }

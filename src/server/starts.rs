@@ -32,8 +32,8 @@ pub(super) async fn keep(starts: Starts, folder: PathBuf) {
         if let Err(error) = written.and_then(|written| Ok(written?)) {
             tracing::warn!(
                 %error,
-                "the starts of other members cannot be written down: after a restart this node may not notice one that \
-                 comes back with an older copy of its data folder"
+                "failed to save the boot numbers of other members; after a restart, this node may not detect a \
+                 member that returns with an outdated copy of its data directory"
             );
         }
     }

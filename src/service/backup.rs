@@ -146,7 +146,7 @@ impl Backups {
     pub fn check_tables(&self) -> engine::error::Result<()> {
         match self.state.verifier().verdict().state.first() {
             Some(damage) => Err(engine::error::Error::Unavailable(format!(
-                "this node cannot make a backup, because a file is damaged ({damage}): see `rnacos cluster status`"
+                "this node cannot create a backup because a file is corrupt ({damage}): see `rnacos cluster status`"
             ))),
             None => Ok(()),
         }

@@ -271,7 +271,7 @@ impl Clients {
         let clients = self.connected.get();
         match clients.is_some_and(|clients| clients.move_one(id, to.as_ref())) {
             true => Ok(()),
-            false => Err(Error::NotFound(format!("no client is connected as {id}"))),
+            false => Err(Error::NotFound(format!("no client is connected with ID {id}"))),
         }
     }
 
@@ -298,7 +298,7 @@ fn destination(text: Option<&str>) -> Result<Option<Destination>> {
     let destination = Destination::parse(text);
     destination
         .map(Some)
-        .ok_or_else(|| Error::Invalid(format!("redirectAddress {text:?} is not ip:port")))
+        .ok_or_else(|| Error::Invalid(format!("invalid redirectAddress {text:?}: expected ip:port")))
 }
 
 #[cfg(test)]

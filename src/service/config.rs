@@ -325,7 +325,8 @@ impl Configs {
         };
         if self.state.feature_level() < needed {
             return Err(Error::Unavailable(format!(
-                "variants by label need feature level {needed}: every node of the cluster must run this version"
+                "label-based gray releases need feature level {needed}: every node of the cluster must run this \
+                 version"
             )));
         }
         Ok(())
@@ -391,7 +392,7 @@ impl Configs {
     pub async fn remove_by_ids(&self, ids: &[ConfigId], caller: &Caller) -> Result<()> {
         if ids.len() > REMOVE_BATCH_MAX {
             return Err(Error::Invalid(format!(
-                "at most {REMOVE_BATCH_MAX} configs at once"
+                "at most {REMOVE_BATCH_MAX} configs can be deleted per request"
             )));
         }
         let found = ids.iter().filter_map(|id| self.state.by_id(*id));

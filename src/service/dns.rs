@@ -148,7 +148,8 @@ impl Dns {
     pub fn summary(&self) -> String {
         let settings::Dns { address, suffix, .. } = &self.settings;
         let served = match self.is_closed() {
-            true => "no namespace, because applications need logins: name them in RNACOS_DNS_NAMESPACES"
+            true => "no namespace, because client authentication is required: list the namespaces in \
+                 RNACOS_DNS_NAMESPACES"
                 .to_owned(),
             false => self.namespaces.to_string(),
         };

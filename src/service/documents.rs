@@ -94,5 +94,5 @@ pub(super) fn value<T: Document>(seen: &Seen) -> Result<Option<T>> {
 
 /// The error after [`ATTEMPTS_MAX`] attempts.
 pub(super) fn contended() -> Error {
-    Error::Overloaded("others keep changing this at the same time: try again".to_owned())
+    Error::Overloaded("too many concurrent modifications: try again".to_owned())
 }

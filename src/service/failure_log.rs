@@ -23,8 +23,8 @@ impl FailureLog {
     /// The value of an attempt; `None` if it has failed.
     pub fn check<T>(&self, attempt: Result<T, impl Display>) -> Option<T> {
         match (&attempt, self.is_failing.swap(attempt.is_err(), Relaxed)) {
-            (Err(error), false) => tracing::warn!(%error, "{} fails, and is tried again", self.step),
-            (Ok(_), true) => tracing::info!("{} works again", self.step),
+            (Err(error), false) => tracing::warn!(%error, "{} failed; retrying", self.step),
+            (Ok(_), true) => tracing::info!("{} succeeded after earlier failures", self.step),
             _ => {}
         }
         attempt.ok()

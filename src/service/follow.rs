@@ -147,8 +147,8 @@ impl Follow {
             node: Arc::clone(&shared.node),
             changes,
             seen: Mutex::default(),
-            task_failures: FailureLog::new("reading which registry is followed"),
-            memory_failures: FailureLog::new("reading what was copied from the followed registry"),
+            task_failures: FailureLog::new("reading the sync task"),
+            memory_failures: FailureLog::new("reading the sync state"),
         }
     }
 

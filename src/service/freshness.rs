@@ -151,7 +151,7 @@ impl Drop for Turn<'_> {
         self.freshness.rounds.send_modify(|rounds| {
             assert!(
                 rounds.is_running && rounds.done < self.number,
-                "one round at a time"
+                "only one round runs at a time"
             );
             rounds.is_running = false;
             match self.outcome {

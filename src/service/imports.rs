@@ -279,7 +279,7 @@ impl Importer {
         let differences = known.map(
             |known| match (known.name == name, known.description == description) {
                 (true, true) => String::new(),
-                (false, _) => format!("it is called {} here", known.name),
+                (false, _) => format!("its local name is {}", known.name),
                 (true, false) => "its description differs".to_owned(),
             },
         );
@@ -297,7 +297,7 @@ impl Importer {
                         self.namespaces
                             .create(&id, &id, &description, &options.caller)
                             .await?;
-                        let why = format!("it has its id as name: {why}");
+                        let why = format!("its ID is used as its name: {why}");
                         Ok(Imported::new(Outcome::Created, why))
                     }
                     done => done,

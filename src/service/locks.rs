@@ -93,7 +93,8 @@ impl Locks {
         let ends = self.applied.of_connection(connection);
         for part in ends.chunks(domain::state::LOCK_ENDS_MAX) {
             if let Err(error) = self.edit(Edit::End(part.to_vec()), &Caller::default()).await {
-                tracing::debug!(%error, "locks of a client that is gone end with their leases");
+                tracing::debug!(%error, "failed to release the locks of a disconnected client; they will be released when their leases \
+                     expire");
             }
         }
     }
@@ -151,7 +152,7 @@ impl AppliedLocks {
                 Event::LockChanged { key, lock, .. } => self.note(key.clone(), Arc::clone(lock)),
                 Event::Reloaded { .. } => {
                     if let Err(error) = self.reload() {
-                        tracing::error!(%error, "distributed locks cannot be read: restart this node");
+                        tracing::error!(%error, "failed to read distributed locks: restart this node");
                     }
                 }
                 _ => {}

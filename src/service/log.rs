@@ -189,7 +189,7 @@ impl ReplicatedLog {
             return Ok(());
         }
         Err(Error::Unavailable(format!(
-            "{what} feature level {level}: it is reached when every node of the cluster runs this version"
+            "{what} feature level {level}, which is enabled once every node of the cluster runs this version"
         )))
     }
 

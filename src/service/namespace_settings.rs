@@ -86,7 +86,7 @@ impl Services {
         self.access.allow(caller, &needs)?;
         self.configs
             .log
-            .needs_level(LEVEL_4, "settings of namespaces need")?;
+            .needs_level(LEVEL_4, "namespace settings need")?;
         self.namespaces.get(namespace.as_public_str())?;
         if change
             .allowed
@@ -94,7 +94,7 @@ impl Services {
             .any(|key| key.is_empty() || key.len() > KEY_BYTES_MAX)
         {
             return Err(Error::Invalid(format!(
-                "a key must have 1 to {KEY_BYTES_MAX} bytes"
+                "a key must be 1 to {KEY_BYTES_MAX} bytes long"
             )));
         }
         let documents = self.documents();
@@ -108,7 +108,7 @@ impl Services {
             settings.may_differ.extend(change.allowed.iter().cloned());
             if settings.may_differ.len() > KEYS_MAX {
                 return Err(Error::Invalid(format!(
-                    "at most {KEYS_MAX} keys may differ in a namespace"
+                    "at most {KEYS_MAX} keys per namespace can be marked as allowed to differ"
                 )));
             }
             Ok(Some(settings).filter(|settings| *settings != Settings::default()))

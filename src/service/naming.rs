@@ -310,7 +310,7 @@ impl ServiceRegistry {
     async fn kind_by_log(&self, service: &ServiceKey, endpoint: &Endpoint) -> Kind {
         // Without a majority, the state of this node must be sufficient.
         if self.readiness.wait_until_log_readable().await.is_err() || self.log.catch_up().await.is_err() {
-            tracing::debug!(%service, "the kind of an instance that goes is not known: no majority answers");
+            tracing::debug!(%service, "cannot determine whether the instance to deregister is ephemeral or persistent: no quorum");
         }
         let default = || Kind::of(self.switches().default_instance_ephemeral);
         self.kind_at(service, endpoint).unwrap_or_else(default)
@@ -360,7 +360,7 @@ impl ServiceRegistry {
                 Ok(own.unwrap_or_else(|| self.switches().client_beat_interval))
             }
             _ => Err(Error::Invalid(format!(
-                "no persistent instance {}:{} of {} is known, and beats are for ephemeral ones",
+                "persistent instance {}:{} of {} not found, and heartbeats apply only to ephemeral instances",
                 endpoint.ip,
                 endpoint.port,
                 service.grouped()
@@ -383,10 +383,10 @@ impl ServiceRegistry {
         match self.discovery.handle(operation).await {
             OperationResult::WrongKind(holds) => Err(wrong_kind(&named, holds)),
             OperationResult::Full => Err(Error::Overloaded(
-                "this node holds as many instances as it may".to_owned(),
+                "this node has reached its instance limit".to_owned(),
             )),
             OperationResult::NotHere => {
-                Err(Error::Unavailable("the registry of this node begins".to_owned()))
+                Err(Error::Unavailable("the service registry on this node is starting".to_owned()))
             }
             done @ (OperationResult::Yes | OperationResult::Beat { .. } | OperationResult::UnknownBeat) => {
                 Ok(done)
@@ -446,8 +446,8 @@ impl ServiceRegistry {
 fn check_ready(readiness: Readiness) -> Result<()> {
     let why = match readiness {
         Readiness::Ready | Readiness::Provisional => return Ok(()),
-        Readiness::Loading => "the registry is being loaded",
-        Readiness::AwaitingClients => "clients are coming back",
+        Readiness::Loading => "the service registry is loading",
+        Readiness::AwaitingClients => "waiting for clients to reconnect",
     };
     Err(Error::Unavailable(format!(
         "server is STARTING now, {why}, please try again later!"

@@ -87,7 +87,7 @@ impl Proposals {
         // An open area does not ask who the client is.
         if caller.address.is_some() && self.access.guards(Area::Access) && !self.access.guards(caller.area) {
             return Err(Error::Invalid(
-                "proposals need a login: send this request to its path below /v3/console".to_owned(),
+                "proposals require a login: send this request to the corresponding path under /v3/console".to_owned(),
             ));
         }
         // A change that does not say what it was made from was made from what is published now.
@@ -103,7 +103,7 @@ impl Proposals {
         self.log.needs_level(LEVEL_3, "proposals need")?;
         if change.resource.is_some() {
             self.log
-                .needs_level(LEVEL_4, "proposals of prompts and skills need")?;
+                .needs_level(LEVEL_4, "proposals for prompts and skills need")?;
         }
         let known = match change.edit.of() {
             (Some(id), _) => Some(self.known(id).await?),
@@ -122,10 +122,10 @@ impl Proposals {
         match &mut change.edit {
             Edit::Comment { .. } => self.check_comment(caller, &known),
             Edit::Revise { .. } if known.rules.is_some() => {
-                Err(Error::Invalid("open another proposal for other rules".to_owned()))
+                Err(Error::Invalid("the approval rules in a proposal cannot be edited: open a new proposal".to_owned()))
             }
             Edit::Revise { .. } if known.has_resource() != change.resource.is_some() => Err(Error::Invalid(
-                "a proposal changes configs, or a prompt or a skill: withdraw it and open another one"
+                "a proposal can change either configs or one prompt or skill: withdraw it and open a new one"
                     .to_owned(),
             )),
             Edit::Revise { time: Some(time), .. } => {
@@ -233,11 +233,12 @@ impl Proposals {
         proposed: Vec<Proposed>,
     ) -> Result<()> {
         if time.at_ms <= clock::wall_ms() {
-            return Err(Error::Invalid("this time is over".to_owned()));
+            return Err(Error::Invalid("the scheduled time is in the past".to_owned()));
         }
         if matches!(caller.who, Identity::Program(_)) {
             return Err(Error::Invalid(
-                "the rights of this program cannot be checked later: let a user or an API token set the time"
+                "the permissions of this client cannot be verified at the scheduled time: schedule the proposal as a \
+                 user or with an API token"
                     .to_owned(),
             ));
         }
@@ -249,7 +250,8 @@ impl Proposals {
             .find(|other| other.id != id && other.changes_any_of(&proposed))
         {
             Some(other) if other.has_resource() => Err(Error::Invalid(format!(
-                "proposal {} changes this prompt or skill at a given time: withdraw it, or wait until it is published",
+                "proposal {} is already scheduled to change this prompt or skill: withdraw it, or wait until it is \
+                 published",
                 other.id
             ))),
             // Each version comes with a list of all versions, which would lack the other one.
@@ -261,13 +263,14 @@ impl Proposals {
                     .any(|one| one.subject.is_some()) =>
             {
                 Err(Error::Invalid(format!(
-                    "proposal {} changes this MCP server or agent at a given time: withdraw it, or wait until it is published",
+                    "proposal {} is already scheduled to change this MCP server or agent: withdraw it, or wait until \
+                     it is published",
                     other.id
                 )))
             }
             Some(_) => self
                 .log
-                .needs_level(LEVEL_4, "two given times for one config need"),
+                .needs_level(LEVEL_4, "multiple scheduled changes to one config need"),
             None => Ok(()),
         }
     }
@@ -302,23 +305,23 @@ impl Proposals {
             && self.state.approval_rules().are_kept_by(&namespace, rules)
         {
             return Err(Error::NotFound(format!(
-                "there is no namespace with the id {namespace}: `rnacos namespace ls` shows the ids"
+                "no namespace has the ID {namespace}: run `rnacos namespace ls` to list the IDs"
             )));
         }
         if rules.len() > RULES_MAX {
-            return Err(Error::Invalid(format!("at most {RULES_MAX} rules at once")));
+            return Err(Error::Invalid(format!("at most {RULES_MAX} rules can be set per request")));
         }
         // Otherwise nobody could ever change the configs, or the rule.
         if rules.iter().any(|rule| rule.approvals > APPROVALS_MAX) {
             return Err(Error::Invalid(format!(
-                "at most {APPROVALS_MAX} others can be asked to approve"
+                "a rule can require at most {APPROVALS_MAX} approvals"
             )));
         }
         if rules
             .iter()
             .any(|rule| rule.group_name.len().max(rule.data_id.len()) > PATTERN_MAX)
         {
-            return Err(Error::Invalid(format!("too long text, over {PATTERN_MAX}")));
+            return Err(Error::Invalid(format!("the pattern exceeds the maximum length of {PATTERN_MAX}")));
         }
         Ok(())
     }
@@ -392,17 +395,17 @@ fn check_form(
     };
     if usize::from(!steps.is_empty()) + usize::from(resource.is_some()) != usize::from(takes_texts) {
         return Err(Error::Invalid(
-            "a proposal has changes of configs, or rules for approvals".to_owned(),
+            "a proposal must contain either config changes or approval rules".to_owned(),
         ));
     }
     if steps.len() > BATCH_STEPS_MAX {
         return Err(Error::TooLarge(format!(
-            "at most {BATCH_STEPS_MAX} configs can be changed together, not {}",
+            "at most {BATCH_STEPS_MAX} configs can be changed together, got {}",
             steps.len()
         )));
     }
     if text > TEXT_MAX {
-        return Err(Error::Invalid(format!("too long text, over {TEXT_MAX}")));
+        return Err(Error::Invalid(format!("the text exceeds the maximum length of {TEXT_MAX}")));
     }
     Ok(())
 }

@@ -373,7 +373,7 @@ impl OtherNodes {
                 tracing::info!(
                     node = member.id.0,
                     address = member.address,
-                    "a member did not answer a question"
+                    "member did not respond to a peer query"
                 );
             }
             answers.push((member, read));

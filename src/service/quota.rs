@@ -149,7 +149,7 @@ impl Quotas {
         }
         if !seen.exists() && self.state.documents().names(StoredKind::Quota).count() >= QUOTAS_MAX {
             return Err(Error::Invalid(format!(
-                "there are {QUOTAS_MAX} quotas already: set one back to the default values"
+                "the maximum of {QUOTAS_MAX} quotas is reached: reset one to the default values first"
             )));
         }
         Ok(Some(quota))

@@ -222,9 +222,9 @@ impl Readiness {
             if clock::now() >= until && self.stage() == NAMING {
                 let why = match leader {
                     None => "no leader found",
-                    Some(_) => "nothing comes from the leader",
+                    Some(_) => "no updates received from the leader",
                 };
-                tracing::warn!("{why}: clients are told what this node knows to be committed");
+                tracing::warn!("{why}; serving clients the data that this node knows to be committed");
                 // An error means that the node is stopping, and then nobody is answered.
                 let _stopping = consensus
                     .wait_applied(committed, clock::now() + COMMITTED_WITHIN)

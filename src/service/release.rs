@@ -165,7 +165,8 @@ impl Releases {
             return Ok(());
         }
         Err(Error::Unavailable(format!(
-            "the configs would take more than {} MiB, three quarters of this node's memory: nothing was written; delete configs, or add memory (RNACOS_MEMORY)",
+            "the configs would use more than {} MiB, three quarters of this node's memory: nothing was written; \
+             delete configs, or add memory (RNACOS_MEMORY)",
             limit >> 20
         )))
     }
@@ -175,11 +176,11 @@ impl Releases {
         let is_together = matches!(release.form, Form::Together);
         if is_together {
             self.log
-                .needs_level(LEVEL_3, "changes of several configs together need")?;
+                .needs_level(LEVEL_3, "changes to several configs together need")?;
         }
         if release.steps.len() > BATCH_STEPS_MAX && !matches!(release.form, Form::Listed(_)) {
             return Err(Error::TooLarge(format!(
-                "at most {BATCH_STEPS_MAX} configs can be changed together, not {}",
+                "at most {BATCH_STEPS_MAX} configs can be changed together, got {}",
                 release.steps.len()
             )));
         }
@@ -254,7 +255,7 @@ impl Releases {
         match found.map_err(unreadable)? {
             true => Ok(()),
             false => Err(Error::Invalid(
-                "partOf must be the id of a recent release of yours".to_owned(),
+                "partOf must be the ID of one of your recent releases".to_owned(),
             )),
         }
     }
@@ -309,7 +310,7 @@ fn sign(caller: &Caller, release: &mut Release) -> Result<String> {
     if caller.routing.proposal.is_some() {
         if !caller.routing.emergency.is_empty() {
             return Err(Error::Invalid(
-                "an emergency is published at once: it cannot be a proposal or have a time".to_owned(),
+                "an emergency change is published immediately: it cannot be proposed or scheduled".to_owned(),
             ));
         }
         release.prepare_for_proposal();
@@ -323,7 +324,7 @@ fn sign(caller: &Caller, release: &mut Release) -> Result<String> {
         return Ok(reason);
     }
     if reason.chars().count() > REASON_MAX {
-        return Err(Error::Invalid(format!("too long message, over {REASON_MAX}")));
+        return Err(Error::Invalid(format!("the message exceeds the maximum length of {REASON_MAX}")));
     }
     if !reason.is_empty() {
         for step in &mut release.steps {
@@ -364,7 +365,7 @@ impl Names {
                 Error::Conflict(format!("{name}: {reason}; nothing was changed"))
             }
             Outcome::ResourceRefused => {
-                Error::Conflict(format!("somebody else is changing the {}", self.resource))
+                Error::Conflict(format!("the {} is being modified by another request", self.resource))
             }
             other => unexpected(other),
         }

@@ -43,7 +43,7 @@ impl Services {
         self.naming
             .registry
             .is_ready()
-            .map_err(|error| format!("the service registry is not complete yet: {error}"))
+            .map_err(|error| format!("the service registry is not ready yet: {error}"))
     }
 
     /// The answer of `/v1/console/server/state`: a flat map of texts or null, as recorded from Nacos 2.5.1.

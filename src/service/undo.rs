@@ -49,7 +49,7 @@ impl Services {
         target: Target,
     ) -> Result<Option<Undone>> {
         let releases = &self.configs.releases;
-        self.configs.log.needs_level(LEVEL_4, "ids of releases need")?;
+        self.configs.log.needs_level(LEVEL_4, "release IDs need")?;
         self.configs.log.catch_up().await?;
         let (services, author) = (Arc::clone(self), caller.clone());
         let planned =

@@ -320,7 +320,7 @@ async fn agent_endpoints<'a>(
         .filter(|list: &Vec<Object>| !list.is_empty() && list.len() <= ENDPOINTS_MAX)
         .ok_or_else(|| {
             Failure::parameter(format!(
-                "parameter `endpoints` must be a list of 1 to {ENDPOINTS_MAX} addresses"
+                "parameter `endpoints` must be a list of 1 to {ENDPOINTS_MAX} endpoints"
             ))
         })?;
     let set = sent.iter().map(|sent| agent_instance(call, sent));
@@ -331,7 +331,7 @@ async fn agent_endpoints<'a>(
         .unwrap_or_default();
     if set.iter().any(|(other, _)| *other != version) {
         return Err(Failure::parameter(
-            "all addresses of a batch must have the same version",
+            "all endpoints in a batch must have the same version",
         ));
     }
     let service = call.services().ai.agents.service(

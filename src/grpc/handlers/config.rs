@@ -175,7 +175,7 @@ fn digits(md5: &Md5Hex) -> Text<'_> {
 /// text.
 fn text<'a>(key: &ConfigKey, content: &'a [u8]) -> Result<Text<'a>, Failure> {
     let text = std::str::from_utf8(content);
-    let text = text.map_err(|_| Error::Internal(format!("the content of {key} is not UTF-8")))?;
+    let text = text.map_err(|_| Error::Internal(format!("the content of {key} is not valid UTF-8")))?;
     Ok(text.into())
 }
 

@@ -102,7 +102,7 @@ async fn watch<'a, K: Wording, R: Response<'a>>(
     let (code, message) = match watched.await? {
         PatternWatchResult::Whole => return Ok(R::ok()),
         PatternWatchResult::Partly => (TOO_MANY_MATCHES, K::TOO_MANY_MATCHES),
-        PatternWatchResult::TooMany => (TOO_MANY_PATTERNS, "too many patterns are watched"),
+        PatternWatchResult::TooMany => (TOO_MANY_PATTERNS, "too many fuzzy watch patterns"),
     };
     Ok(R::failed(code, message))
 }
@@ -173,7 +173,7 @@ impl<K: Wording> Watching<K> {
                     _ = gone => {}
                     () = services.notify_fuzzy(&watched, &pusher) => {
                         let client = &pusher.0;
-                        tracing::info!(remote = %client.remote, "a fuzzy watch was never acknowledged: the client is disconnected");
+                        tracing::info!(remote = %client.remote, "disconnected client: a fuzzy watch notification was never acknowledged");
                         client.close();
                     }
                 }

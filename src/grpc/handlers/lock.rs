@@ -107,13 +107,13 @@ fn edit(call: &Call, request: &LockOperationRequest<'_>) -> Result<Edit, Failure
         },
         "RELEASE" => Edit::Release { lock, owner },
         "CANCEL_WAIT" => Edit::Leave { lock, owner },
-        other => return Err(wrong(format!("lockOperationEnum {other} is not for clients"))),
+        other => return Err(wrong(format!("lockOperationEnum {other} is not allowed for clients"))),
     })
 }
 
 fn key(asked: &LockInstance<'_>) -> Result<LockKey, Failure> {
     let kind = Kind::parse(&asked.lock_type)
-        .ok_or_else(|| wrong(format!("lockType {} is not known", asked.lock_type)))?;
+        .ok_or_else(|| wrong(format!("unknown lockType {}", asked.lock_type)))?;
     Ok(LockKey {
         kind,
         name: name("key", &asked.key)?.into(),
@@ -123,7 +123,7 @@ fn key(asked: &LockInstance<'_>) -> Result<LockKey, Failure> {
 fn name<'a>(what: &str, text: &'a str) -> Result<&'a str, Failure> {
     if text.trim().is_empty() || text.len() > NAME_BYTES_MAX || text.contains('\0') {
         return Err(wrong(format!(
-            "{what} of a lock must have 1 to {NAME_BYTES_MAX} bytes"
+            "the lock {what} must be 1 to {NAME_BYTES_MAX} bytes long"
         )));
     }
     Ok(text)
@@ -132,7 +132,7 @@ fn name<'a>(what: &str, text: &'a str) -> Result<&'a str, Failure> {
 fn lease_ms(asked: &LockInstance<'_>) -> Result<u64, Failure> {
     match asked.expired_time {
         None => Err(wrong("expiredTime is missing".to_owned())),
-        Some(0) => Err(wrong("expiredTime is 0".to_owned())),
+        Some(0) => Err(wrong("expiredTime must not be 0".to_owned())),
         Some(ms) => Ok(u64::try_from(ms).unwrap_or(LEASE_MS).min(LEASE_MS_MAX)),
     }
 }
@@ -181,7 +181,7 @@ pub(in crate::grpc) async fn notify(gateway: Arc<Gateway>) {
                 ..LockNotificationRequest::default()
             });
             if let Err(error) = pushed {
-                tracing::debug!(%key, %error, "a client was not told that its lock is free: it asks again by itself");
+                tracing::debug!(%key, %error, "failed to notify client that the lock is available; the client will retry");
             }
         }
     }

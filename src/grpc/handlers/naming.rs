@@ -169,7 +169,7 @@ async fn list<'a>(
     let page = usize::try_from(request.page_no.max(1))
         .ok()
         .and_then(|page| PageRequest::new(page, number(request.page_size)))
-        .ok_or_else(|| Failure::parameter("Param check invalid:pageSize begins at 1"))?;
+        .ok_or_else(|| Failure::parameter("Param check invalid:pageSize must be at least 1"))?;
     let visible = call.visible(Kind::Naming, &like.namespace_id())?;
     let found = call
         .services()

@@ -72,7 +72,7 @@ fn require(call: Call<'_>) -> Result<Answer> {
     let force = call.params.flag("force")?.unwrap_or(false);
     if call.services.access.logins_are_set() {
         return Err(Error::Invalid(
-            "RNACOS_ENABLE_OPEN_API_AUTH is set on this node and wins over the switch: remove it first"
+            "RNACOS_ENABLE_OPEN_API_AUTH is set on this node and overrides this switch: unset it first"
                 .to_owned(),
         ));
     }
@@ -92,8 +92,8 @@ fn require(call: Call<'_>) -> Result<Answer> {
                 .count();
             if refused > 0 {
                 return Err(Error::Invalid(format!(
-                    "{refused} kinds of requests of the last 6 hours would have been refused; see \
-                     /v3/console/rnacos/access/observed, or say force=true"
+                    "requests from the last 6 hours would have been rejected (distinct kinds: {refused}); see \
+                     /v3/console/rnacos/access/observed, or set force=true"
                 )));
             }
         }
@@ -139,7 +139,7 @@ fn effective(call: Call<'_>) -> Result<Answer> {
     let given = |name: &str| params.get(name).map(str::trim).filter(|text| !text.is_empty());
     let kind = given("type").map(|text| {
         Kind::parse(text)
-            .ok_or_else(|| Error::Invalid(format!("type '{text}' is neither config, naming, ai nor lock")))
+            .ok_or_else(|| Error::Invalid(format!("invalid type '{text}': expected config, naming, ai or lock")))
     });
     let namespace = NamespaceId::from(params.get("namespaceId"));
     let resource = kind.transpose()?.map(|kind| Resource {

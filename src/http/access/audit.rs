@@ -54,7 +54,7 @@ fn activity_wanted(params: &Params<'_>) -> Result<ActivityFilter> {
     let given = |name| params.get(name).filter(|text| !text.is_empty());
     let kinds = params.elements("kind").into_iter().map(|name| {
         serde_json::from_value(name.as_str().into())
-            .map_err(|_unknown| Error::Invalid(format!("'{name:.64}' is no kind of stored thing")))
+            .map_err(|_unknown| Error::Invalid(format!("unknown resource kind '{name:.64}'")))
     });
     Ok(ActivityFilter {
         audit: wanted(params)?,

@@ -104,7 +104,7 @@ fn leave(call: Call<'_>) -> Result<Answer> {
 /// The address to which the provider sends people back.
 fn callback<'c>(call: &Call<'c>) -> Result<&'c str> {
     let callback = call.services.access.provider_callback();
-    callback.ok_or_else(|| Error::NotFound("there is no identity provider".to_owned()))
+    callback.ok_or_else(|| Error::NotFound("no identity provider is configured".to_owned()))
 }
 
 /// The login page, with a word for what has happened.

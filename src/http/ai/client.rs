@@ -130,7 +130,7 @@ fn registration(call: &Call<'_>) -> Result<Registration> {
         port: port
             .trim()
             .parse()
-            .map_err(|_| Error::Invalid(format!("port {port} is not a number from 0 to 65535")))?,
+            .map_err(|_| Error::Invalid(format!("invalid port {port}: expected a number from 0 to 65535")))?,
         program: program(call)?,
     })
 }

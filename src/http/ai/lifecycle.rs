@@ -60,7 +60,7 @@ pub(super) fn is_public(scope: &str) -> Result<bool> {
         "PUBLIC" => Ok(true),
         "PRIVATE" => Ok(false),
         _ => Err(Error::Invalid(format!(
-            "scope {scope} is neither PUBLIC nor PRIVATE"
+            "invalid scope {scope}: expected PUBLIC or PRIVATE"
         ))),
     }
 }
@@ -102,7 +102,7 @@ fn delete_versions(call: Call<'_>) -> Result<Answer> {
         (None, Some(Ok(kept))) => (String::new(), Some(kept)),
         _ => {
             return Err(Error::Invalid(
-                "give either version, or keep with a number".to_owned(),
+                "specify exactly one of the parameters version and keep (a number)".to_owned(),
             ));
         }
     };
@@ -161,8 +161,9 @@ fn redraft(call: Call<'_>) -> Result<Answer> {
     let resource = call.services.ai.resources.get(&key, &call.caller())?;
     let state = resource.version(&version).map(|stored| stored.state.as_str());
     Err(Error::Invalid(format!(
-        "version {version} is {}: only a version under review becomes a draft again, and this server has no review",
-        state.unwrap_or("not there")
+        "version {version} is {}: only a version under review can be returned to draft, and this server does not \
+         support reviews",
+        state.unwrap_or("missing")
     )))
 }
 
@@ -194,7 +195,7 @@ fn enable(call: &Call<'_>, enabled: bool) -> Result<Answer> {
 
 fn set_labels(call: Call<'_>) -> Result<Answer> {
     let labels: BTreeMap<Box<str>, Box<str>> = serde_json::from_str(required(&call.params, "labels")?)
-        .map_err(|error| Error::Invalid(format!("labels is not a JSON object of texts: {error}")))?;
+        .map_err(|error| Error::Invalid(format!("labels must be a JSON object with string values: {error}")))?;
     change(&call, move |resource| {
         resource.set_labels(labels.clone()).map(|()| Contents::new())
     })

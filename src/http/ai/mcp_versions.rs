@@ -76,7 +76,7 @@ fn draft(call: &Call<'_>) -> Result<McpRelease> {
     match text(&release.server, "name") {
         Some(other) if other != name => {
             return Err(Error::Invalid(format!(
-                "mcpName is {name}, and the name in serverSpecification {other}"
+                "mcpName {name} does not match the name {other} in serverSpecification"
             )));
         }
         _ => drop(release.server.insert("name".to_owned(), name.as_str().into())),
@@ -121,7 +121,7 @@ fn delete_draft(call: Call<'_>) -> Result<Answer> {
     change(&call, |services, caller| async move {
         let draft = |summary: &Summary| match summary.draft() {
             Some(draft) => Ok(vec![draft.to_owned()]),
-            None => Err(Error::NotFound(format!("the MCP server {name} has no draft"))),
+            None => Err(Error::NotFound(format!("MCP server {name} has no draft"))),
         };
         Ok((
             (),
@@ -173,21 +173,21 @@ fn offline(call: Call<'_>) -> Result<Answer> {
 fn redraft(call: Call<'_>) -> Result<Answer> {
     let ((_, name), version) = (server(&call)?, required(&call.params, "version")?);
     Err(Error::Invalid(format!(
-        "version {version} of the MCP server {name} is not under review: this server has no review"
+        "version {version} of MCP server {name} is not under review: this server does not support reviews"
     )))
 }
 
 /// Replaces the labels. They name published versions.
 fn set_labels(call: Call<'_>) -> Result<Answer> {
     let labels: BTreeMap<String, String> = serde_json::from_str(required(&call.params, "labels")?)
-        .map_err(|error| Error::Invalid(format!("labels is not a JSON object of texts: {error}")))?;
+        .map_err(|error| Error::Invalid(format!("labels must be a JSON object with string values: {error}")))?;
     set(&call, "labels", move |summary| {
         match labels
             .values()
             .find(|version| summary.state(version) != Some(State::Online))
         {
             Some(version) => Err(Error::Invalid(format!(
-                "the MCP server {} has no published version {version}",
+                "MCP server {} has no published version {version}",
                 summary.name()
             ))),
             None => Ok(json!(labels)),

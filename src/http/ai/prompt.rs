@@ -123,7 +123,7 @@ pub(super) fn any_version(call: &Call<'_>, key: &Key) -> Result<Stored> {
     };
     found.cloned().ok_or_else(|| {
         Error::NotFound(format!(
-            "the {} {} has no such version",
+            "{} {} has no such version",
             key.kind.as_str(),
             key.name
         ))
@@ -221,7 +221,7 @@ fn body(call: &Call<'_>) -> Result<Body> {
     let template = required(&call.params, "template")?;
     if template.len() > TEMPLATE_BYTES_MAX {
         return Err(Error::TooLarge(format!(
-            "the template of a prompt can have {} KiB",
+            "the prompt template exceeds the limit of {} KiB",
             TEMPLATE_BYTES_MAX >> 10
         )));
     }
@@ -229,7 +229,7 @@ fn body(call: &Call<'_>) -> Result<Body> {
         .map(serde_json::from_str)
         .transpose();
     let variables = variables
-        .map_err(|error| Error::Invalid(format!("variables is not a JSON list of variables: {error}")))?;
+        .map_err(|error| Error::Invalid(format!("variables must be a JSON array of variables: {error}")))?;
     Ok(Body::Prompt(Prompt {
         template: template.to_owned(),
         variables: variables.unwrap_or_default(),

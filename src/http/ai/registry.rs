@@ -129,7 +129,7 @@ impl Cursor {
         let bytes = URL_SAFE_NO_PAD.decode(text).ok();
         let read: Option<(String, String)> = bytes.and_then(|bytes| serde_json::from_slice(&bytes).ok());
         let (before, last) =
-            read.ok_or_else(|| Error::Invalid("cursor is none that this server has returned".to_owned()))?;
+            read.ok_or_else(|| Error::Invalid("invalid cursor: use a cursor returned by this server".to_owned()))?;
         Ok(Cursor {
             search: search.unwrap_or(before),
             last,
@@ -156,7 +156,7 @@ impl Wanted {
         // The `+` of an offset becomes a blank if the client does not escape it.
         let since = given(&call.params, "updated_since").map(|text| {
             iso_ms(&text.trim().replace(' ', "+")).ok_or_else(|| {
-                Error::Invalid("updated_since must be a time such as 2026-01-31T12:00:00Z".to_owned())
+                Error::Invalid("updated_since must be a timestamp such as 2026-01-31T12:00:00Z".to_owned())
             })
         });
         let version = given(&call.params, "version").filter(|version| *version != "latest");
@@ -368,7 +368,7 @@ fn skills(call: Call<'_>) -> Result<Answer> {
             let digest = match key.and_then(|key| reader.services.ai.resources.skill_digest(&key, &latest)) {
                 Ok(digest) => digest,
                 Err(error) => {
-                    tracing::warn!(%error, "the index of skills lacks {name}: publish a new version of it");
+                    tracing::warn!(%error, "skill {name} is missing from the skill index: publish a new version of it");
                     continue;
                 }
             };
@@ -433,7 +433,7 @@ fn search_skills(call: Call<'_>) -> Result<Answer> {
 
 /// The files of the latest version of a skill.
 fn files(reader: &Reader, namespace: &NamespaceId, name: &str) -> Result<skill::Files> {
-    let missing = || Error::NotFound(format!("there is no skill {name}"));
+    let missing = || Error::NotFound(format!("skill {name} not found"));
     let key = key(Kind::Skill, namespace, name).map_err(|_| missing())?;
     let resources = &reader.services.ai.resources;
     let latest = resources
@@ -449,7 +449,7 @@ fn skill_archive(call: Call<'_>) -> Result<Answer> {
         call.request.segment(0)?,
     );
     let name = file.strip_suffix(".zip").map(str::to_owned);
-    let name = name.ok_or_else(|| Error::NotFound(format!("there is no file {file}")))?;
+    let name = name.ok_or_else(|| Error::NotFound(format!("file {file} not found")))?;
     answer_blocking(&call, SKILL_BYTES, move |reader| {
         let packed = skill::pack_files(&files(reader, &namespace, &name)?, "");
         let packed = packed.map_err(|error| Error::Internal(error.to_string()))?;

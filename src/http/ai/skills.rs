@@ -113,7 +113,7 @@ fn download(call: Call<'_>) -> Result<Answer> {
 
 fn file(call: &Call<'_>) -> Result<Bytes> {
     let file = call.request.file()?.filter(|file| !file.is_empty());
-    file.ok_or_else(|| Error::Invalid("the form has no file, or an empty one".to_owned()))
+    file.ok_or_else(|| Error::Invalid("the uploaded file is missing or empty".to_owned()))
 }
 
 fn new_version(call: &Call<'_>) -> Result<NewVersion> {
@@ -143,7 +143,7 @@ fn upload(call: Call<'_>) -> Result<Answer> {
         let (made, mut released) = resources.add_version(&key, &body, &new, &caller).await?;
         if !outside.is_empty() {
             let sentence = format!(
-                "left out, because it lies outside of the skill's folder: {}",
+                "skipped files outside the skill directory: {}",
                 skill::listed(outside)
             );
             released.warnings.push(sentence);
@@ -194,7 +194,7 @@ fn card(call: &Call<'_>) -> Result<Skill> {
     let skill = Skill::of_card(&card).map_err(|error| Error::Invalid(error.to_string()))?;
     match given(&call.params, "skillName") {
         Some(name) if name != skill.name => Err(Error::Invalid(format!(
-            "skillName is {name}, and the name in skillCard {}",
+            "skillName {name} does not match the name {} in skillCard",
             skill.name
         ))),
         _ => Ok(skill),

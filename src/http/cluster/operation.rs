@@ -157,7 +157,7 @@ fn announcement_v3(call: Call<'_>) -> Result<Answer> {
 
 /// The text that consoles of Nacos show if they are disabled. It says where the console of this server is.
 fn guide(call: Call<'_>) -> Result<Answer> {
-    call.reply("The web console is at / of this server.")
+    call.reply("The web console is served at / on this server.")
 }
 
 /// `/metrics`, in the text format of Prometheus.
@@ -168,7 +168,7 @@ fn metrics(Call { services, .. }: Call<'_>) -> Result<Answer> {
         match services.metrics_page() {
             Some(page) => Ok(reply::reply(StatusCode::OK, Some(EXPOSITION), page)),
             None => Err(Error::NotFound(
-                "metrics are switched off (RNACOS_ENABLE_METRICS=false)".to_owned(),
+                "metrics are disabled (RNACOS_ENABLE_METRICS=false)".to_owned(),
             )),
         }
     }))

@@ -129,7 +129,7 @@ fn raft_command(call: &Call<'_>) -> Result<std::result::Result<String, String>> 
         (Some(command), Some(value)) => (command.to_owned(), value.to_owned()),
         _ => {
             let body: std::result::Result<RaftJson, _> = serde_json::from_slice(&call.request.body);
-            let body = body.map_err(|error| Error::Invalid(format!("the body is not a command: {error}")))?;
+            let body = body.map_err(|error| Error::Invalid(format!("the request body is not a valid command: {error}")))?;
             (body.command, body.value)
         }
     };
@@ -162,7 +162,7 @@ fn raft(call: Call<'_>) -> Result<Answer> {
 /// The membership is part of the log and cannot be changed by a file or an address server.
 fn members_are_in_the_log() -> Error {
     Error::Invalid(
-        "the members of this cluster stand in its log: change them with `rnacos cluster` on the machine of a node"
+        "cluster membership is stored in the Raft log: to change it, run `rnacos cluster` on the host of a node"
             .to_owned(),
     )
 }

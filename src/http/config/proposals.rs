@@ -69,17 +69,17 @@ fn time(at_ms: i64) -> Time {
 /// Opens a proposal, or gives an open one other texts. The body is JSON ([`SaveJson`]).
 fn save(call: Call<'_>) -> Result<Answer> {
     let body: SaveJson = serde_json::from_slice(&call.request.body)
-        .map_err(|error| Error::Invalid(format!("the body is not a JSON object with changes: {error}")))?;
+        .map_err(|error| Error::Invalid(format!("the request body must be a JSON object with changes: {error}")))?;
     let (services, mut caller) = (Arc::clone(call.services), call.caller());
     caller.routing.is_dry_run = body.dry_run || call.params.flag("dryRun")?.unwrap_or(false);
     if body.changes.is_empty() == body.rules.is_none() {
         return Err(Error::Invalid(
-            "a proposal has changes of configs, or rules for approvals".to_owned(),
+            "a proposal must contain either config changes or approval rules".to_owned(),
         ));
     }
     if body.rules.is_some() {
         if body.id.is_some() {
-            return Err(Error::Invalid("open another proposal for other rules".to_owned()));
+            return Err(Error::Invalid("the approval rules in a proposal cannot be edited: open a new proposal".to_owned()));
         }
         let (reason, rules, time) = (body.reason, body.rules, body.at_ms.map(time));
         let edit = Edit::Open {
@@ -156,7 +156,7 @@ fn decision(call: &Call<'_>) -> Result<Edit> {
         },
         other => {
             return Err(Error::Invalid(format!(
-                "action '{other}' is none of approve, reject, withdraw, comment, schedule and publish"
+                "invalid action '{other}': expected approve, reject, withdraw, comment, schedule or publish"
             )));
         }
     })
@@ -187,6 +187,6 @@ fn wanted(call: &Call<'_>) -> Result<ProposedRules> {
     Ok(ProposedRules {
         namespace_id: namespace(call)?.as_public_str().to_owned(),
         rules: serde_json::from_str(call.params.required("rules")?)
-            .map_err(|error| Error::Invalid(format!("rules is not a JSON list: {error}")))?,
+            .map_err(|error| Error::Invalid(format!("rules must be a JSON array: {error}")))?,
     })
 }

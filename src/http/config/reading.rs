@@ -120,7 +120,8 @@ pub(super) fn detail(services: &Services, key: &ConfigKey) -> Result<Option<Deta
 fn unless_uncertain<T>(services: &Services, found: Option<T>) -> Result<Option<T>> {
     match found {
         None if !services.cluster.readiness.is_current() => Err(Error::Unavailable(
-            "server is STARTING now: it has not caught up with a leader and may not know this config, please try again later!"
+            "server is STARTING now: it has not caught up with the leader and may not have this config yet, please \
+             try again later!"
                 .to_owned(),
         )),
         found => Ok(found),

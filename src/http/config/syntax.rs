@@ -34,9 +34,9 @@ fn set(call: Call<'_>) -> Result<Answer> {
     let patterns = call.params.get("patterns").filter(|text| !text.trim().is_empty());
     let rules = Rules {
         mode: Mode::from_name(mode)
-            .ok_or_else(|| Error::Invalid(format!("mode '{mode}' is neither off, warn nor refuse")))?,
+            .ok_or_else(|| Error::Invalid(format!("invalid mode '{mode}': expected off, warn or refuse")))?,
         patterns: serde_json::from_str(patterns.unwrap_or("[]"))
-            .map_err(|error| Error::Invalid(format!("patterns is not a JSON list: {error}")))?,
+            .map_err(|error| Error::Invalid(format!("patterns must be a JSON array: {error}")))?,
     };
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.done_after(

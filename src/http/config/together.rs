@@ -70,7 +70,7 @@ impl ChangeJson {
             Some("") => Expected::Nothing,
             Some(text) => {
                 let md5 = Md5::from_hex(text);
-                Expected::Content(md5.ok_or_else(|| Error::Invalid(format!("{text:?} is not an MD5")))?)
+                Expected::Content(md5.ok_or_else(|| Error::Invalid(format!("{text:?} is not a valid MD5 hash")))?)
             }
         })
     }
@@ -107,7 +107,7 @@ impl ChangeJson {
         let (expected, gray) = (self.expected()?, self.gray()?);
         let Some(content) = &self.content else {
             if let Some(name) = self.unknown.keys().find(|name| is_meant_as_content(name)) {
-                return Err(Error::Invalid(format!("a change has no field {name:.64}")));
+                return Err(Error::Invalid(format!("unknown field {name:.64} in a change")));
             }
             let variant = gray.map(|gray| gray.name.to_owned());
             let mut removal = configs.removal(self.key(namespace)?, &Variant::Formal, caller);
@@ -146,7 +146,7 @@ fn is_meant_as_content(name: &str) -> bool {
 fn change_together(mut call: Call<'_>) -> Result<Answer> {
     let changes = call.params.take("changes").filter(|text| !text.trim().is_empty());
     let changes: Vec<ChangeJson> = serde_json::from_str(&changes.ok_or(Error::missing("changes"))?)
-        .map_err(|error| Error::Invalid(format!("changes is not a JSON list of changes: {error}")))?;
+        .map_err(|error| Error::Invalid(format!("changes must be a JSON array of changes: {error}")))?;
     let (mut caller, configs) = (call.immediate_caller()?, &call.services.configs);
     let namespace = names::config(&call.params).namespace;
     let message = call.params.any(&["message", "publishMessage", "changeMessage"]);

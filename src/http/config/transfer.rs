@@ -269,8 +269,8 @@ impl CopyJson {
             Some(IdJson::Text(text)) => text
                 .trim()
                 .parse()
-                .map_err(|_| format!("{text:?} is not the id of a config")),
-            None => Err("a config to copy has no cfgId".to_owned()),
+                .map_err(|_| format!("invalid config ID {text:?}")),
+            None => Err("cfgId is required for each config to clone".to_owned()),
         };
         id.map(ConfigId).map_err(Error::Invalid)
     }
@@ -298,7 +298,7 @@ pub(super) fn clone(call: Call<'_>) -> Result<Answer> {
     let into = valid(Some(into.ok_or(Error::missing(name))?))?;
     let (target, dialect) = (target(&call, into)?, call.route.dialect);
     let chosen: Vec<CopyJson> = serde_json::from_slice(&call.request.body).map_err(|error| {
-        Error::Invalid(format!("the body is not a JSON list of configs to copy: {error}"))
+        Error::Invalid(format!("the request body must be a JSON array of configs to clone: {error}"))
     })?;
     let none = |why| nothing(dialect, why, json!({"succCount": 0}));
     if chosen.is_empty() {

@@ -40,7 +40,7 @@ fn backup(call: Call<'_>) -> Result<Answer> {
 
 fn download(call: &Call<'_>, scope: BackupScope) -> Answer {
     let (user, from) = (call.who.name(), guard::address(call.request));
-    tracing::info!(target: "rnacos::audit", user, %from, secrets = scope.secrets, "a backup is downloaded");
+    tracing::info!(target: "rnacos::audit", user, %from, secrets = scope.secrets, "backup download started");
     let services = Arc::clone(call.services);
     Answer::later(async move { Ok(file(services, scope).await) })
 }
@@ -55,7 +55,7 @@ async fn file(services: Arc<Services>, scope: BackupScope) -> Reply {
     let bytes_max = services.operation.backups.bytes_max();
     let content = Content::written(move |writer| {
         let made = services.operation.backups.write(is_current, scope, writer);
-        made.inspect_err(|error| tracing::warn!(%error, "a backup was broken off"))
+        made.inspect_err(|error| tracing::warn!(%error, "backup download was aborted"))
     });
     let mut reply = Response::new(content);
     let headers = reply.headers_mut();
@@ -85,7 +85,7 @@ fn planned(call: Call<'_>) -> Result<Answer> {
 fn with_token(call: Call<'_>) -> Result<Answer> {
     let given = call.params.get("token").unwrap_or_default();
     if !call.services.operation.backups.accepts(given) {
-        let why = "the token does not fit, or RNACOS_BACKUP_TOKEN is not set (32 characters at least)";
+        let why = "invalid backup token, or RNACOS_BACKUP_TOKEN is not set (at least 32 characters)";
         return Ok(Answer::Ready(reply::reply(
             StatusCode::INTERNAL_SERVER_ERROR,
             Some(TEXT),

@@ -66,7 +66,7 @@ fn asset(call: Call<'_>) -> Result<Answer> {
 
 fn served(path: &str, headers: &HeaderMap, kept: &'static str) -> Result<Answer> {
     let file = FILES.iter().find(|file| file.path == path);
-    let file = file.ok_or_else(|| Error::NotFound(format!("the console has no file {path}")))?;
+    let file = file.ok_or_else(|| Error::NotFound(format!("console file {path} not found")))?;
     let tag = format!("\"{}\"", file.hash);
     let holds = |name, text: &str| {
         let value = headers.get(name).and_then(|value| value.to_str().ok());
@@ -105,6 +105,6 @@ fn whole(file: &File, takes_gzip: bool) -> Result<Reply> {
     }
     let mut content = Vec::new();
     let unpacked = GzDecoder::new(file.gzipped).read_to_end(&mut content);
-    unpacked.map_err(|error| Error::Internal(format!("{} cannot be unpacked: {error}", file.path)))?;
+    unpacked.map_err(|error| Error::Internal(format!("failed to decompress {}: {error}", file.path)))?;
     Ok(reply::reply(StatusCode::OK, content_type, content))
 }

@@ -85,7 +85,7 @@ fn configs(call: Call<'_>) -> Result<Answer> {
             "name" => Order::Name,
             other => {
                 return Err(Error::Invalid(format!(
-                    "order '{other}' is neither changed nor name"
+                    "invalid order '{other}': expected changed or name"
                 )));
             }
         },
@@ -143,7 +143,7 @@ fn ai(call: Call<'_>) -> Result<Answer> {
         "skill" => vec![StoredKind::Skill],
         other => {
             return Err(Error::Invalid(format!(
-                "kind '{other:.64}' is none of mcpServer, agent, prompt and skill"
+                "invalid kind '{other:.64}': expected mcpServer, agent, prompt or skill"
             )));
         }
     };
@@ -260,7 +260,8 @@ fn machines(call: Call<'_>) -> Result<Answer> {
     match listing? {
         Answer::Later(listing) if is_partial => Ok(Answer::later(async move {
             let mut reply = listing.await?;
-            let warning = "this covers only the services that your permissions include; the machine may have instances in other namespaces or groups";
+            let warning = "only services that you have permission to read are included; the host may have instances in other \
+                 namespaces or groups";
             crate::http::reply::warn(reply.headers_mut(), warning);
             Ok(reply)
         })),

@@ -49,7 +49,7 @@ fn base(call: Call<'_>) -> Result<Answer> {
 fn store_base(call: Call<'_>) -> Result<Answer> {
     if call.request.body.len() > BASE_BYTES_MAX {
         return Err(Error::Invalid(format!(
-            "the body is larger than {BASE_BYTES_MAX} bytes: send the entries in batches"
+            "the request body is larger than {BASE_BYTES_MAX} bytes: send the entries in batches"
         )));
     }
     let invalid =
@@ -101,7 +101,7 @@ fn task(call: &Call<'_>) -> Result<(Task, Options)> {
         "" | "theirs" => Side::Theirs,
         "ours" => Side::Ours,
         other => {
-            let why = format!("configs is `theirs` or `ours`, not {other:?}");
+            let why = format!("invalid value {other:?} for configs: expected `theirs` or `ours`");
             return Err(Error::Invalid(why));
         }
     };
@@ -146,7 +146,7 @@ fn turn(call: Call<'_>) -> Result<Answer> {
                 "confirm" => follow.confirm(&caller).await,
                 "dismiss" => follow.dismiss_lost().await,
                 other => Err(Error::Invalid(format!(
-                    "action is `pause`, `resume`, `confirm` or `dismiss`, not {other:?}"
+                    "invalid action {other:?}: expected `pause`, `resume`, `confirm` or `dismiss`"
                 ))),
             }
         },

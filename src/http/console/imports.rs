@@ -43,10 +43,10 @@ fn import(call: Call<'_>) -> Result<Answer> {
         let items = tokio::task::spawn_blocking(move || serde_json::from_slice::<Vec<Item>>(&body)).await;
         let items = items.map_err(|error| Error::Internal(error.to_string()))?;
         let items = items
-            .map_err(|error| Error::Invalid(format!("the body is not a JSON list of items: {error}")))?;
+            .map_err(|error| Error::Invalid(format!("the request body must be a JSON array of items: {error}")))?;
         if items.len() > ITEMS_MAX {
             let why = format!(
-                "{} items are more than {ITEMS_MAX}: send them in parts",
+                "{} items exceed the limit of {ITEMS_MAX}: send them in batches",
                 items.len()
             );
             return Err(Error::Invalid(why));
@@ -64,14 +64,15 @@ fn options(call: &Call<'_>, message: &str, source: Option<&str>) -> Result<Impor
         "OVERWRITE" => true,
         other => {
             return Err(Error::Invalid(format!(
-                "policy '{other}' is neither SKIP nor OVERWRITE"
+                "invalid policy '{other}': expected SKIP or OVERWRITE"
             )));
         }
     };
     let caller = call.routed_caller()?;
     if caller.routing.proposal.is_some() {
         return Err(Error::Invalid(
-            "users and services cannot be proposed: import into another namespace, and propose to promote it"
+            "a proposal cannot contain users or services: import into another namespace, then open a proposal to \
+             promote it"
                 .to_owned(),
         ));
     }
@@ -113,7 +114,7 @@ fn source(call: &Call<'_>) -> Result<Source> {
         "r-nacos" => Kind::RNacos,
         "" => return Err(Error::missing("from")),
         other => {
-            let why = format!("from is `nacos` or `r-nacos`, not {other:?}");
+            let why = format!("invalid value {other:?} for from: expected `nacos` or `r-nacos`");
             return Err(Error::Invalid(why));
         }
     };
@@ -130,7 +131,7 @@ fn source(call: &Call<'_>) -> Result<Source> {
         return Err(Error::missing("url"));
     }
     if url.len() > URL_BYTES_MAX {
-        let why = format!("the address is longer than {URL_BYTES_MAX} bytes");
+        let why = format!("the URL is longer than {URL_BYTES_MAX} bytes");
         return Err(Error::Invalid(why));
     }
     let password = call.params.get("remotePassword").unwrap_or_default().to_owned();

@@ -38,12 +38,12 @@ fn list(call: Call<'_>) -> Result<Answer> {
 fn add(call: Call<'_>) -> Result<Answer> {
     let text = |name| call.params.get(name).unwrap_or_default().trim().to_owned();
     let figure = |name| {
-        let wrong = |_| Error::Invalid(format!("{name} must be a whole number from 0 to {}", u32::MAX));
+        let wrong = |_| Error::Invalid(format!("{name} must be an integer from 0 to {}", u32::MAX));
         call.params.number::<u32>(name, "int").map_err(wrong)
     };
     let seconds = figure("seconds")?;
     if seconds == Some(0) {
-        return Err(Error::Invalid("a limit lasts for at least a second".to_owned()));
+        return Err(Error::Invalid("the duration of a limit must be at least 1 second".to_owned()));
     }
     let limit = Limit {
         address: text("address"),

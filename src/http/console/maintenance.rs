@@ -49,10 +49,10 @@ fn enable(call: Call<'_>) -> Result<Answer> {
     let enabled = call.params.flag("enabled")?.ok_or(Error::missing("enabled"))?;
     let named = given("instances").ok_or(Error::missing("instances"))?;
     let named: Vec<Named> = serde_json::from_str(named)
-        .map_err(|error| Error::Invalid(format!("instances is not a JSON list of instances: {error}")))?;
+        .map_err(|error| Error::Invalid(format!("instances must be a JSON array of instances: {error}")))?;
     if named.len() > INSTANCES_MAX {
         return Err(Error::Invalid(format!(
-            "{} instances are more than {INSTANCES_MAX}: change them in parts",
+            "{} instances exceed the limit of {INSTANCES_MAX}: update them in batches",
             named.len()
         )));
     }
@@ -60,7 +60,7 @@ fn enable(call: Call<'_>) -> Result<Answer> {
     let seconds = seconds.transpose()?;
     if seconds.is_some_and(|seconds| enabled || !(1..=SECONDS_MAX).contains(&seconds)) {
         return Err(Error::Invalid(format!(
-            "seconds is for instances that are taken out: 1 to {SECONDS_MAX}"
+            "seconds must be from 1 to {SECONDS_MAX}, and is only valid when taking instances offline"
         )));
     }
     let chosen = named.into_iter().map(|one| {

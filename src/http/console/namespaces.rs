@@ -54,12 +54,12 @@ fn colour(name: &str) -> Result<Option<Colour>> {
     let given = (!name.is_empty()).then(|| serde_json::from_value(name.into()));
     given.transpose().map_err(|_unknown| {
         Error::Invalid(format!(
-            "colour '{name:.64}' is none of red, orange, green, blue and purple"
+            "invalid colour '{name:.64}': expected red, orange, green, blue or purple"
         ))
     })
 }
 
 fn keys(params: &Params<'_>, name: &str) -> Result<BTreeSet<String>> {
     serde_json::from_str(params.get(name).unwrap_or("[]"))
-        .map_err(|error| Error::Invalid(format!("{name} is not a JSON list: {error}")))
+        .map_err(|error| Error::Invalid(format!("{name} must be a JSON array: {error}")))
 }

@@ -140,7 +140,7 @@ fn refused_writes(call: Call<'_>) -> Result<Answer> {
     let named: Vec<(String, String)> =
         serde_json::from_str(required(&call.params, "configs")?).map_err(|error| {
             Error::Invalid(format!(
-                "configs is not a JSON list of groups and data ids: {error}"
+                "configs must be a JSON array of groups and Data IDs: {error}"
             ))
         })?;
     let mut refused = named;

@@ -40,7 +40,7 @@ fn stages(call: Call<'_>) -> Result<Answer> {
     }
     if ids.len() > STAGES_MAX {
         return Err(Error::Invalid(format!(
-            "at most {STAGES_MAX} namespaces can be compared, not {}",
+            "at most {STAGES_MAX} namespaces can be compared, got {}",
             ids.len()
         )));
     }
@@ -60,7 +60,7 @@ fn stages(call: Call<'_>) -> Result<Answer> {
                 let known = NAMES.iter().find(|(name, _)| *name == text);
                 let (_, agreement) = known.ok_or_else(|| {
                     Error::Invalid(format!(
-                        "state '{text}' is none of same, differs, missing, unequal, unknown"
+                        "invalid state '{text}': expected same, differs, missing, unequal or unknown"
                     ))
                 })?;
                 Some(*agreement)

@@ -41,17 +41,17 @@ fn wanted(params: &Params<'_>) -> Result<HookChange> {
     let form = params.get("form").map(|name| {
         Format::from_name(name).ok_or_else(|| {
             Error::Invalid(format!(
-                "form '{name}' is none of plain, dingtalk, feishu, wecom and slack"
+                "invalid form '{name}': expected plain, dingtalk, feishu, wecom or slack"
             ))
         })
     });
     let language = params.get("language").map(|name| {
         Language::from_name(name)
-            .ok_or_else(|| Error::Invalid(format!("language '{name}' is neither en nor zh")))
+            .ok_or_else(|| Error::Invalid(format!("invalid language '{name}': expected en or zh")))
     });
     let filter = params.get("filter").map(|filter| {
         serde_json::from_str::<Filter>(filter)
-            .map_err(|error| Error::Invalid(format!("filter is not a JSON object: {error}")))
+            .map_err(|error| Error::Invalid(format!("filter must be a JSON object: {error}")))
     });
     Ok(HookChange {
         name: text("name"),

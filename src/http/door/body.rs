@@ -62,7 +62,7 @@ pub(super) async fn read_body(
     if body.is_end_stream() {
         return Ok(Bytes::new());
     }
-    let too_large = || refusal(StatusCode::PAYLOAD_TOO_LARGE, "the body is larger than 32 MiB");
+    let too_large = || refusal(StatusCode::PAYLOAD_TOO_LARGE, "the request body is larger than 32 MiB");
     let announced = announced(headers);
     read.announced = announced.map(|length| length as u64);
     if announced.is_some_and(|length| length > BODY_BYTES_MAX) {
@@ -74,7 +74,7 @@ pub(super) async fn read_body(
         match BODIES.try_acquire_many(u32::try_from(expected).unwrap_or(u32::MAX)) {
             Ok(room) => Some(room),
             Err(_) => {
-                let text = "too many large bodies at once: nothing was done, try again";
+                let text = "too many concurrent large requests: nothing was done, try again";
                 return Err(refusal(StatusCode::SERVICE_UNAVAILABLE, text));
             }
         }
@@ -118,9 +118,9 @@ pub(super) async fn next_frame(
         Poll::Ready(frame) => frame,
         Poll::Pending => tokio::time::timeout(BODY_WAIT, frame)
             .await
-            .map_err(|_| refusal(StatusCode::REQUEST_TIMEOUT, "the body did not arrive in time"))?,
+            .map_err(|_| refusal(StatusCode::REQUEST_TIMEOUT, "timed out reading the request body"))?,
     };
     arrived
         .transpose()
-        .map_err(|_| refusal(StatusCode::BAD_REQUEST, "the body ended too early"))
+        .map_err(|_| refusal(StatusCode::BAD_REQUEST, "unexpected end of the request body"))
 }

@@ -190,7 +190,7 @@ fn admit(
         .sum();
     if header_bytes > HEADER_BYTES_MAX {
         let status = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
-        return Err(refusal(status, "the headers are larger than 16 KiB"));
+        return Err(refusal(status, "the request headers are larger than 16 KiB"));
     }
     match long_query {
         None => Ok(None),
@@ -201,7 +201,7 @@ fn admit(
         )),
         Some(LongQuery::TooMany) => Err(refusal(
             StatusCode::SERVICE_UNAVAILABLE,
-            "too many requests with a very long request line at once: nothing was done, try again",
+            "too many concurrent requests with a very long request line: nothing was done, try again",
         )),
     }
 }
@@ -349,8 +349,8 @@ fn params<'a>(route: &Route, request: &'a Request) -> Result<Params<'a>> {
 
 fn panicked(services: &Services, route: &Route) -> Error {
     services.operation.metrics.http.panics.fetch_add(1, Relaxed);
-    tracing::error!(path = route.path, "a handler panicked");
-    Error::Internal("the server failed on this request; whether it was done is not known".to_owned())
+    tracing::error!(path = route.path, "request handler panicked");
+    Error::Internal("internal server error; the outcome of the request is unknown".to_owned())
 }
 
 /// Runs the future of a handler and turns a panic into an error.
@@ -390,7 +390,7 @@ fn nothing(request: &Request) -> Reply {
         return coded(
             StatusCode::NOT_IMPLEMENTED,
             501,
-            "this server does not have this part of the AI registry",
+            "this AI registry API is not supported by this server",
             (),
         );
     }

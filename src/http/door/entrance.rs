@@ -122,7 +122,7 @@ impl Entrance {
             };
             drop(startup.tasks.spawn(async move {
                 if let Err(error) = early.serve(accepted).await {
-                    tracing::debug!(%error, "a connection during the start has failed");
+                    tracing::debug!(%error, "connection failed during startup");
                 }
                 drop(permit);
             }));

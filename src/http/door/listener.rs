@@ -71,7 +71,7 @@ pub async fn serve(
                 counts.accept_errors.fetch_add(1, Relaxed);
                 if let Some(silent) = failures.note(clock::now()) {
                     let why = process::not_accepted(&error);
-                    tracing::warn!(silent, "connections to the HTTP port cannot be accepted: {why}");
+                    tracing::warn!(silent, "failed to accept HTTP connections: {why}");
                 }
                 tokio::time::sleep(ACCEPT_RETRY).await;
                 continue;
@@ -83,7 +83,7 @@ pub async fn serve(
                 counts.refused.fetch_add(1, Relaxed);
                 refuse(&socket);
                 if let Some(silent) = refusals.note(clock::now()) {
-                    tracing::warn!(%peer, silent, "a connection to the HTTP port was refused: {reason}");
+                    tracing::warn!(%peer, silent, "rejected HTTP connection: {reason}");
                 }
                 continue;
             }
@@ -126,8 +126,8 @@ async fn serve_either(
             demand_tls(stream).await;
         }
         Ok(Ok(Encrypted::No(stream))) => connection::serve(stream, peer, port, seat, services, ending).await,
-        Ok(Err(error)) => tracing::debug!(%peer, %error, "a TLS handshake failed"),
-        Err(_) => tracing::debug!(%peer, "nothing was said in time"),
+        Ok(Err(error)) => tracing::debug!(%peer, %error, "TLS handshake failed"),
+        Err(_) => tracing::debug!(%peer, "timed out waiting for data from the client"),
     }
 }
 
@@ -178,8 +178,8 @@ impl Open {
         };
         if open >= this.seat.held.room(connections_max) as u64 {
             return Err(format!(
-                "{connections_max} are open, which is the most (RNACOS_HTTP_CONNECTIONS_MAX; without it the limit of open \
-                 files less 1024)"
+                "the connection limit of {connections_max} is reached (RNACOS_HTTP_CONNECTIONS_MAX; default: the \
+                 open file limit minus 1024)"
             ));
         }
         Ok(this)

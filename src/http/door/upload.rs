@@ -55,27 +55,27 @@ pub(super) async fn receive(
         return Err(too_large());
     }
     let Ok(_turn) = UPLOADS.try_acquire() else {
-        let text = "other files are being received: nothing was done, try again";
+        let text = "too many concurrent uploads: nothing was done, try again";
         return Err(refusal(StatusCode::SERVICE_UNAVAILABLE, text));
     };
     let Some(folder) = services
         .node
         .room_for_file(announced(headers).unwrap_or_default() as u64)
     else {
-        let text = "the disk has no room for the file and what comes of it";
+        let text = "not enough free disk space to store and process the file";
         return Err(refusal(StatusCode::INSUFFICIENT_STORAGE, text));
     };
     let folder = folder.to_owned();
     let failed = |error: &dyn std::fmt::Display| {
-        tracing::warn!(%error, "a file could not be received");
-        let text = "the server could not store the file; its log says why";
+        tracing::warn!(%error, "failed to receive uploaded file");
+        let text = "failed to store the uploaded file; see the server log for details";
         refusal(StatusCode::INTERNAL_SERVER_ERROR, text)
     };
     let opened = tokio::task::spawn_blocking(move || tempfile::tempfile_in(folder)).await;
     let mut file = opened
         .map_err(|error| failed(&error))?
         .map_err(|error| failed(&error))?;
-    let unreadable = || refusal(StatusCode::BAD_REQUEST, "the form cannot be read");
+    let unreadable = || refusal(StatusCode::BAD_REQUEST, "failed to parse the form data");
     let kind = headers
         .get(CONTENT_TYPE)
         .map(|kind| kind.as_bytes())

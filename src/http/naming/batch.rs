@@ -97,7 +97,7 @@ fn chosen(params: &Params<'_>) -> Result<Chosen> {
         Some("ephemeral") => Some(Kind::Ephemeral),
         Some("persist") => Some(Kind::Persistent),
         Some(other) => {
-            return Err(Error::Invalid(format!("no such consistencyType: {other}")));
+            return Err(Error::Invalid(format!("unknown consistencyType: {other}")));
         }
     };
     let text = params.get("instances").map(str::trim).unwrap_or_default();
@@ -106,7 +106,7 @@ fn chosen(params: &Params<'_>) -> Result<Chosen> {
     } else {
         let parsed = serde_json::from_str(text);
         parsed.map_err(|error| {
-            Error::Invalid(format!("instances are not a JSON array of instances: {error}"))
+            Error::Invalid(format!("instances must be a JSON array of instances: {error}"))
         })?
     };
     let places = named.into_iter().map(|place| {

@@ -166,7 +166,7 @@ fn log(call: Call<'_>) -> Result<Answer> {
         call.params.required("logLevel")?,
     );
     if let Err(reason) = engine::telemetry::set_level(name, level) {
-        tracing::warn!(reason, "the level of a logger stays as it is");
+        tracing::warn!(reason, "failed to change the log level");
     }
     call.done("ok")
 }

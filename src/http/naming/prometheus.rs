@@ -94,8 +94,8 @@ fn targets(
             };
             if targets.len() + found.len() > TARGETS_MAX {
                 return Err(Error::TooLarge(format!(
-                    "more than {TARGETS_MAX} instances: ask for a namespace (/prometheus/namespaceId/ID) or a service \
-                     (.../service/NAME)"
+                    "the result has more than {TARGETS_MAX} instances: query one namespace \
+                     (/prometheus/namespaceId/ID) or one service (.../service/NAME)"
                 )));
             }
             targets.extend(

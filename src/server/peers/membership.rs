@@ -51,9 +51,9 @@ impl Peers {
                 return CallReply::refused(
                     WhyRefused::Core(Refusal::OtherIncarnation(id)),
                     format!(
-                        "node {id} is a member already, with data that this folder does not have: if that node is \
-                         gone, run `rnacos cluster remove {id}` on a member and start this one again; if it lives, \
-                         give this node another RNACOS_RAFT_NODE_ID"
+                        "node {id} is already a member, with a different data directory: if that node no longer \
+                         exists, run `rnacos cluster remove {id}` on a member and restart this node; if it still \
+                         exists, set a different RNACOS_RAFT_NODE_ID on this node"
                     ),
                 );
             }
@@ -74,13 +74,13 @@ impl Peers {
             .find(|known| is_loopback(&known.address));
         match loopback {
             Some(known) if elsewhere => Some(format!(
-                "node {} of this cluster has the address {}, which means nothing on another machine: set its \
-                 RNACOS_RAFT_NODE_ADDR to an address that all nodes reach, restart it, then let node {} join",
+                "node {} of this cluster has the address {}, which is not reachable from other hosts: set its \
+                 RNACOS_RAFT_NODE_ADDR to an address that all nodes can reach, restart it, then let node {} join",
                 known.id, known.address, member.id
             )),
             _ if elsewhere && is_loopback(&member.address) => Some(format!(
-                "node {} gives its address as {}, which means nothing on another machine: set its \
-                 RNACOS_RAFT_NODE_ADDR to an address that all nodes reach",
+                "node {} advertises the address {}, which is not reachable from other hosts: set its \
+                 RNACOS_RAFT_NODE_ADDR to an address that all nodes can reach",
                 member.id, member.address
             )),
             _ => None,
@@ -120,7 +120,7 @@ impl Peers {
         };
         CallReply::refused(
             WhyRefused::Unavailable,
-            format!("the change was begun and is not known to be made ({obstacle}): ask again"),
+            format!("the membership change was started, but its outcome is unknown ({obstacle}): try again"),
         )
     }
 
@@ -142,8 +142,8 @@ impl Running {
         let members = &status.raft.configuration.members;
         let is_open = self.has_token || members.len() > 1 || members.contains_key(&member.id);
         (!is_open && self.reader.access().has_begun()).then(|| {
-            "this node has users, and whoever joins it receives their secrets: set RNACOS_CLUSTER_TOKEN to the same secret \
-             on both, restart this node, then the other"
+            "this node has users, and a joining node would receive their secrets: set the same RNACOS_CLUSTER_TOKEN \
+             on both nodes, then restart this node first and the joining node second"
                 .to_owned()
         })
     }
@@ -153,8 +153,8 @@ pub(super) fn too_old(level: u32, from: &PeerIdentity) -> Option<String> {
     let known = from.identity.feature_level;
     (known < level).then(|| {
         format!(
-            "the cluster has reached feature level {level}, the version of node {} knows levels up to {known}: start \
-             it with the version that the members run, or a newer one",
+            "the cluster is at feature level {level}, but node {} supports only levels up to {known}: run the same \
+             version as the members, or a newer one",
             from.identity.node_id
         )
     })
@@ -201,8 +201,8 @@ fn without_majority(status: &NodeStatus, id: NodeId) -> Option<String> {
     let silent: Vec<String> = silent.iter().map(ToString::to_string).collect();
     let silent = silent.join(", ");
     Some(format!(
-        "without node {id} the cluster would have no majority, because node {silent} does not answer or may have lost \
-         data: start node {silent} again, or remove it first"
+        "removing node {id} would leave the cluster without a majority, because node {silent} is not responding or \
+         may have lost data: restart node {silent}, or remove it first"
     ))
 }
 
@@ -212,7 +212,7 @@ fn refused(handle: &Handle, refusal: Refusal) -> CallReply {
         Refusal::ChangeInProgress
         | Refusal::TermNotCommitted
         | Refusal::Transferring
-        | Refusal::Overloaded => CallReply::refused(WhyRefused::Unavailable, format!("{refusal}: ask again")),
+        | Refusal::Overloaded => CallReply::refused(WhyRefused::Unavailable, format!("{refusal}: try again")),
         _ => CallReply::refused(
             WhyRefused::Core(refusal),
             format!("{refusal}{}", next_step(refusal)),
@@ -223,17 +223,17 @@ fn refused(handle: &Handle, refusal: Refusal) -> CallReply {
 /// What the operator can do about a permanent refusal.
 fn next_step(refusal: Refusal) -> &'static str {
     match refusal {
-        Refusal::LastVoter => ": to end the cluster, stop the node",
+        Refusal::LastVoter => ": to shut down the cluster, stop the node",
         Refusal::CannotLead(_) => {
-            " (no other voter answers, or it is a learner, suspect, low on space or far behind): see \
-             `rnacos cluster status`"
+            " (no other voter responds, or it is a learner, suspect, low on disk space or far behind): see `rnacos \
+             cluster status`"
         }
         Refusal::UnknownMember(_) => ": see `rnacos cluster status`",
         Refusal::AddressTaken(_) => {
-            ": give each node an RNACOS_RAFT_NODE_ADDR of its own, or remove the other one"
+            ": give each node a unique RNACOS_RAFT_NODE_ADDR, or remove the other node"
         }
-        Refusal::LowOnSpace => ": free space on the data volumes",
-        Refusal::TooLarge => ": a cluster has at most 64 members, an address 512 bytes",
+        Refusal::LowOnSpace => ": free up space on the data volumes",
+        Refusal::TooLarge => ": a cluster can have at most 64 members, and an address at most 512 bytes",
         _ => "",
     }
 }
@@ -244,8 +244,8 @@ fn not_leader(status: &NodeStatus) -> CallReply {
         .and_then(|id| status.raft.configuration.members.get(&id))
         .cloned();
     let sentence = match &leader {
-        Some(leader) => format!("node {} at {} leads: ask it", leader.id, leader.address),
-        None => "no leader is known: ask again".to_owned(),
+        Some(leader) => format!("node {} at {} is the leader: send the request there", leader.id, leader.address),
+        None => "no leader is known: try again".to_owned(),
     };
     CallReply::refused(WhyRefused::NotLeader(leader), sentence)
 }

@@ -153,7 +153,7 @@ impl Accounts {
         let is_own = matches!(&caller.who, Identity::User(name) if **name == *user);
         if is_own && known.company.is_some() {
             // A password here would still count after the account of the company has ended.
-            let why = "you log in with an account of the company: change the password there";
+            let why = "you are logged in with an SSO or LDAP account: change the password at your identity provider";
             return Err(Error::Invalid(why.to_owned()));
         }
         let password = self.new_hash(password).await?;
@@ -258,7 +258,7 @@ impl Accounts {
         } = permission;
         check_name("resource", resource)?;
         let actions = Actions::parse(actions)
-            .ok_or_else(|| Error::Invalid(format!("action '{actions}' is neither r, w nor rw")))?;
+            .ok_or_else(|| Error::Invalid(format!("invalid action '{actions}': expected r, w or rw")))?;
         let is_mapped = there && !self.state.access().bindings().any(|(one, _)| one == role);
         if is_mapped {
             if !self.company.names_role(role) {
@@ -374,14 +374,14 @@ impl Accounts {
         self.stopping.spawn_while_running(async move {
             let deadline = clock::now() + log.write_timeout();
             if let Err(error) = log.consensus().propose(command, deadline).await {
-                tracing::warn!(%error, "what the company has said of an account is stored at its next login");
+                tracing::warn!(%error, "failed to store the status of an external account; it will be stored at the next login");
             }
         });
     }
 
     pub(super) fn needs_company_level(&self) -> Result<()> {
         self.log
-            .needs_level(LEVEL_3, "accounts of the company and locks of users need")
+            .needs_level(LEVEL_3, "external accounts and user locking need")
     }
 }
 
@@ -389,7 +389,7 @@ pub(in crate::service) fn check_name(what: &'static str, name: &str) -> Result<(
     let fits = name.len() <= NAME_BYTES_MAX && !name.contains(char::is_control);
     if name.trim().is_empty() || !fits {
         return Err(Error::Invalid(format!(
-            "a {what} of 1 to {NAME_BYTES_MAX} bytes without control characters is expected"
+            "the {what} must be 1 to {NAME_BYTES_MAX} bytes long and contain no control characters"
         )));
     }
     Ok(())

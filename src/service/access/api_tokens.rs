@@ -74,12 +74,12 @@ impl Accounts {
         check_name("name", name)?;
         if !(1..=DAYS_MAX).contains(&days) {
             return Err(Error::Invalid(format!(
-                "a token is valid for 1 to {DAYS_MAX} days"
+                "the token lifetime must be 1 to {DAYS_MAX} days"
             )));
         }
         let text = new_token();
         let hash =
-            TokenHash::of(&text).ok_or_else(|| Error::Internal("a new token has no hash".to_owned()))?;
+            TokenHash::of(&text).ok_or_else(|| Error::Internal("failed to hash the new token".to_owned()))?;
         let now_ms = clock::wall_ms();
         let token = ApiToken {
             hash,
@@ -102,7 +102,7 @@ impl Accounts {
     /// There is no token with this name; otherwise as for any write.
     pub async fn revoke_api_token(&self, name: &str, caller: &Caller) -> Result<()> {
         if self.state.access().token(name).is_none() {
-            return Err(Error::Invalid(format!("there is no token {name}")));
+            return Err(Error::Invalid(format!("token {name} not found")));
         }
         self.edit(Edit::RevokeToken(name.into()), caller).await
     }

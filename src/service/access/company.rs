@@ -244,7 +244,7 @@ impl Access {
             Ok(Outcome::AccessRefused(DirectoryRefusal::NotBegun)) => Err(Denied::NoAdministrator),
             other => {
                 let why = other.map_or_else(|error| error.to_string(), |outcome| format!("{outcome:?}"));
-                tracing::warn!(user = %login.user, "a login with an account of the company was not stored: {why}");
+                tracing::warn!(user = %login.user, "failed to store the login of an external account: {why}");
                 Err(Denied::NotStored)
             }
         }
@@ -254,7 +254,7 @@ impl Access {
         self.company.note_stranger(login);
         tracing::warn!(
             target: "rnacos::audit", user = %login.user, source = %login.company.account.source,
-            "an account of the company has the name of another user: an administrator can link them"
+            "an external account has the same name as an existing user; an administrator can link them"
         );
         Denied::NameTaken
     }
@@ -269,7 +269,7 @@ impl Access {
         let directory = self.directory();
         if let Some(other) = directory.user_of_account(&account.source, &account.id) {
             return Err(Error::Invalid(format!(
-                "the account belongs to the user {other} already"
+                "the account is already linked to user {other}"
             )));
         }
         self.accounts.needs_company_level()?;

@@ -35,35 +35,35 @@ impl Access {
         let done = match command {
             LocalCommand::ResetPassword { user, hash } => {
                 self.replace_hash(&user, &hash, false).await?;
-                format!("the password of {user} was reset")
+                format!("reset the password of user {user}")
             }
             LocalCommand::ChangePassword { user, hash } => {
                 self.replace_hash(&user, &hash, true).await?;
-                format!("the password of {user} was changed, and logins stay valid until they expire")
+                format!("changed the password of user {user}; existing sessions stay valid until they expire")
             }
             LocalCommand::AddUser { user, hash } => {
                 self.accounts
                     .add_user(&user, PasswordHash::stored(&hash), &caller)
                     .await?;
-                format!("the user {user} was made")
+                format!("created user {user}")
             }
             LocalCommand::DeleteUser { user } => {
                 self.must_be_there(&user)?;
                 self.accounts.delete_user(&user, &caller).await?;
-                format!("the user {user} was deleted")
+                format!("deleted user {user}")
             }
             LocalCommand::Bind { role, user } => {
                 self.bind(&role, &user, &caller).await?;
-                format!("the role {role} was given to {user}")
+                format!("assigned role {role} to user {user}")
             }
             LocalCommand::Unbind { role, user } => {
                 let unbind = self.accounts.unbind(&role, user.as_deref(), &caller);
                 let named = user.as_deref().unwrap_or("USER");
-                let missing = format!("`rnacos role list` has no line {role} {named}");
+                let missing = format!("role binding not found: {role} {named} (see `rnacos role list`)");
                 self.must_change(unbind, missing).await?;
                 format!(
-                    "the role {role} was taken from {}",
-                    user.as_deref().unwrap_or("everybody")
+                    "removed role {role} from {}",
+                    user.as_deref().unwrap_or("all users")
                 )
             }
             LocalCommand::Grant {
@@ -82,7 +82,7 @@ impl Access {
             } => {
                 let permission = RolePermission::new(&role, &resource, &actions);
                 let revoke = self.accounts.set_permission(permission, false, &caller);
-                let missing = format!("`rnacos permission list` has no line {role} {resource} {actions}");
+                let missing = format!("permission not found: {role} {resource} {actions} (see `rnacos permission list`)");
                 self.must_change(revoke, missing).await?;
                 format!("revoked {actions} on {resource} from role {role}")
             }
@@ -93,7 +93,7 @@ impl Access {
             LocalCommand::Permissions => return Ok(self.permission_lines(false)),
             LocalCommand::PermissionsAsJson => return Ok(self.permission_lines(true)),
         };
-        tracing::warn!(target: "rnacos::audit", "on this machine: {done}");
+        tracing::warn!(target: "rnacos::audit", "local command: {done}");
         Ok([done].into_iter().chain(warning).collect())
     }
 
@@ -190,10 +190,10 @@ impl Access {
         let roles = directory.bindings().filter(|(role, _)| *role == ADMINISTRATOR);
         let administrators: Vec<_> = roles.map(|(_, user)| user).collect();
         Err(Error::Invalid(if administrators.is_empty() {
-            "there is no administrator yet: every node prints at its start how to make one".to_owned()
+            "there is no administrator yet: every node logs how to create one at startup".to_owned()
         } else {
             format!(
-                "there is no user {user}; administrators: {}",
+                "user {user} not found; administrators: {}",
                 administrators.join(", ")
             )
         }))

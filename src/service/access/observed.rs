@@ -125,7 +125,7 @@ impl Observed {
             } = *request;
             tracing::warn!(
                 target: "rnacos::audit", %from, client, application, user, silent,
-                "a request was refused: {verb} {what}: {denied}"
+                "denied request: {verb} {what}: {denied}"
             );
         }
     }

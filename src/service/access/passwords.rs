@@ -83,7 +83,7 @@ impl Passwords {
     /// Value to remember for a password. It contains the hash, which changes with the password, so an old password is no
     /// longer recognised as correct. `None` for an unknown user.
     pub(super) fn mark(&self, hash: Option<&PasswordHash>, password: &str) -> Mark {
-        let mac = Hmac::<Sha256>::new_from_slice(&self.key).expect("a key of any length is taken");
+        let mac = Hmac::<Sha256>::new_from_slice(&self.key).expect("HMAC accepts keys of any length");
         let mac = mac
             .chain_update(hash.map_or(NOBODY, PasswordHash::expose))
             .chain_update([0])

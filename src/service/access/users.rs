@@ -143,7 +143,7 @@ impl Access {
     pub(super) fn note_refused_login(&self, user: &str, mark: Mark, from: IpAddr) -> Denied {
         self.failures.note(from, user, mark);
         self.logins.note(LoginResult::Refused, user, from);
-        tracing::warn!(target: "rnacos::audit", %user, %from, "a login was refused");
+        tracing::warn!(target: "rnacos::audit", %user, %from, "login failed");
         Denied::NoUser
     }
 
@@ -184,7 +184,7 @@ impl Access {
     pub async fn confirm_password(&self, user: &str, password: &str, from: IpAddr) -> Result<()> {
         match self.check_password(user, password, from).await {
             Ok(_) => Ok(()),
-            Err(Denied::NoUser) => Err(Error::Invalid("the present password is wrong".to_owned())),
+            Err(Denied::NoUser) => Err(Error::Invalid("the current password is incorrect".to_owned())),
             Err(denied) => Err(denied.into()),
         }
     }

@@ -39,13 +39,13 @@ fn bad_card(error: &BadCard) -> Error {
 }
 
 fn no_agent(name: &str) -> Error {
-    refused(AiRefusal::NoAgent, format!("there is no agent {name}"))
+    refused(AiRefusal::NoAgent, format!("agent {name} not found"))
 }
 
 fn no_version(name: &str, version: &str) -> Error {
     refused(
         AiRefusal::NoAgentVersion,
-        format!("the agent {name} has no version {version}"),
+        format!("agent {name} has no version {version}"),
     )
 }
 
@@ -66,7 +66,7 @@ impl Agents {
         while_others_change(|| async move {
             let release = match self.agent_summary(&new.namespace, name) {
                 Some(_) if !new.is_by_client => {
-                    let text = format!("there is an agent {name} already: change it instead");
+                    let text = format!("agent {name} already exists: update it instead");
                     return Err(refused(AiRefusal::Exists, text));
                 }
                 Some((_, summary)) if summary.versions().any(|found| found == version) => Release::default(),
@@ -91,7 +91,7 @@ impl Agents {
             if let Ok(stored) = self.stored_card(&new.namespace, name, version)
                 && card.iter().any(|(field, value)| stored.get(field) != Some(value))
             {
-                let text = format!("the agent {name} has another version {version} already");
+                let text = format!("agent {name} has different content for version {version} already");
                 return Err(refused(AiRefusal::AgentVersionExists, text));
             }
             let release = self.plan(new, card, Some(known), caller)?;
@@ -131,7 +131,7 @@ impl Agents {
             kind if kind.eq_ignore_ascii_case("SERVICE") => "SERVICE".to_owned(),
             kind => {
                 return Err(Error::Invalid(format!(
-                    "registrationType {kind} is neither URL nor SERVICE"
+                    "invalid registrationType {kind}: expected URL or SERVICE"
                 )));
             }
         };
@@ -140,7 +140,7 @@ impl Agents {
             .into();
         if self.is_card_of_another(namespace, name, version) {
             let text =
-                format!("the card of another agent is stored as {name}-{version}: choose another version");
+                format!("the card of another agent is already stored as {name}-{version}: choose a different version");
             return Err(refused(AiRefusal::AgentVersionExists, text));
         }
         summary.release(card, &registration_type, release.as_latest, clock::wall_ms());
@@ -191,7 +191,7 @@ impl Agents {
         let entry = entry.ok_or_else(|| no_version(name, version))?;
         serde_json::from_slice(&entry.content).map_err(|_| {
             Error::Internal(format!(
-                "the card of the agent {name} is not valid JSON: somebody has edited the config {}",
+                "the card of agent {name} is not valid JSON: config {} was edited directly",
                 key.data_id()
             ))
         })

@@ -52,7 +52,8 @@ pub fn check_client(id: Option<&str>) -> Result<&str> {
     };
     id.filter(is_right).ok_or_else(|| {
         Error::Invalid(format!(
-            "the header X-Nacos-Client-Id must have 1 to {ID_MAX} letters, digits and the characters . _ : -"
+            "the X-Nacos-Client-Id header must be 1 to {ID_MAX} characters long and contain only letters, digits and \
+             . _ : -"
         ))
     })
 }
@@ -157,7 +158,7 @@ impl McpServers {
         }
         Err(refused(
             AiRefusal::NoClient,
-            "no address of this client is known: register all of them again".to_owned(),
+            "no endpoints are registered for this client: register all of them again".to_owned(),
         ))
     }
 }

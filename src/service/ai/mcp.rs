@@ -324,7 +324,7 @@ impl McpServers {
     fn service(&self, namespace: &NamespaceId, known: &Known, version: &str) -> Result<ServiceKey> {
         let name = known.summary.name();
         let service = mcp::service_of(&self.stored(namespace, name, known.id(), version)?);
-        key_of(&service.ok_or_else(|| Error::Invalid(format!("the MCP server {name} has no address")))?)
+        key_of(&service.ok_or_else(|| Error::Invalid(format!("MCP server {name} has no endpoint")))?)
     }
 }
 
@@ -332,20 +332,20 @@ pub(super) fn no_server(namespace: &NamespaceId, name: &str) -> Error {
     let namespace = namespace.as_public_str();
     refused(
         AiRefusal::NoServer,
-        format!("there is no MCP server {name} in the namespace {namespace}"),
+        format!("MCP server {name} not found in namespace {namespace}"),
     )
 }
 
 pub(super) fn no_version(name: &str, version: &str) -> Error {
     refused(
         AiRefusal::NoServerVersion,
-        format!("the MCP server {name} has no version {version}"),
+        format!("MCP server {name} has no version {version}"),
     )
 }
 
 fn unreadable(key: &ConfigKey) -> Error {
     Error::Internal(format!(
-        "the config {} of the group {} belongs to the AI registry, and is not valid JSON: somebody has edited it",
+        "config {} in group {} belongs to the AI registry but is not valid JSON: it was edited directly",
         key.data_id(),
         key.group()
     ))

@@ -70,7 +70,7 @@ impl McpServers {
         self.store.allow_change(caller, &new.namespace, name)?;
         if name.chars().count() > NAME_MAX || name.chars().any(char::is_control) {
             return Err(Error::Invalid(format!(
-                "serverSpecification.name must have 1 to {NAME_MAX} visible characters"
+                "serverSpecification.name must be 1 to {NAME_MAX} printable characters"
             )));
         }
         let (server, released) = while_others_change(|| async move {
@@ -98,7 +98,7 @@ impl McpServers {
             known = self.index.with_id(namespace, id);
             if known.is_some() && caller.routing.proposal.is_some() {
                 return Err(Error::Invalid(
-                    "a proposal cannot rename an MCP server: propose a new one, and to delete the old one"
+                    "a proposal cannot rename an MCP server: propose creating a new one and deleting the old one"
                         .to_owned(),
                 ));
             }
@@ -192,7 +192,8 @@ impl McpServers {
             let service = key_of(&reference).map_err(|why| {
                 let (group, name) = (&reference.group, &reference.service);
                 Error::Invalid(format!(
-                    "the MCP server would take its addresses from {group}@@{name}, which no service can be called: {why}"
+                    "the MCP server references {group}@@{name} for its endpoints, which is not a valid service name: \
+                     {why}"
                 ))
             })?;
             // A program that only registers itself may lack the permission to read.
@@ -302,14 +303,14 @@ impl McpServers {
     ) -> Result<((String, Summary), Released)> {
         let change = |summary: &mut Summary, id: &str| {
             let version = version.or(summary.draft()).map(str::to_owned);
-            let version = version.ok_or_else(|| no_version(name, "that is a draft"))?;
+            let version = version.ok_or_else(|| no_version(name, "in draft state"))?;
             let from = summary
                 .state(&version)
                 .ok_or_else(|| no_version(name, &version))?;
             let to = turn.state(from).ok_or_else(|| {
                 let from = from.as_str();
                 Error::Invalid(format!(
-                    "version {version} of the MCP server {name} is {from}, which does not allow this"
+                    "version {version} of MCP server {name} is {from}; the operation is not allowed in this state"
                 ))
             })?;
             let wants_latest = matches!(turn, Turn::MakeLatest);
@@ -368,21 +369,21 @@ fn check_known(
     match (how, summary.draft()) {
         (ReleaseAs::Draft { is_there: true }, draft) if draft == Some(version) => Ok(()),
         (ReleaseAs::Draft { is_there: true }, _) => {
-            Err(no_version(name, &format!("{version} that is a draft")))
+            Err(no_version(name, &format!("{version} in draft state")))
         }
         (ReleaseAs::Draft { .. }, Some(draft)) => Err(refused(
             AiRefusal::Exists,
-            format!("version {draft} of the MCP server {name} is still a draft: submit or delete it first"),
+            format!("version {draft} of MCP server {name} is still a draft: submit or delete it first"),
         )),
         (ReleaseAs::Draft { .. } | ReleaseAs::Version, _) if summary.state(version).is_some() => {
             Err(refused(
                 AiRefusal::ServerVersionExists,
-                format!("the MCP server {name} has a version {version} already"),
+                format!("MCP server {name} has version {version} already"),
             ))
         }
         (ReleaseAs::Server, _) => Err(refused(
             AiRefusal::Exists,
-            format!("there is an MCP server {name} already: change it instead of making it"),
+            format!("MCP server {name} already exists: update it instead"),
         )),
         _ => Ok(()),
     }

@@ -29,7 +29,7 @@ pub(super) struct Direct(ServiceKey, Endpoint, Instance);
 impl McpServers {
     /// Keeps the services in step with the configs while this node leads. Ends with its own task.
     pub async fn keep_services(self: Arc<Self>) {
-        let failures = FailureLog::new("changing the services of MCP servers");
+        let failures = FailureLog::new("updating the services of MCP servers");
         let mut seen = None;
         loop {
             let changes = self.index.changes();
@@ -66,7 +66,7 @@ impl McpServers {
         if let Ok(Some(direct)) = self.direct(namespace, server)
             && let Err(error) = self.serve_directly(direct, caller).await
         {
-            tracing::warn!(%error, "an MCP server gets its address later");
+            tracing::warn!(%error, "failed to register the endpoint of an MCP server; will retry");
         }
     }
 
@@ -82,7 +82,7 @@ impl McpServers {
             if let Some(service) = self.unused(namespace, name, version)
                 && let Err(error) = self.delete_service(service, caller).await
             {
-                tracing::warn!(%error, "the service of a deleted MCP server is deleted later");
+                tracing::warn!(%error, "failed to delete the service of a deleted MCP server; will retry");
             }
         }
     }
@@ -99,7 +99,7 @@ impl McpServers {
         let service = own_service(namespace, name.unwrap_or_default(), version.unwrap_or_default())?;
         if self.store.registry.kind(&service) == Some(Kind::Ephemeral) {
             return Err(Error::Invalid(format!(
-                "programs register in the service {service}: a direct address needs another version"
+                "service {service} has ephemeral instances; to use a direct endpoint, release a new version"
             )));
         }
         let instance = NewInstance {
@@ -129,7 +129,7 @@ impl McpServers {
                 match server.map_or(Ok(None), |server| self.direct(&namespace, &server)) {
                     Ok(direct) => found.extend(direct),
                     Err(error) => {
-                        tracing::warn!(%error, "a version of the MCP server {name} lacks its address")
+                        tracing::warn!(%error, "a version of MCP server {name} is missing its endpoint")
                     }
                 }
             }
@@ -235,7 +235,8 @@ fn own_service(namespace: &NamespaceId, name: &str, version: &str) -> Result<Ser
     // Colons in a version, or blanks in a name while names are not checked, can spell the service of another one.
     if mcp::owner_of(&service).as_deref() != Some(name) {
         return Err(Error::Invalid(format!(
-            "version {version} of the MCP server {name} can have no direct address: {service} is the service of another"
+            "version {version} of MCP server {name} cannot have a direct endpoint: service {service} belongs to \
+             another MCP server"
         )));
     }
     Ok(service)

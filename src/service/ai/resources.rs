@@ -56,7 +56,7 @@ impl AppliedResources {
                 }
                 Event::Reloaded { .. } => {
                     if let Err(error) = self.reload() {
-                        tracing::error!(%error, "prompts and skills cannot be read: restart this node");
+                        tracing::error!(%error, "failed to read prompts and skills: restart this node");
                     }
                 }
                 _ => {}
@@ -101,7 +101,7 @@ impl AppliedResources {
     /// A version of a skill. Must be called where blocking is allowed.
     pub(super) fn skill(&self, key: &Key, version: &str) -> Result<Skill> {
         let skill = Skill::of_packed(&self.content(key, version)?);
-        skill.map_err(|error| Error::Internal(format!("the skill {} cannot be read: {error}", key.name)))
+        skill.map_err(|error| Error::Internal(format!("failed to read skill {}: {error}", key.name)))
     }
 
     /// Gives a skill the description of the version that clients get after a change. Must be called where blocking is
@@ -111,7 +111,7 @@ impl AppliedResources {
         if let Some(version) = new.filter(|new| key.kind == Kind::Skill && Some(new) != old.as_ref()) {
             match self.skill(key, &version) {
                 Ok(skill) => after.description = skill.description.into(),
-                Err(error) => tracing::warn!(%error, "a skill keeps the description of another version"),
+                Err(error) => tracing::warn!(%error, "failed to update the skill description; keeping the description of another version"),
             }
         }
         after
@@ -135,7 +135,7 @@ pub(super) fn refusal(refusal: ResourceRefusal) -> Error {
 }
 
 fn missing(key: &Key) -> Error {
-    Error::NotFound(format!("there is no {} {}", key.kind.as_str(), key.name))
+    Error::NotFound(format!("{} {} not found", key.kind.as_str(), key.name))
 }
 
 /// Checks a description or a message.
@@ -144,7 +144,7 @@ fn missing(key: &Key) -> Error {
 /// It is too long.
 pub fn check_text(name: &str, text: &str) -> Result<()> {
     if text.len() > TEXT_MAX && text.chars().count() > TEXT_MAX {
-        return Err(Error::Invalid(format!("{name} can have {TEXT_MAX} characters")));
+        return Err(Error::Invalid(format!("{name} must be at most {TEXT_MAX} characters long")));
     }
     Ok(())
 }
@@ -211,7 +211,7 @@ impl Resources {
         resource.select(key.kind, version, label).cloned().ok_or_else(|| {
             let (kind, wanted) = (key.kind.as_str(), version.or(label).unwrap_or("latest"));
             Error::NotFound(format!(
-                "the {kind} {} has no version {wanted} for clients",
+                "{kind} {} has no version {wanted} that is available to clients",
                 key.name
             ))
         })
@@ -285,7 +285,7 @@ impl Resources {
         self.store.log.needs_level(LEVEL_3, "prompts and skills need")?;
         if expected == 0 && self.applied.is_full() {
             return Err(Error::Overloaded(format!(
-                "there are {RESOURCES_MAX} prompts and skills, and there can be no more"
+                "the limit of {RESOURCES_MAX} prompts and skills is reached"
             )));
         }
         check_tags(after.as_ref().map_or(&[], |after| &after.tags)).map_err(refusal)?;

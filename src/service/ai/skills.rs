@@ -61,7 +61,7 @@ pub fn key(kind: Kind, namespace: &NamespaceId, name: &str) -> Result<Key> {
         skill::check_name(name).map_err(bad_skill)?;
     } else if name.trim().is_empty() || name.len() > NAME_BYTES_MAX || name.chars().any(char::is_control) {
         return Err(Error::Invalid(format!(
-            "promptKey must have 1 to {NAME_BYTES_MAX} visible characters"
+            "promptKey must be 1 to {NAME_BYTES_MAX} printable characters"
         )));
     }
     Ok(Key {
@@ -79,7 +79,7 @@ fn bad_skill(error: BadSkill) -> Error {
 }
 
 fn bad_prompt(error: serde_json::Error) -> Error {
-    Error::Internal(format!("a prompt cannot be read: {error}"))
+    Error::Internal(format!("failed to read prompt: {error}"))
 }
 
 impl Body {
@@ -188,7 +188,7 @@ impl Resources {
             {
                 released
                     .warnings
-                    .push(format!("{invalid}; version {version} is used instead"));
+                    .push(format!("{invalid}; using version {version} instead"));
             }
             Ok(((made, true), released))
         })
@@ -296,7 +296,7 @@ impl Resources {
     pub async fn unpack_skill(&self, packed: Bytes) -> Result<skill::Files> {
         let Ok(_turn) = self.uploads.try_acquire() else {
             return Err(Error::Overloaded(
-                "other skills are being unpacked: nothing was done, try again".to_owned(),
+                "too many skills are being unpacked concurrently: nothing was done, try again".to_owned(),
             ));
         };
         aside(move || skill::unpack(&packed)).await?.map_err(bad_skill)
@@ -365,7 +365,7 @@ fn check_latest(key: &Key, resource: &Resource, seen: Option<&str>) -> Result<()
     match seen.is_none_or(|seen| seen == latest) {
         true => Ok(()),
         false => Err(Error::Conflict(format!(
-            "somebody else is changing the {} {}",
+            "{} {} is being modified by another request",
             key.kind.as_str(),
             key.name
         ))),

@@ -150,7 +150,8 @@ pub(super) fn check_version(version: &str) -> Result<()> {
         return Ok(());
     }
     Err(Error::Invalid(format!(
-        "the version {version:?} must have 1 to {most} letters, digits and the characters - _ . :"
+        "invalid version {version:?}: it must be 1 to {most} characters long and contain only letters, digits and - \
+         _ . :"
     )))
 }
 

@@ -158,7 +158,7 @@ impl Admission {
         };
         self.count_refusal(reason);
         Err(Error::Overloaded(format!(
-            "this address has more connections than limit {number} allows: close some"
+            "this address has more connections than limit {number} allows: close some connections"
         )))
     }
 
@@ -296,7 +296,7 @@ impl Admission {
                 format!("this client exceeds limit {number}: nothing was done, try again later")
             }
             _ => {
-                "this client sends more than this node can take: nothing was done, try again later".to_owned()
+                "this client is sending more requests than this node can handle: nothing was done, try again later".to_owned()
             }
         })
     }

@@ -460,7 +460,7 @@ impl Clients {
                     free.insert(now);
                     tracing::warn!(
                         %address, client = sdk, application, mostly,
-                        "a client has sent {per_second:.0} requests a second for a minute (see `rnacos clients`)"
+                        "client sent {per_second:.0} requests per second for one minute (see `rnacos clients`)"
                     );
                 }
             }

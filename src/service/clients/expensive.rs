@@ -91,7 +91,7 @@ impl Expensive {
         }
         self.counts.shed[EXPENSIVE].fetch_add(1, Relaxed);
         Err(Error::Overloaded(
-            "too many searches, exports and downloads at a time: try again later".to_owned(),
+            "too many concurrent searches, exports and downloads: try again later".to_owned(),
         ))
     }
 

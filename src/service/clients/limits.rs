@@ -61,7 +61,7 @@ impl Limits {
             let is_over = |old: Option<Limit>| old.is_none_or(|old| old.has_ended(clock::wall_ms()));
             let Some((number, seen)) = places.find(|(_, seen)| seen.value().is_ok_and(is_over)) else {
                 return Err(Error::Invalid(format!(
-                    "there are {LIMITS_MAX} limits already: remove one"
+                    "the maximum of {LIMITS_MAX} limits is reached: remove one first"
                 )));
             };
             if self.documents.replace(caller, &seen, Some(&limit)).await? {
@@ -84,7 +84,7 @@ impl Limits {
     pub async fn remove(&self, number: u32, caller: &Caller) -> Result<()> {
         let removal = |seen: &document::Seen| match seen.exists() {
             true => Ok(None),
-            false => Err(Error::NotFound(format!("there is no limit {number}"))),
+            false => Err(Error::NotFound(format!("limit {number} not found"))),
         };
         self.documents.update::<Limit>(caller, &number, removal).await?;
         self.enforce();

@@ -209,8 +209,8 @@ impl Cluster {
         let others = answers.iter().filter(|(_, answer)| differ(answer));
         let sentence = |(id, _): (&NodeId, &MemberAnswer)| {
             format!(
-                "node {} finds accounts of the company, or their roles, by other settings than node {}: give all nodes the same \
-                 RNACOS_LDAP_*, RNACOS_OIDC_* and RNACOS_OAUTH2_* variables",
+                "node {} has different SSO or LDAP settings (accounts or roles) than node {}: set the same \
+                 RNACOS_LDAP_*, RNACOS_OIDC_* and RNACOS_OAUTH2_* variables on all nodes",
                 id.0,
                 self.node.id()
             )
@@ -378,7 +378,7 @@ fn log_changes(before: &[Divergence], now: &[Divergence]) {
         tracing::error!("{found}");
     }
     if !before.is_empty() && now.is_empty() {
-        tracing::info!("the data of all members are equal again, as far as they can be compared");
+        tracing::info!("the data of all members is consistent again, as far as it can be compared");
     }
 }
 

@@ -66,8 +66,8 @@ impl Gauges {
     pub(super) fn wide_services(&self) -> impl Iterator<Item = Notice> {
         self.discovery.wide_services().into_iter().map(|(service, _)| Notice {
             sentence: format!(
-                "the list of the service {} in the namespace {} has over {} MiB, and some SDKs accept only 4 MiB: see \
-                 docs/operations.md, \"Large services and configs\"",
+                "the instance list of service {} in namespace {} is larger than {} MiB, and some SDKs accept only 4 \
+                 MiB: see docs/operations.md, \"Large services and configs\"",
                 service.grouped(),
                 service.namespace_id().as_public_str(),
                 WIDE_BYTES >> 20

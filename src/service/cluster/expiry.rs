@@ -128,8 +128,8 @@ impl Notices {
         for (files, failure) in self.tls.iter().flat_map(|tls| tls.failures()) {
             notices.push(Notice {
                 sentence: format!(
-                    "the present contents of {files} cannot be used, and what was read before stays in use: {failure}. \
-                     When they are corrected, they are read within 10 s"
+                    "failed to reload {files}, so the previously loaded version stays in use: {failure}. Corrected \
+                     files are reloaded within 10 s"
                 ),
                 is_problem: true,
                 is_of_node: true,
@@ -158,8 +158,8 @@ impl Notices {
             let (ends, _) = ending(token.validity(), now_ms)?;
             Some(Notice {
                 sentence: format!(
-                    "the API token {} {ends}: if it is needed, create another one; then revoke it (docs/operations.md, \
-                     \"Tokens\")",
+                    "API token {} {ends}: create a replacement if it is still needed, then revoke it \
+                     (docs/operations.md, \"Tokens\")",
                     token.name
                 ),
                 // Many tokens end because nobody needs them any more.
@@ -185,8 +185,8 @@ impl Notices {
             .filter_map(|peer| Some((peer.id, peer.clear_text.as_ref()?)))
         {
             add(format!(
-                "connections with node {id} use clear text, although both nodes have a certificate ({why}): when all nodes \
-                 have one and run the same version, set RNACOS_PEER_TLS=require on each"
+                "connections to node {id} are unencrypted, although both nodes have a certificate ({why}): once all \
+                 nodes have a certificate and run the same version, set RNACOS_PEER_TLS=require on each"
             ));
         }
         for peer in peers.iter().filter(|peer| peer.has_old_token) {
@@ -198,8 +198,9 @@ impl Notices {
         }
         if self.token.count() > 1 {
             add(
-                "this node accepts the old cluster token too, because RNACOS_CLUSTER_TOKEN has a comma: when all nodes use \
-                 the new one, set that alone and restart the node (docs/operations.md, \"Replace the cluster token\")"
+                "this node also accepts the old cluster token, because RNACOS_CLUSTER_TOKEN lists more than one: \
+                 once all nodes use the new token, set only that one and restart the node (docs/operations.md, \
+                 \"Replace the cluster token\")"
                     .to_owned(),
             );
         }
@@ -275,15 +276,15 @@ fn of_certificate(one: &InUse, has_authority: bool, now_ms: i64) -> Option<Notic
     let (ends, has_ended) = ending(one.certificate.validity?, now_ms)?;
     let (file, subject) = (one.file.display(), &one.certificate.subject);
     let next_step = match (one.is_authority, has_ended) {
-        (false, false) => "renew it; the new files are read without a restart",
+        (false, false) => "renew it; the new files are loaded without a restart",
         (false, true) => {
-            "clients that use TLS refuse this node. Renew it; the new files are read without a restart"
+            "TLS clients reject this node. Renew it; the new files are loaded without a restart"
         }
-        (true, false) => "add its successor to the file, and give clients certificates of that one",
-        (true, true) => "clients with its certificates are refused. Replace it by its successor",
+        (true, false) => "add the new CA certificate to the file, and issue client certificates from the new CA",
+        (true, true) => "clients with certificates from this CA are rejected. Replace it with the new CA certificate",
     };
     Some(Notice {
-        sentence: format!("the certificate {subject} in {file} {ends}: {next_step}"),
+        sentence: format!("certificate {subject} in {file} {ends}: {next_step}"),
         is_problem: has_ended && !(one.is_authority && has_authority),
         is_of_node: true,
     })
@@ -293,11 +294,11 @@ fn of_certificate(one: &InUse, has_authority: bool, now_ms: i64) -> Option<Notic
 fn ending(validity: Validity, now_ms: i64) -> Option<(String, bool)> {
     let until = date_time(validity.until_ms);
     if validity.has_ended(now_ms) {
-        return Some((format!("has ended ({until} UTC)"), true));
+        return Some((format!("has expired ({until} UTC)"), true));
     }
     validity
         .ends_soon(now_ms)
-        .then(|| (format!("ends on {until} UTC"), false))
+        .then(|| (format!("expires on {until} UTC"), false))
 }
 
 #[cfg(test)]

@@ -42,10 +42,10 @@ impl Cluster {
         self.check_data()?;
         let status = self.log.consensus().status();
         if status.space != Space::Ample {
-            return Err("disk space is low: writes are refused; free space on the data volume".to_owned());
+            return Err("disk space is low: writes are rejected; free up space on the data volume".to_owned());
         }
         if status.raft.leader.is_none() {
-            return Err("no leader is known: writes are refused, reads may be old".to_owned());
+            return Err("no leader is known: writes are rejected, reads may be stale".to_owned());
         }
         self.check_caught_up()
     }
@@ -64,8 +64,8 @@ impl Cluster {
     fn check_caught_up(&self) -> Result<(), String> {
         match self.log.consensus().status().raft.leader {
             _ if self.readiness.has_caught_up() => Ok(()),
-            Some(_) => Err("this node is catching up with its leader".to_owned()),
-            None => Err("no leader is known since the start of this node: start the other nodes, or check the network".to_owned()),
+            Some(_) => Err("this node is catching up with the leader".to_owned()),
+            None => Err("no leader has been found since this node started: start the other nodes, or check the network".to_owned()),
         }
     }
 
@@ -74,13 +74,13 @@ impl Cluster {
         let status = self.log.consensus().status();
         if let Some(reason) = &status.failure {
             return Err(format!(
-                "the log of this node has failed ({reason}): it takes no writes and is stopping"
+                "the Raft log of this node has failed ({reason}): the node rejects writes and is stopping"
             ));
         }
         if status.raft.suspicion.is_some() {
             return Err(
-                "this node may have lost part of its log and counts for nothing until a leader has \
-                        refilled it; if it is alone, see `rnacos recover inspect`"
+                "this node may have lost part of its Raft log and does not count towards a quorum until it has \
+                 caught up with a leader; if it is the only node, see `rnacos recover inspect`"
                     .to_owned(),
             );
         }

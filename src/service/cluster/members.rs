@@ -201,15 +201,17 @@ impl Cluster {
         let damage = Some(self.state.verifier().verdict().damage().join("; ")).filter(|it| !it.is_empty())?;
         let next = match self.log.consensus().status().raft.configuration.voters.len() {
             0 | 1 => {
-                "export the configs, then stop the node and run `rnacos recover accept-loss`, which says what is lost, or restore a backup"
+                "export the configs, then stop the node and run `rnacos recover accept-loss`, which reports what is \
+                 lost, or restore a backup"
             }
             2 => "add a third node, or replace this one",
             _ => {
-                "it repairs itself as soon as the other members are a healthy majority, and its volume has room for three times its tables"
+                "it repairs itself once the other members form a healthy majority and its volume has free space for \
+                 three times the size of its tables"
             }
         };
         Some(format!(
-            "node {} has a damaged file ({damage}): {next}",
+            "node {} has a corrupt file ({damage}): {next}",
             self.node.id()
         ))
     }
@@ -258,7 +260,7 @@ impl Cluster {
             Some(CallReply::Done(_)) => Ok(()),
             Some(CallReply::Refused(refused)) => Err(Error::Invalid(refused.sentence)),
             _ => Err(Error::Unavailable(
-                "the leader did not answer: look whether it was done".to_owned(),
+                "the leader did not respond: check whether the change was applied".to_owned(),
             )),
         }
     }

@@ -132,7 +132,7 @@ impl Cluster {
         let member = members.values().find(is_meant).ok_or_else(|| {
             let addresses: Vec<_> = members.values().map(|member| member.address.as_str()).collect();
             Error::Invalid(format!(
-                "there is no member {address}; members: {}",
+                "member {address} not found; members: {}",
                 addresses.join(", ")
             ))
         })?;

@@ -43,18 +43,20 @@ impl Cluster {
                 applied = applied.0,
                 peer = best_peer.map(|(peer, _)| peer.0),
                 peer_applied = best_peer.map(|(_, index)| index.0),
-                "this node is lagging: {}. It refuses writes and HTTP reads of configs, and asks gRPC clients to move",
+                "this node is lagging: {}. It rejects writes and HTTP config reads, and asks gRPC clients to \
+                 reconnect to another node",
                 self.lag_cause()
             ),
             ReplicaState::Isolated => tracing::warn!(
                 applied = applied.0,
-                "this node is isolated: it has no leader, and knows of no better peer. It refuses writes, and serves data that may be stale. Start the other nodes, or check the network"
+                "this node is isolated: it has no leader and knows of no peer that is more up to date. It rejects \
+                 writes and serves data that may be stale. Start the other nodes, or check the network"
             ),
             // `Readiness::run` has logged the end of the start.
             ReplicaState::Current if before != ReplicaState::Starting => {
                 tracing::info!(
                     applied = applied.0,
-                    "this node is current again: it has caught up with a leader"
+                    "this node has caught up with the leader and is up to date again"
                 );
             }
             ReplicaState::Current | ReplicaState::Starting => {}
@@ -66,13 +68,13 @@ impl Cluster {
         let status = self.log.consensus().status();
         let raft = &status.raft;
         if raft.conflict.is_some() {
-            "its log conflicts with that of the leader"
+            "its Raft log conflicts with the leader's log"
         } else if status.space != Space::Ample {
             "its data volume is low on space"
         } else if raft.leader.is_none() {
             "it cannot reach the leader"
         } else if raft.durable < raft.last || raft.applied < raft.committed {
-            "its disk does not complete writes"
+            "its disk writes are stalled"
         } else {
             "it receives no log entries from the leader, or is receiving a snapshot"
         }

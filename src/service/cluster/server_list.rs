@@ -95,7 +95,7 @@ impl Cluster {
         let addresses: Vec<String> = members.values().filter_map(address_of).collect();
         if addresses.len() * 2 <= members.len() {
             return Err(Error::Unavailable(
-                "the addresses of most nodes are not known: start them, each with RNACOS_CLIENT_ADDR"
+                "the client addresses of most nodes are unknown: start each node with RNACOS_CLIENT_ADDR set"
                     .to_owned(),
             ));
         }

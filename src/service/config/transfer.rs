@@ -142,7 +142,8 @@ impl Configs {
             let name = (entry.key.group().to_owned(), entry.key.data_id().to_owned());
             if let Some((group, data_id)) = names.replace(name) {
                 return Err(Error::Invalid(format!(
-                    "{data_id} of the group {group} is chosen in several namespaces: export one namespace at a time"
+                    "{data_id} in group {group} is selected in more than one namespace: export one namespace at a \
+                     time"
                 )));
             }
         }

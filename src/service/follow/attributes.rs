@@ -25,7 +25,7 @@ impl Follower {
                 if Md5::of(there.content.as_bytes()) == here.md5 && !is_equal(&there.attributes) {
                     let published = self.publish_here(&key, there.content, &there.attributes, Some(here.md5));
                     if let Err(error) = of_one(published.await)? {
-                        tracing::warn!(config = super::keys::path(&key), %error, "cannot copy the attributes of a config");
+                        tracing::warn!(config = super::keys::path(&key), %error, "failed to sync config attributes");
                     }
                 }
             }

@@ -43,7 +43,7 @@ impl FollowerParts {
                 url,
                 writes,
                 has_base = planned.has_base,
-                "planned the first writes to the other registry"
+                "planned the initial writes to the remote registry"
             );
             self.follow.check(&mut task, options, false).await?;
         }
@@ -55,11 +55,11 @@ impl Follow {
     /// Validates and completes a task. Unless it is a dry run, this also leaves the mark of this cluster in the registry.
     async fn check(&self, task: &mut Task, options: Options, is_dry_run: bool) -> Result<()> {
         self.log
-            .needs_level(LEVEL_3, "following another registry needs")?;
+            .needs_level(LEVEL_3, "syncing with another registry needs")?;
         let url = address_to_store(&task.url).map_err(|error| Error::Invalid(error.to_string()))?;
         task.url = url.into();
         if task.is_of_level_4() {
-            let what = "several addresses, and decrypting, need";
+            let what = "syncing with multiple addresses or with decryption needs";
             self.log.needs_level(LEVEL_4, what)?;
         }
         // Nothing may be written there if this cluster refuses the task.
@@ -114,7 +114,7 @@ impl Follow {
             return checked.map_err(|error| Error::Invalid(error.to_string()));
         }
         if is_cluster(client, own).await {
-            return Err(Error::Invalid(format!("{} is this cluster", task.address())));
+            return Err(Error::Invalid(format!("{} is an address of this cluster", task.address())));
         }
         Ok(claim::follower(client).await?.unwrap_or_default())
     }
@@ -125,7 +125,8 @@ impl Follow {
             return Ok(other);
         }
         Err(Error::Invalid(format!(
-            "the rnacos cluster {other} follows that registry already; --take-over lets this one follow instead"
+            "rnacos cluster {other} is already syncing with that registry; use --take-over to sync from this cluster \
+             instead"
         )))
     }
 

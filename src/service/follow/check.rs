@@ -90,7 +90,7 @@ impl Follower {
         let lines: Vec<String> = lasting.map(|(about, why)| format!("{about}: {why}")).collect();
         let mut report = self.report();
         for new in lines.iter().filter(|line| !report.differences.contains(line)) {
-            tracing::warn!("consumers of the followed registry get something else: {new}");
+            tracing::warn!("clients of the remote registry receive different data: {new}");
         }
         report.difference_count = differences.lasting().count() as u64;
         report.differences = lines;

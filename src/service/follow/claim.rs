@@ -92,7 +92,7 @@ impl Follower {
         let reporting = self.reporting.lock().await;
         self.store_report(&self.current_report()).await?;
         drop(reporting);
-        tracing::warn!(url = %self.task.public_url(), "the other registry is no longer followed: {why}");
+        tracing::warn!(url = %self.task.public_url(), "paused sync with the remote registry: {why}");
         self.parts.follow.turn(Phase::Paused, &Caller::follower()).await?;
         Err(FollowError::NeedsOperator(why))
     }

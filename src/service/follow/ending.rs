@@ -32,7 +32,7 @@ const ASKED_TOGETHER: usize = 16;
 /// Time after which the lists of Nacos show a write.
 const LISTED_WITHIN: std::time::Duration = std::time::Duration::from_secs(1);
 /// Why following does not end during a pause.
-const PAUSED: &str = "copying: it is paused, so the sides may differ; resume it first";
+const PAUSED: &str = "sync: paused, so the two registries may differ; resume it first";
 
 /// An application that still uses the other registry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -76,7 +76,7 @@ impl Follow {
             return Ok(found);
         }
         let seconds = report.standstill_ms / 1_000;
-        let standstill = (seconds > 0).then(|| format!("copying: it has stood still for {seconds} s"));
+        let standstill = (seconds > 0).then(|| format!("sync: stalled for {seconds} s"));
         // While applications move, what is not copied differs, even if no check has seen it yet.
         let is_moving = !task.is_read_only && report.displaced_by.is_empty();
         let paused = (is_moving && task.phase == Phase::Paused).then(|| PAUSED.to_owned());
@@ -224,7 +224,7 @@ impl Follower {
             self.failed(Part::Ending, &error);
             sleep(error.pause()).await;
         }
-        tracing::info!(url = %self.task.public_url(), "no longer following another registry");
+        tracing::info!(url = %self.task.public_url(), "finished sync with the remote registry");
     }
 
     async fn try_to_end(self: &Arc<Self>) -> Result<()> {
@@ -234,7 +234,7 @@ impl Follower {
             if self.task.phase != Phase::Dropping {
                 return Err(error);
             }
-            tracing::warn!(%error, "copies at the registry that was followed end by themselves: it cannot be asked");
+            tracing::warn!(%error, "failed to remove synced instances from the remote registry; they will expire there");
         }
         self.remove_copies(&self.list_here()).await?;
         let follow = &self.parts.follow;

@@ -76,6 +76,6 @@ impl From<tokio::task::JoinError> for FollowError {
 impl From<FollowError> for Error {
     /// For the operator who has asked.
     fn from(error: FollowError) -> Error {
-        Error::Invalid(format!("the followed registry: {error}"))
+        Error::Invalid(format!("remote registry: {error}"))
     }
 }

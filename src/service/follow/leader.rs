@@ -60,12 +60,12 @@ pub async fn run(parts: Arc<FollowerParts>) {
         if follower.task.phase == Phase::Running {
             confirmed = Some(follower.task.confirmed);
         }
-        tracing::info!(url = %follower.task.public_url(), phase = follower.task.phase.as_str(), "following another registry");
+        tracing::info!(url = %follower.task.public_url(), phase = follower.task.phase.as_str(), "started sync with the remote registry");
         // Boxed, because the compiler cannot tell for so large a future that it can move between threads.
         let work: Pin<Box<dyn Future<Output = ()> + Send>> = Box::pin(Arc::clone(&follower).work());
         tokio::select! {
             () = loses_majority(&parts) => {
-                tracing::warn!("no longer following another registry: another node of the cluster goes on");
+                tracing::warn!("stopped sync with the remote registry on this node; another node of the cluster will continue it");
                 leads_since = None;
             }
             () = follower.is_outdated() => {}
@@ -122,7 +122,7 @@ impl Follower {
                 tasks.spawn(async move { checking.keep_checking().await });
                 tasks.spawn(async move { seldom.look_seldom().await });
                 tokio::select! {
-                    Some(Err(error)) = tasks.join_next() => tracing::error!(%error, "the follower begins anew"),
+                    Some(Err(error)) = tasks.join_next() => tracing::error!(%error, "sync task failed; restarting it"),
                     () = Box::pin(self.keep_alive()) => {}
                     () = self.keep_reporting() => {}
                 }

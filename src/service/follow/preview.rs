@@ -118,7 +118,7 @@ pub(super) async fn preview(
         .iter()
         .filter_map(|id| UnknownNamespace::find(id.as_public_str(), &names));
     let warnings = unknown
-        .map(|unknown| format!("in the other registry, {unknown}"))
+        .map(|unknown| format!("in the remote registry, {unknown}"))
         .collect();
     let created_there = listed.iter().map(|it| NamespaceId::new(&it.id)).collect();
     let theirs = Theirs::list(&mut tools).await?;
@@ -156,7 +156,7 @@ async fn open(parts: &Arc<FollowerParts>, task: &Task) -> Result<Arc<Follower>> 
         .task()?
         .map_or_else(Report::default, |(_, report)| report);
     let follower = Follower::open(parts, task.clone(), report, false).await;
-    Ok(follower.ok_or_else(|| Error::Internal("cannot read the sync base".to_owned()))?)
+    Ok(follower.ok_or_else(|| Error::Internal("failed to read the sync base".to_owned()))?)
 }
 
 /// Sets the namespaces to compare, and returns those that were created there.

@@ -53,7 +53,7 @@ impl Follower {
             progress.moved.insert(part, clock::now());
         }
         if progress.errors.remove(&part).is_some() && progress.errors.is_empty() {
-            tracing::info!(url = %self.task.public_url(), "the other registry is followed again");
+            tracing::info!(url = %self.task.public_url(), "sync with the remote registry has recovered");
         }
     }
 
@@ -64,14 +64,14 @@ impl Follower {
             progress.moved.entry(part).or_insert_with(clock::now);
         }
         if !progress.errors.values().any(|known| known == error) {
-            tracing::warn!(url = %self.task.public_url(), "the other registry cannot be followed: {error}");
+            tracing::warn!(url = %self.task.public_url(), "failed to sync with the remote registry: {error}");
         }
         progress.errors.insert(part, error.clone());
     }
 
     /// Reports to all nodes how far this one is, again and again.
     pub(super) async fn keep_reporting(&self) {
-        let failures = FailureLog::new("storing how far the follower is");
+        let failures = FailureLog::new("storing the sync progress");
         let mut stored: Option<(Report, Instant)> = None;
         loop {
             let reporting = self.reporting.lock().await;
@@ -81,7 +81,7 @@ impl Follower {
             };
             if !stored.as_ref().is_some_and(is_known) {
                 if report.standstill_ms > 0 && stored.as_ref().is_some_and(|(it, _)| it.standstill_ms == 0) {
-                    tracing::warn!(url = %self.task.public_url(), "copying from and to the other registry stands still");
+                    tracing::warn!(url = %self.task.public_url(), "sync with the remote registry has stalled");
                 }
                 if failures.check(self.store_report(&report).await).is_some() {
                     stored = Some((report, clock::now()));

@@ -32,7 +32,7 @@ impl Follower {
                     .max(began.elapsed()),
                 Err(error) => {
                     // The other loops report a registry that does not answer.
-                    tracing::debug!(%error, "variants, prompts and skills are compared later");
+                    tracing::debug!(%error, "failed to compare gray versions, prompts and skills; will retry");
                     pool.after(&error);
                     PAUSE
                 }

@@ -73,11 +73,11 @@ async fn ask(client: &mut Client) -> client::Result<Site> {
 pub(super) async fn check(client: &mut Client, task: &Task, id: &str) -> Result<String> {
     let wrong = |why: String| Err(FollowError::NeedsOperator(why));
     if task.namespaces.is_empty() {
-        return wrong("name the namespaces of which this cluster gets read-only copies".to_owned());
+        return wrong("specify the namespaces to replicate to this cluster as read-only copies".to_owned());
     }
     let from = task.address();
     let site = ask(client).await.map_err(|error| {
-        let why = format!("{from} cannot be followed as another site: {error}");
+        let why = format!("cannot replicate from {from} as a remote site: {error}");
         match error {
             ClientError::Unreachable(_) => FollowError::Silent(why),
             ClientError::NotAllowed(_) => FollowError::NeedsOperator(why),
@@ -85,7 +85,7 @@ pub(super) async fn check(client: &mut Client, task: &Task, id: &str) -> Result<
         }
     })?;
     if site.cluster_id == id {
-        return wrong(format!("{from} is this cluster"));
+        return wrong(format!("{from} is an address of this cluster"));
     }
     let copied = site.copies.iter();
     let mut copied = copied.filter(|copied| task.covers(&NamespaceId::new(&copied.namespace_id)));

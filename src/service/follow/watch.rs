@@ -117,7 +117,7 @@ impl<K: Watched> Watch<K> {
                 is_logged = false;
             }
             if !std::mem::replace(&mut is_logged, true) {
-                tracing::info!(%error, "the followed registry sends no notifications; complete lists are read more often");
+                tracing::info!(%error, "the remote registry sends no change notifications; polling full lists more often");
             }
             if task.urls().nth(1).is_some() {
                 pool.after(&error);
@@ -288,7 +288,7 @@ async fn subscribe(mut asker: Asker, wishes: &[Wish<ServiceKey>]) -> client::Res
             Ok(_) => {}
             // Nacos has names that it does not accept over gRPC.
             Err(ClientError::Refused(why)) => {
-                tracing::warn!(%service, why, "changes of a followed service arrive only with complete lists");
+                tracing::warn!(%service, why, "failed to subscribe to a remote service; its changes are detected only by polling full lists");
             }
             Err(error) => return Err(error),
         }

@@ -30,7 +30,7 @@ impl Access {
     pub(super) async fn import_user(&self, it: &User, options: &ImportOptions) -> Result<Imported> {
         check_name("username", &it.user)?;
         if it.user.starts_with(LDAP_PREFIX) {
-            let why = "LDAP knows the password: Nacos stores the same one for each of these users".to_owned();
+            let why = "the password is managed by LDAP: Nacos stores the same placeholder password for all LDAP users".to_owned();
             return Err(Error::Invalid(why));
         }
         let password =
@@ -40,10 +40,10 @@ impl Access {
         let is_other = here.is_some_and(|here| here.password != password);
         if is_other && it.user == options.caller.user() {
             // Whoever imports could not log in any more.
-            return Ok(Imported::new(Outcome::Equal, "your own password stays"));
+            return Ok(Imported::new(Outcome::Equal, "your own password is not changed"));
         }
         let differences = here.map(|_| match is_other {
-            true => "the password here stays".to_owned(),
+            true => "the local password is kept".to_owned(),
             false => String::new(),
         });
         let (user, hash) = (it.user.as_str().into(), password.clone());
@@ -71,7 +71,7 @@ impl Access {
         }
         if is_guessable.unwrap_or(false) {
             // So are the first users of older versions of Nacos and r-nacos.
-            "the password is the name of the user: set another one".clone_into(&mut done.why);
+            "the password is the same as the username: change it".clone_into(&mut done.why);
         }
         Ok(done)
     }
@@ -105,7 +105,7 @@ impl Access {
     ) -> Result<Imported> {
         check_name("resource", &it.resource)?;
         let actions = Actions::parse(&it.action)
-            .ok_or_else(|| Error::Invalid(format!("action '{}' is neither r, w nor rw", it.action)))?;
+            .ok_or_else(|| Error::Invalid(format!("invalid action '{}': expected r, w or rw", it.action)))?;
         // Older versions of Nacos write the default namespace as an empty text.
         let resource = match it.resource.strip_prefix(':') {
             Some(rest) => format!("public:{rest}"),

@@ -29,7 +29,7 @@ fn differences(here: Option<(Md5, Attributes)>, content: &str, wanted: &Attribut
     if differences.is_empty() {
         return Some(String::new());
     }
-    Some(format!("it differs here: {}", differences.join(", ")))
+    Some(format!("the local copy differs: {}", differences.join(", ")))
 }
 
 fn name(config: &Config) -> Name<'_> {
@@ -77,11 +77,11 @@ impl Configs {
             options
                 .write(Outcome::Changed, self.remove(key, beta, &options.caller))
                 .await?;
-            (Outcome::Changed, "its beta is stopped, as in the source")
+            (Outcome::Changed, "its beta release is stopped, as in the source")
         } else {
             (
                 Outcome::Kept,
-                "its beta was stopped in the source, and still runs here",
+                "its beta release was stopped in the source but is still active locally",
             )
         };
         let notes = [done.why.as_str(), why]
@@ -140,7 +140,7 @@ impl Configs {
         let dropped = it.limit_history(EARLIER_MAX);
         if has_history && dropped > 0 {
             notes.push(format!(
-                "without its {dropped} oldest versions, which are too large"
+                "without its oldest versions, which are too large ({dropped} skipped)"
             ));
         }
         let history = std::mem::take(&mut it.history);
@@ -175,7 +175,7 @@ impl Configs {
         let here = here.map(|gray| gray.md5).zip(known);
         let mut differences = differences(here, &config.content, &Attributes::from(&wanted));
         if is_other_rule {
-            differences = Some("it differs here: rule".to_owned());
+            differences = Some("the local copy differs: rule".to_owned());
         }
         let outcome = match options.step(differences) {
             Step::Stay(done) => return Ok(done),

@@ -143,7 +143,7 @@ impl Jobs {
 }
 
 fn already() -> Error {
-    Error::Invalid("an import is running already: wait for its end, or cancel it".to_owned())
+    Error::Invalid("an import is already running: wait for it to finish, or cancel it".to_owned())
 }
 
 impl Jobs {
@@ -172,7 +172,7 @@ impl Jobs {
             source = job.source,
             dry_run = job.dry_run,
             user = options.caller.user(),
-            "an import begins"
+            "import started"
         );
         let (importer, node) = (Arc::clone(&self.importer), Arc::clone(&self.node));
         // The signal to stop cancels the job, and its report is still stored.
@@ -185,7 +185,7 @@ impl Jobs {
             let status = job.status(node.id());
             let written = tokio::task::spawn_blocking(move || store(node.folder(), &status));
             if let Err(error) = written.await.unwrap_or_else(|panic| Err(panic.into())) {
-                tracing::warn!(%error, "the report of the import will be gone after a restart");
+                tracing::warn!(%error, "failed to save the import report; it will be lost after a restart");
             }
         }));
         Ok(())
@@ -360,7 +360,7 @@ impl Job {
             State::Cancelled
         };
         let why = done.and_then(std::result::Result::err);
-        tracing::info!(source = self.source, state = ?progress.state, why, "an import has ended");
+        tracing::info!(source = self.source, state = ?progress.state, why, "import finished");
         progress.intake.report.broken_off = why;
     }
 
@@ -398,7 +398,7 @@ fn stored(folder: &Path) -> Option<JobStatus> {
         Err(error) => Err(error),
     };
     read.inspect_err(|error| {
-        tracing::error!(path = %path.display(), %error, "the report of the last import cannot be read");
+        tracing::error!(path = %path.display(), %error, "failed to read the report of the last import");
     })
     .ok()
 }

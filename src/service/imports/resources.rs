@@ -10,7 +10,7 @@ impl Importer {
         let differences = self.resources.differences(&it, Some(Md5::of(&it.content)))?;
         let differences = differences.map(|all| match all.is_empty() {
             true => String::new(),
-            false => format!("it differs here: {}", all.join(", ")),
+            false => format!("the local copy differs: {}", all.join(", ")),
         });
         let outcome = match options.step(differences) {
             Step::Stay(done) => return Ok(done),

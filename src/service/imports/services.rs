@@ -80,7 +80,7 @@ impl ServiceRegistry {
             .filter(|here| **here != Settings::default() || **here == wanted);
         let differences = set.map(|here| match *here == wanted {
             true => String::new(),
-            false => "it has other settings here".to_owned(),
+            false => "the local service has different settings".to_owned(),
         });
         let outcome = match options.step(differences) {
             Step::Stay(done) if done.outcome == Outcome::Equal => Outcome::Equal,
@@ -135,7 +135,7 @@ impl ServiceRegistry {
         for (name, cluster) in it.clusters {
             match self.wanted_cluster(&name, cluster) {
                 Ok(set) => drop(wanted.clusters.insert(name, set)),
-                Err(error) => notes.push(format!("without the settings of the cluster {name}: {error}")),
+                Err(error) => notes.push(format!("without the settings of cluster {name}: {error}")),
             }
         }
         Ok((wanted, notes))
@@ -167,7 +167,7 @@ impl ServiceRegistry {
         let here = self.instance(&service, &endpoint).ok();
         let differences = here.map(|here| match *here.instance == instance {
             true => String::new(),
-            false => "it has another weight, state or metadata here".to_owned(),
+            false => "the local instance has a different weight, state or metadata".to_owned(),
         });
         match options.step(differences) {
             Step::Stay(done) => Ok(done),

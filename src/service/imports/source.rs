@@ -79,13 +79,13 @@ impl Source {
                 let address = without_login(&format!("{:?}", route.url));
                 let mut client = Client::new(Transport::by(*route, login)?);
                 if is_cluster(&mut client, node.cluster_id()).await {
-                    return Err(SourceError::Unreadable(format!("{address} is this cluster")));
+                    return Err(SourceError::Unreadable(format!("{address} is an address of this cluster")));
                 }
                 running::read(&mut client, kind, wanted, &out).await
             }
             From::Backup(route, token) => {
                 let unstored = |why: &dyn fmt::Display| {
-                    SourceError::Unreadable(format!("its backup cannot be stored: {why}"))
+                    SourceError::Unreadable(format!("failed to store the backup of the source: {why}"))
                 };
                 let mut room = BACKUP_BYTES.iter();
                 let room =

@@ -432,7 +432,8 @@ impl ServiceRegistry {
             return Err(refused(
                 NamingRefusal::Checked,
                 format!(
-                    "{named} is for ephemeral instances: their clients keep them healthy, and it cannot be told"
+                    "{named} has ephemeral instances: their health depends on their clients and cannot be set \
+                     manually"
                 ),
             ));
         }

@@ -139,7 +139,7 @@ impl NamingClient {
     pub fn register(&self, service: &ServiceKey, mut set: Vec<(Endpoint, Instance, bool)>) -> Result<()> {
         if set.len() > BATCH_MAX {
             return Err(Error::Invalid(format!(
-                "a batch may have {BATCH_MAX} instances, not {}",
+                "a batch can contain at most {BATCH_MAX} instances, got {}",
                 set.len()
             )));
         }
@@ -152,7 +152,7 @@ impl NamingClient {
                 |(endpoint, ..): &&(Endpoint, Instance, bool)| registry.instance(service, endpoint).is_none();
             if set.len() > room && set.iter().filter(is_new).count() > room {
                 return Err(Error::Overloaded(
-                    "this node, or this connection, keeps as many instances as it may".to_owned(),
+                    "this node or this connection has reached its instance limit".to_owned(),
                 ));
             }
             if bugs::batch(registry, now_ms, &self.id, service, &mut set) {

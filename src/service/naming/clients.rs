@@ -131,7 +131,8 @@ impl Subscribers {
         let elsewhere = self.client_elsewhere(id).unwrap_or_default();
         if elsewhere.is_cut {
             return Err(Error::Invalid(format!(
-                "client {id} subscribes to more services than another node can list: ask the node that it is connected to"
+                "client {id} has too many subscriptions to list from another node: query the node that it is \
+                 connected to"
             )));
         }
         let Some(who) = elsewhere.who(id) else {

@@ -173,12 +173,12 @@ impl ServiceRegistry {
         });
         if found.len() > most && machines.text.is_empty() {
             return Err(Error::Invalid(format!(
-                "more than {INSTANCES_MAX} instances are taken out of service: enter a part of their address"
+                "more than {INSTANCES_MAX} instances are offline: filter by part of the address"
             )));
         }
         if found.len() > most {
             return Err(Error::Invalid(format!(
-                "more than {INSTANCES_MAX} instances have '{}' in their address: enter more of it",
+                "more than {INSTANCES_MAX} instances have '{}' in their address: enter a more specific address",
                 machines.text
             )));
         }

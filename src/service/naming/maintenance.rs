@@ -23,7 +23,7 @@ impl ServiceRegistry {
     ) -> Result<usize> {
         if until_ms.is_some() {
             self.log
-                .needs_level(ACCESS_LEVEL, "an end of the time out needs")?;
+                .needs_level(ACCESS_LEVEL, "taking instances offline for a limited time needs")?;
         }
         let mut services = BTreeMap::<ServiceKey, Vec<Endpoint>>::new();
         self.discovery.with_registry(|registry, _| {

@@ -62,7 +62,8 @@ impl Watchers {
     pub fn page(&self, skip: usize, take: usize) -> Result<&[Subscriber]> {
         if self.is_cut {
             return Err(Error::Invalid(format!(
-                "of the {} subscribers only the first {} MiB of each node can be listed: ask for a lower page",
+                "there are {} subscribers, but only the first {} MiB from each node can be listed: request an \
+                 earlier page",
                 self.count,
                 ANSWER_BYTES_MAX >> 20
             )));

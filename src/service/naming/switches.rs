@@ -234,7 +234,7 @@ impl Switches {
     }
 
     fn set_push_version(&mut self, value: &str) -> Result<()> {
-        let wrong = || Error::Invalid(format!("illegal push version, type:1.2.3 is wanted: {value}"));
+        let wrong = || Error::Invalid(format!("illegal push version, expected type:1.2.3: {value}"));
         let (sdk, version) = value.split_once(':').ok_or_else(wrong)?;
         if version_parts(version).is_none() || version.len() > 32 {
             return Err(wrong());
@@ -280,7 +280,7 @@ impl SetValues {
             let entry = name.split(':').next().unwrap_or_default();
             if let Err(error) = switches.set(entry, value) {
                 // Probably set by a newer version.
-                tracing::warn!(name = &**name, %error, "a switch of naming means nothing to this version");
+                tracing::warn!(name = &**name, %error, "ignored a naming switch that this version does not support");
             }
         }
         switches
@@ -319,13 +319,13 @@ impl Board {
                     tracing::warn!(
                         name = &**name,
                         value = &**value,
-                        "a switch of naming was turned on all nodes"
+                        "changed a naming switch on all nodes"
                     );
                     self.show(&values);
                 }
                 Event::Reloaded { .. } => {
                     if let Err(error) = self.reload() {
-                        tracing::error!(%error, "switches of naming cannot be read: restart this node");
+                        tracing::error!(%error, "failed to read naming switches: restart this node");
                     }
                 }
                 _ => {}
@@ -343,7 +343,7 @@ impl Board {
     }
 
     fn set_here(&self, name: Box<str>, value: &str) {
-        tracing::warn!(name = &*name, value, "a switch of naming was turned on this node");
+        tracing::warn!(name = &*name, value, "changed a naming switch on this node");
         let mut values = self.lock();
         values.here.insert(name, value.into());
         self.show(&values);
@@ -500,7 +500,7 @@ fn overridden(value: &str) -> Result<Option<ServerStatus>> {
     let status = ServerStatus::from_name(value);
     status
         .map(Some)
-        .ok_or_else(|| Error::Invalid(format!("no server status: {value}")))
+        .ok_or_else(|| Error::Invalid(format!("invalid server status: {value}")))
 }
 
 fn params(value: &str) -> Result<HealthParams> {

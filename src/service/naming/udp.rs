@@ -91,7 +91,7 @@ impl Subscribers {
         };
         let taken = self.udp_push.subscribe(clock::now(), wish.service, target, who);
         if !taken {
-            tracing::debug!(%peer, "too many subscribers over UDP: this one is not told of changes");
+            tracing::debug!(%peer, "too many UDP subscribers; this subscriber will not be notified of changes");
         }
     }
 

@@ -44,8 +44,8 @@ impl Schedules {
 
 /// Publishes proposals when their time has come and this node leads. Ends with the node.
 pub async fn publish_due(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>) {
-    let reading = FailureLog::new("reading the proposals whose time has come");
-    let publishing = FailureLog::new("publishing a proposal at its time");
+    let reading = FailureLog::new("reading scheduled proposals that are due");
+    let publishing = FailureLog::new("publishing a scheduled proposal");
     while proposals.leads_at_due_time().await {
         let state = Arc::clone(&proposals.state);
         if let Some(all) = reading.check_blocking(move || state.timed_proposals()).await {
@@ -59,7 +59,7 @@ pub async fn publish_due(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>) 
 
 /// Closes proposals that have stayed outdated, and removes the texts of those that ended long ago. Ends with its task.
 pub async fn clear_old(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>, interval: Duration) {
-    let clearing = FailureLog::new("clearing away old proposals");
+    let clearing = FailureLog::new("removing old proposals");
     loop {
         sleep(interval).await;
         let may_clear =
@@ -126,7 +126,7 @@ impl Proposals {
     async fn publish_now(&self, proposal: &Proposal, late_ms: i64) -> Result<()> {
         let (id, revision) = (proposal.id, proposal.revision);
         let Err(error) = self.try_to_publish(proposal, late_ms).await else {
-            tracing::info!(proposal = id, "published at its time");
+            tracing::info!(proposal = id, "published scheduled proposal");
             return Ok(());
         };
         // It may succeed in a moment, or has succeeded: the next check shows it.
@@ -146,7 +146,7 @@ impl Proposals {
             tracing::warn!(
                 proposal = id,
                 error = why,
-                "a proposal was not published at its time"
+                "failed to publish scheduled proposal"
             );
         }
         Ok(())

@@ -314,7 +314,7 @@ impl Delivery {
             webhook,
             host,
             error = answered.error,
-            "a webhook was not accepted"
+            "webhook delivery failed"
         );
         self.progress.error = answered.error;
     }

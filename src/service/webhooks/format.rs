@@ -56,7 +56,7 @@ impl Format {
     pub(super) fn check_secret(self, secret: &str) -> Result<()> {
         if self == Format::Plain && !secret.is_empty() && key(secret).is_none() {
             return Err(Error::Invalid(format!(
-                "the secret of a webhook is {SECRET_PREFIX} and 24 to 64 bytes in base64"
+                "the webhook secret must be {SECRET_PREFIX} followed by 24 to 64 bytes in base64"
             )));
         }
         Ok(())

@@ -100,14 +100,14 @@ impl Hook {
     pub(super) fn check_address(&self, guard: &Guard) -> Result<()> {
         if client::http::Url::parse(&self.url).is_err() {
             return Err(Error::Invalid(
-                "the address of a webhook is not a URL: check its port, and write / in a password as %2F"
+                "invalid webhook URL: check the port, and encode / in a password as %2F"
                     .to_owned(),
             ));
         }
         match self.address() {
             Some((address, port)) if !guard.allows(address, port) => Err(Error::Invalid(format!(
-                "{address} must not be contacted: it is this machine, a link-local address or a metadata service; \
-                 RNACOS_WEBHOOK_NETWORKS allows further networks"
+                "{address} is not allowed: it is this host, a link-local address or a metadata service; use \
+                 RNACOS_WEBHOOK_NETWORKS to allow additional networks"
             ))),
             _ => Ok(()),
         }
@@ -125,7 +125,7 @@ impl Hook {
             is_on,
         } = change;
         let set = |place: &mut String, name: &str, text: Option<String>, max: usize| match text {
-            Some(text) if text.len() > max => Err(Error::Invalid(format!("too long {name}, over {max}"))),
+            Some(text) if text.len() > max => Err(Error::Invalid(format!("{name} exceeds the maximum length of {max}"))),
             Some(text) => {
                 text.trim().clone_into(place);
                 Ok(())
@@ -151,14 +151,14 @@ impl Hook {
             .iter()
             .any(|pattern| pattern.len() > TEXT_MAX)
         {
-            return Err(Error::Invalid(format!("too long filter, over {TEXT_MAX}")));
+            return Err(Error::Invalid(format!("filter exceeds the maximum length of {TEXT_MAX}")));
         }
         let uri: Option<Uri> = self.url.parse().ok();
         let is_http =
             uri.is_some_and(|uri| matches!(uri.scheme_str(), Some("http" | "https")) && uri.host().is_some());
         if !is_http {
             return Err(Error::Invalid(
-                "the address of a webhook begins with http:// or https://".to_owned(),
+                "the webhook URL must start with http:// or https://".to_owned(),
             ));
         }
         if self.name.is_empty() {

@@ -139,7 +139,7 @@ impl Message {
         let counted = |wording, count: u64| (count > 0).then(|| language.say(wording, &[&count.to_string()]));
         let beyond = |count: usize| count.saturating_sub(LINES_MAX) as u64;
         lines.extend(counted(
-            ["{0} earlier ones were left out.", "此前的 {0} 项已被略过。"],
+            ["Earlier changes skipped: {0}.", "此前的 {0} 项已被略过。"],
             self.missed,
         ));
         lines.extend(
@@ -149,7 +149,7 @@ impl Message {
                 .map(|notice| language.trouble(notice)),
         );
         lines.extend(counted(
-            ["There are {0} more such notices.", "另有 {0} 条此类通知。"],
+            ["More alerts not shown: {0}.", "另有 {0} 条此类通知。"],
             beyond(self.troubles.len()),
         ));
         lines.extend(self.changes.iter().take(LINES_MAX).map(|change| {
@@ -161,7 +161,7 @@ impl Message {
             language.change(who, &change.action, &change.target, &change.reason)
         }));
         lines.extend(counted(
-            ["The audit log has {0} more.", "另有 {0} 项，见审计日志。"],
+            ["More changes in the audit log: {0}.", "另有 {0} 项，见审计日志。"],
             beyond(self.changes.len()),
         ));
         if let [only] = &self.changes[..] {

@@ -74,7 +74,7 @@ impl Language {
                 let [first, second] = self.values(subject, action, target);
                 self.say(wording(action, subject.kind, target), &[&first, &second])
             }
-            None => self.say(["did {0} to {1}", "对 {1} 执行了 {0}"], &[action, target]),
+            None => self.say(["performed {0} on {1}", "对 {1} 执行了 {0}"], &[action, target]),
         };
         let who = self.say(
             if who.is_empty() {
@@ -98,23 +98,24 @@ impl Language {
         let Trouble { kind, target, reason } = &notice.trouble;
         let wording = match (kind, notice.is_over) {
             (Kind::Service, false) => [
-                "The service {0} has no instances any more.",
+                "Service {0} has no instances left.",
                 "服务 {0} 已没有任何实例。",
             ],
-            (Kind::Service, true) => ["The service {0} has instances again.", "服务 {0} 又有实例了。"],
-            (Kind::Node, false) => ["Node {0} does not answer.", "节点 {0} 没有响应。"],
-            (Kind::Node, true) => ["Node {0} is back.", "节点 {0} 已恢复。"],
+            (Kind::Service, true) => ["Service {0} has instances again.", "服务 {0} 又有实例了。"],
+            (Kind::Node, false) => ["Node {0} is not responding.", "节点 {0} 没有响应。"],
+            (Kind::Node, true) => ["Node {0} has recovered.", "节点 {0} 已恢复。"],
             (Kind::Login, _) => [
-                "Logins from {0} are refused: too many wrong passwords.",
+                "Logins from {0} are blocked: too many failed attempts.",
                 "来自 {0} 的登录被拒绝：密码错误次数过多。",
             ],
             (Kind::Proxy, _) => [
-                "Most connections of the proxy {0} have ended at once. Their instances are kept for up to a minute.",
+                "Most connections through proxy {0} closed at the same time. Their instances are kept for up to one \
+                 minute.",
                 "代理 {0} 的大部分连接同时断开，其实例最多保留一分钟。",
             ],
-            (Kind::Backup, false) => ["The backup of node {0} has failed: {1}", "节点 {0} 备份失败：{1}"],
+            (Kind::Backup, false) => ["The backup of node {0} failed: {1}", "节点 {0} 备份失败：{1}"],
             (Kind::Backup, true) => [
-                "The backup of node {0} succeeds again.",
+                "Backups of node {0} are succeeding again.",
                 "节点 {0} 的备份已恢复正常。",
             ],
             (Kind::Config | Kind::Proposal | Kind::Administration, _) => ["{0}", "{0}"],
@@ -208,12 +209,12 @@ fn wording(action: Action, kind: StoredKind, target: &str) -> Wording {
         A::SkillDelete => ["deleted the skill {0}", "删除了技能 {0}"],
         A::ProposalOpen => ["opened proposal {0} for {1}", "发起了变更申请 {0}，涉及 {1}"],
         A::ProposalChange => ["changed proposal {0} for {1}", "修改了变更申请 {0}，涉及 {1}"],
-        A::ProposalSchedule => ["changed the time of proposal {0} for {1}", "修改了变更申请 {0} 的发布时间，涉及 {1}"],
+        A::ProposalSchedule => ["changed the scheduled time of proposal {0} for {1}", "修改了变更申请 {0} 的发布时间，涉及 {1}"],
         A::ProposalApprove => ["approved proposal {0} for {1}", "批准了变更申请 {0}，涉及 {1}"],
         A::ProposalReject => ["rejected proposal {0} for {1}", "驳回了变更申请 {0}，涉及 {1}"],
         A::ProposalWithdraw => ["withdrew proposal {0} for {1}", "撤回了变更申请 {0}，涉及 {1}"],
         A::ProposalPublish => ["published proposal {0} for {1}", "发布了变更申请 {0}，涉及 {1}"],
-        A::ProposalFail => ["could not publish proposal {0} for {1} at its time", "未能按时发布变更申请 {0}，涉及 {1}"],
+        A::ProposalFail => ["failed to publish proposal {0} for {1} at the scheduled time", "未能按时发布变更申请 {0}，涉及 {1}"],
         A::ApprovalsSet => ["changed the approval rules of {0}", "修改了 {0} 的审批规则"],
         A::SwitchSet if kind == StoredKind::SyntaxRule => ["changed the syntax check of {0}", "修改了 {0} 的语法检查"],
         A::SwitchSet if kind == StoredKind::NamespaceSetting => ["changed the settings of {0}", "修改了 {0} 的设置"],
@@ -226,25 +227,25 @@ fn wording(action: Action, kind: StoredKind, target: &str) -> Wording {
         A::UserCreate => ["created the user {0}", "创建了用户 {0}"],
         A::UserPassword => ["changed the password of {0}", "修改了 {0} 的密码"],
         A::UserDelete => ["deleted the user {0}", "删除了用户 {0}"],
-        A::UserLogin => ["logged in with an account of the company as {0}", "使用公司账号登录为 {0}"],
-        A::UserLink => ["linked an account of the company to {0}", "为 {0} 关联了公司账号"],
+        A::UserLogin => ["logged in as {0} with an SSO or LDAP account", "使用公司账号登录为 {0}"],
+        A::UserLink => ["linked an SSO or LDAP account to {0}", "为 {0} 关联了公司账号"],
         A::UserLock => ["locked the user {0}", "锁定了用户 {0}"],
         A::UserUnlock => ["unlocked the user {0}", "解锁了用户 {0}"],
-        A::RoleBind => ["gave {1} the role {0}", "为 {1} 分配了角色 {0}"],
-        A::RoleUnbind => ["took the role {0} from {1}", "收回了 {1} 的角色 {0}"],
+        A::RoleBind => ["assigned the role {0} to {1}", "为 {1} 分配了角色 {0}"],
+        A::RoleUnbind => ["removed the role {0} from {1}", "收回了 {1} 的角色 {0}"],
         A::RoleDelete => ["deleted the role {0}", "删除了角色 {0}"],
-        A::PermissionGrant => ["gave the role {0} the permission {1}", "为角色 {0} 添加了权限 {1}"],
-        A::PermissionRevoke => ["took the permission {1} from the role {0}", "收回了角色 {0} 的权限 {1}"],
+        A::PermissionGrant => ["granted the permission {1} to the role {0}", "为角色 {0} 添加了权限 {1}"],
+        A::PermissionRevoke => ["revoked the permission {1} from the role {0}", "收回了角色 {0} 的权限 {1}"],
         A::TokenCreate => ["created the API token {0} with the role {1}", "创建了 API 令牌 {0}，角色为 {1}"],
         A::TokenRevoke => ["revoked the API token {0}", "吊销了 API 令牌 {0}"],
-        A::LoginsRequire if target == "true" => ["made logins required for applications", "要求应用必须登录"],
-        A::LoginsRequire => ["made logins optional for applications", "不再要求应用登录"],
-        A::FollowBegin => ["began to follow {0}", "开始跟随 {0}"],
-        A::FollowPause => ["paused following {0}", "暂停了跟随 {0}"],
-        A::FollowResume => ["resumed following {0}", "恢复了跟随 {0}"],
-        A::FollowConfirm => ["confirmed the removals that come from {0}", "确认了来自 {0} 的删除"],
-        A::FollowFinish => ["finished following {0}", "结束了跟随 {0}"],
-        A::AuditLost => ["lost a row of the audit log", "丢失了一条审计记录"],
+        A::LoginsRequire if target == "true" => ["enabled client authentication", "要求应用必须登录"],
+        A::LoginsRequire => ["disabled client authentication", "不再要求应用登录"],
+        A::FollowBegin => ["started syncing with {0}", "开始跟随 {0}"],
+        A::FollowPause => ["paused syncing with {0}", "暂停了跟随 {0}"],
+        A::FollowResume => ["resumed syncing with {0}", "恢复了跟随 {0}"],
+        A::FollowConfirm => ["confirmed the deletions synced from {0}", "确认了来自 {0} 的删除"],
+        A::FollowFinish => ["finished syncing with {0}", "结束了跟随 {0}"],
+        A::AuditLost => ["lost an audit log entry", "丢失了一条审计记录"],
     }
 }
 

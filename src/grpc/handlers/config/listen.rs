@@ -228,7 +228,7 @@ impl Listening {
                     _ = gone => {}
                     unresponsive = services.configs.notify(&watched, &pusher) => {
                         let client = &pusher.client;
-                        tracing::info!(remote = %client.remote, "{unresponsive}: the client is disconnected");
+                        tracing::info!(remote = %client.remote, "disconnected client: {unresponsive}");
                         client.close();
                     }
                 }

@@ -113,7 +113,7 @@ impl NamingPusher for ToClient {
                 Ok(()) | Err(PushError::Refused { .. }) => true,
                 Err(PushError::Busy | PushError::Gone) => false,
                 Err(PushError::Late) => {
-                    tracing::info!(id = %client.id, "a client does not answer, and another node reports that it is gone: its connection is closed");
+                    tracing::info!(id = %client.id, "closed the connection of an unresponsive client that another node reported as disconnected");
                     client.close();
                     false
                 }

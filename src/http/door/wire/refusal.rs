@@ -11,11 +11,11 @@ pub(super) fn explained(written: &[u8]) -> Option<Vec<u8>> {
         return None;
     }
     let sentence = match status.get(..2)? {
-        b"14" => "the address is longer than 64 KiB: send the parameters as a form body",
-        b"31" => "the headers are larger than 16 KiB, or more than 100",
+        b"14" => "the URL is longer than 64 KiB: send the parameters as a form body",
+        b"31" => "the request has more than 100 headers, or they are larger than 16 KiB",
         _ => {
-            "this is not an HTTP request that can be read. In its address, write all but letters and digits as %XX: \
-             a quote is %22, a blank %20"
+            "malformed HTTP request: percent-encode special characters in the URL as %XX (a quote is %22, a space is \
+             %20)"
         }
     };
     let line = head.lines().next()?;

@@ -62,8 +62,8 @@ impl Clocks {
             .map(|(node, (_, offset))| {
                 let direction = if offset.ms > 0 { "ahead of" } else { "behind" };
                 format!(
-                    "the clock of node {node} is {} s {direction} that of node {here}: check the time synchronisation (NTP) of \
-                     both machines",
+                    "the clock of node {node} is {} s {direction} the clock of node {here}: check the time \
+                     synchronization (NTP) of both hosts",
                     offset.ms.unsigned_abs().div_ceil(1_000)
                 )
             })
