@@ -39,7 +39,7 @@ pub async fn judge(addresses: &[SocketAddr], patience: Duration, report: &mut Re
     for (place, address) in addresses.iter().enumerate() {
         let mut said = told(*address).await;
         if said.is_none() {
-            report.figure("data compared", "the nodes do not say");
+            report.figure("data compared", "not reported by the nodes");
             return;
         }
         while said.is_none_or(|(_, compared)| compared < enough) && Instant::now() < deadline {
@@ -51,11 +51,11 @@ pub async fn judge(addresses: &[SocketAddr], patience: Duration, report: &mut Re
             Some((0, compared)) if compared >= enough => {}
             Some((0, _)) | None => {
                 report.violate(format!(
-                    "node {node} has not compared its data with those of others"
+                    "node {node} has not compared its data with other members"
                 ));
             }
             Some((count, _)) => report.violate(format!(
-                "node {node} says that the data of {count} members differ from its own"
+                "node {node} reports that its data differs from other members (count: {count})"
             )),
         }
     }

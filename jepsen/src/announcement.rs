@@ -27,7 +27,7 @@ pub async fn run(server: &std::path::Path, scratch: &Scratch, own_ports: bool) -
         let published = Client::new(writer, HEAL_PATIENCE).post(CONFIGS, &form).await;
         if published != reply(200, "true") {
             report.violate(format!(
-                "publish on node {} was answered {published:?}, not true",
+                "publish on node {} returned {published:?}, expected true",
                 place + 1
             ));
             continue;
@@ -41,13 +41,13 @@ pub async fn run(server: &std::path::Path, scratch: &Scratch, own_ports: bool) -
             } else {
                 let (writer, reader) = (place + 1, reader_place + 1);
                 report.violate(format!(
-                    "published on node {writer}, node {reader} answers {found:?}, not {expected:?}"
+                    "after a publish on node {writer}, node {reader} returned {found:?}, expected {expected:?}"
                 ));
             }
         }
     }
-    report.figure("right answers to get, of 9", answers);
-    report.demand(answers > 0, || "no get was answered rightly".to_owned());
+    report.figure("correct reads, out of 9", answers);
+    report.demand(answers > 0, || "no read returned the correct content".to_owned());
     Ok(report)
 }
 
@@ -73,7 +73,7 @@ pub(crate) async fn formed(
         // A user who follows the announcement enters the next command once the previous one has printed something.
         let taken = node.wait_until_it_writes(START_PATIENCE).await?;
         report.figure(
-            &format!("node {} takes its first write after", node.spec.id),
+            &format!("node {} accepts its first write after", node.spec.id),
             format!("{} ms", taken.as_millis()),
         );
     }

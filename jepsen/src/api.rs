@@ -104,7 +104,7 @@ impl Client {
     pub async fn connect(&mut self) -> anyhow::Result<()> {
         let opened = timeout(self.patience, Connection::open(self.address))
             .await
-            .context("connecting took too long")?;
+            .context("connection timed out")?;
         self.connection = Some(opened?);
         self.connections += 1;
         Ok(())
@@ -172,7 +172,7 @@ impl Client {
                 let page: serde_json::Value = serde_json::from_str(&body).unwrap_or_default();
                 match page.get("totalCount").and_then(serde_json::Value::as_u64) {
                     Some(count) => Outcome::Done(count),
-                    None => Outcome::Unknown(format!("a history without totalCount: {body}")),
+                    None => Outcome::Unknown(format!("history response has no totalCount: {body}")),
                 }
             }
             Outcome::Done(reply) => Outcome::Unknown(format!("{} {}", reply.status, reply.body)),
@@ -280,7 +280,7 @@ impl Client {
                     Some(connection)
                 }
                 Ok(Err(error)) => return Outcome::Refused(format!("not connected: {error}")),
-                Err(_) => return Outcome::Refused("not connected in time".to_owned()),
+                Err(_) => return Outcome::Refused("connection timed out".to_owned()),
             };
         }
         let Some(connection) = self.connection.as_mut() else {
@@ -301,7 +301,7 @@ impl Client {
             }
             Err(_) => {
                 self.connection = None;
-                Outcome::Unknown(format!("no answer within {} ms", self.patience.as_millis()))
+                Outcome::Unknown(format!("no response within {} ms", self.patience.as_millis()))
             }
         }
     }
@@ -336,9 +336,9 @@ fn raft_status(body: &str) -> anyhow::Result<RaftStatus> {
     let number = |name: &str| json.get(name).and_then(serde_json::Value::as_u64);
     Ok(RaftStatus {
         leads: json.get("state").and_then(serde_json::Value::as_str) == Some("Leader"),
-        term: number("current_term").context("raft metrics without current_term")?,
-        last_log_index: number("last_log_index").context("raft metrics without last_log_index")?,
-        last_applied: number("last_applied").context("raft metrics without last_applied")?,
+        term: number("current_term").context("raft metrics are missing current_term")?,
+        last_log_index: number("last_log_index").context("raft metrics are missing last_log_index")?,
+        last_applied: number("last_applied").context("raft metrics are missing last_applied")?,
         leader: number("current_leader").filter(|leader| *leader > 0),
     })
 }

@@ -121,7 +121,7 @@ impl Cluster {
             }
             anyhow::ensure!(
                 Instant::now() < deadline,
-                "nodes differ after {} s: {statuses:?}",
+                "nodes have not converged after {} s: {statuses:?}",
                 patience.as_secs()
             );
             sleep(POLL).await;

@@ -103,7 +103,7 @@ async fn one_case(case: &str, ground: &Ground<'_>) -> anyhow::Result<Shown> {
         "join-address-unreachable" => join_address_unreachable(ground).await,
         "contradicting-settings" => contradicting_settings(ground).await,
         "disk-nearly-full" => disk_full::run(ground).await,
-        other => anyhow::bail!("there is no case {other}; the cases are {}", CASES.join(", ")),
+        other => anyhow::bail!("unknown case {other}; available cases: {}", CASES.join(", ")),
     }
 }
 
@@ -113,10 +113,10 @@ async fn refuses(node: &mut Node, words: &[&str]) -> anyhow::Result<Shown> {
     let deadline = Instant::now() + SAYS_SO;
     loop {
         if let Some(status) = node.ended()? {
-            anyhow::ensure!(!status.success(), "ended with success; it said:\n{}", node.said());
+            anyhow::ensure!(!status.success(), "exited with code 0, expected a failure; output:\n{}", node.said());
             anyhow::ensure!(
                 status.code().is_some(),
-                "ended by {}; it said:\n{}",
+                "terminated by {}; output:\n{}",
                 describe(status),
                 node.said()
             );
@@ -124,7 +124,7 @@ async fn refuses(node: &mut Node, words: &[&str]) -> anyhow::Result<Shown> {
         }
         anyhow::ensure!(
             Instant::now() < deadline,
-            "still runs after {} s; it said:\n{}",
+            "still running after {} s; output:\n{}",
             SAYS_SO.as_secs(),
             node.said()
         );
@@ -140,13 +140,13 @@ async fn never_serves(node: &mut Node, words: &[&str]) -> anyhow::Result<Shown> 
     loop {
         let ended = node.ended()?;
         if let Some(status) = ended {
-            anyhow::ensure!(!status.success(), "ended with success; it said:\n{}", node.said());
+            anyhow::ensure!(!status.success(), "exited with code 0, expected a failure; output:\n{}", node.said());
         }
         let written = node
             .client(Duration::from_secs(3))
             .publish("errors", "must not be taken")
             .await;
-        anyhow::ensure!(!written.is_done(), "took a write");
+        anyhow::ensure!(!written.is_done(), "the node accepted a write that it should reject");
         if ended.is_some() || missing(&node.said(), words).is_empty() || Instant::now() > deadline {
             return said_with(node, words);
         }
@@ -160,10 +160,10 @@ fn said_with(node: &Node, words: &[&str]) -> anyhow::Result<Shown> {
     let missing = missing(&said, words);
     anyhow::ensure!(
         missing.is_empty(),
-        "its words do not name {missing:?}:\n{}",
+        "the error message does not mention {missing:?}:\n{}",
         crate::node::tail(&said)
     );
-    anyhow::ensure!(!said.contains("panicked"), "it panicked:\n{said}");
+    anyhow::ensure!(!said.contains("panicked"), "the node panicked:\n{said}");
     Ok(Shown::Said(relevant(&said)))
 }
 
@@ -214,7 +214,7 @@ async fn folder_locked(ground: &Ground<'_>) -> anyhow::Result<Shown> {
         .client(Duration::from_secs(5))
         .publish("errors", "the first goes on")
         .await;
-    anyhow::ensure!(still.is_done(), "the first server does not go on: {still:?}");
+    anyhow::ensure!(still.is_done(), "the first server stopped accepting writes: {still:?}");
     Ok(shown)
 }
 
@@ -234,7 +234,7 @@ async fn folder_of_another_node(ground: &Ground<'_>) -> anyhow::Result<Shown> {
     first
         .wait_until_it_writes(START_PATIENCE)
         .await
-        .context("the folder does not serve its own node any more")?;
+        .context("the original node no longer starts with its data directory")?;
     Ok(shown)
 }
 
@@ -254,7 +254,7 @@ async fn folder_of_r_nacos(ground: &Ground<'_>) -> anyhow::Result<Shown> {
     .await?;
     for name in ["index", "log_1", "snapshot_1"] {
         let left =
-            fs::read_to_string(node.spec.data.join(name)).with_context(|| format!("{name} is gone"))?;
+            fs::read_to_string(node.spec.data.join(name)).with_context(|| format!("{name} is missing"))?;
         anyhow::ensure!(left == format!("{name} of r-nacos"), "{name} was changed");
     }
     Ok(shown)
@@ -276,12 +276,12 @@ async fn token(ground: &Ground<'_>, of_joiner: Option<&str>) -> anyhow::Result<S
     let status = founder
         .raft_status()
         .await
-        .context("the founder does not answer")?;
-    anyhow::ensure!(status.leads, "the founder does not lead any more: {status:?}");
+        .context("the bootstrap node is not responding")?;
+    anyhow::ensure!(status.leads, "the bootstrap node is no longer the leader: {status:?}");
     for node in [&founder, &joiner] {
         anyhow::ensure!(
             !node.said().contains(TOKEN.1),
-            "the token stands in the log of node {}",
+            "the token appears in the log of node {}",
             node.spec.id
         );
     }

@@ -59,14 +59,14 @@ pub async fn run(
         }
         node.kill()?;
         tell(format!(
-            "start {round} of {count}: {right} right, load average {:.1}",
+            "start {round} of {count}: {right} passed, load average {:.1}",
             procfs::load_average()?
         ));
         std::fs::remove_dir_all(&node.spec.directory)?;
     }
-    report.figure("serve what they acknowledged", format!("{right} of {count}"));
+    report.figure("starts that served all acknowledged writes", format!("{right} of {count}"));
     report.figure("from start to first acknowledged write", &first_writes);
-    report.figure("from SIGTERM to the end", &ends);
+    report.figure("from SIGTERM to exit", &ends);
     report.figure("lowest load average at a start", format!("{lowest_load:.1}"));
     report.demand(right > 0, || "no start succeeded".to_owned());
     Ok(report)
@@ -81,7 +81,7 @@ async fn one_start(node: &mut Node) -> anyhow::Result<(Duration, Duration)> {
         let published = client.publish(&format!("first.{number}"), &content(number)).await;
         anyhow::ensure!(published.is_done(), "publish {number}: {published:?}");
     }
-    read_back(&mut client, "at once").await?;
+    read_back(&mut client, "immediately after the write").await?;
     node.kill()?;
     node.start()?;
     node.wait_until_it_writes(START_PATIENCE).await?;
@@ -89,7 +89,7 @@ async fn one_start(node: &mut Node) -> anyhow::Result<(Duration, Duration)> {
     let asked = Instant::now();
     let ended = node.terminate(Duration::from_secs(30)).await?;
     let end = asked.elapsed();
-    anyhow::ensure!(ended.is_some(), "did not end within 30 s of SIGTERM");
+    anyhow::ensure!(ended.is_some(), "did not exit within 30 s of SIGTERM");
     node.start()?;
     node.wait_until_it_writes(START_PATIENCE).await?;
     read_back(&mut node.client(PATIENCE), "after SIGTERM").await?;

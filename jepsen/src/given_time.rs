@@ -58,7 +58,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: Plan) -> anyhow::Result
     if !plan.clocks.is_zero() {
         anyhow::ensure!(
             plan.library.exists(),
-            "{} is missing: install the Debian package faketime, or name the library with --library",
+            "{} is missing: install the Debian package faketime, or specify the library with --library",
             plan.library.display()
         );
         for (spec, offset) in specs.iter_mut().zip(&offsets) {
@@ -86,7 +86,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: Plan) -> anyhow::Result
         }
     }
     let killed = moments.len();
-    report.figure("leaders killed at the given time", killed);
+    report.figure("leaders killed at the scheduled time", killed);
     if let Err(error) = cluster.wait_until_equal(HEAL_PATIENCE).await {
         report.violate(format!("after the last kill: {error:#}"));
     }
@@ -120,7 +120,7 @@ async fn judge_moments(client: &mut Client, moments: &[i64], report: &mut Report
     report.figure("published by the next leader", by_next);
     let least = moments.len() / 10;
     report.demand((least..=moments.len() - least).contains(&by_next), || {
-        "nearly all leaders were killed on one side of the moment".to_owned()
+        "nearly all leaders were killed on the same side of the scheduled time".to_owned()
     });
     Ok(())
 }
@@ -129,11 +129,11 @@ async fn judge_moments(client: &mut Client, moments: &[i64], report: &mut Report
 async fn published_ms(client: &mut Client, key: &str) -> anyhow::Result<i64> {
     let target = format!("/nacos/v3/console/rnacos/audit?action=proposal.publish&target={key}%20proposal");
     let Outcome::Done(Reply { status: 200, body }) = client.call("GET", &target).await else {
-        anyhow::bail!("the audit log cannot be read");
+        anyhow::bail!("failed to read the audit log");
     };
     let body: serde_json::Value = serde_json::from_str(&body)?;
     let published = body["data"]["items"][0]["atMs"].as_i64();
-    published.with_context(|| format!("{key} is missing in the audit log: {body}"))
+    published.with_context(|| format!("{key} is missing from the audit log: {body}"))
 }
 
 fn name(round: usize) -> String {
@@ -149,7 +149,7 @@ async fn kill_at_the_moment(
     let (key, leader) = (name(round), cluster.wait_for_leader(HEAL_PATIENCE).await?);
     let mut client = cluster.nodes[leader].client(Duration::from_secs(5));
     let published = client.publish(&key, BEFORE).await;
-    anyhow::ensure!(published.is_done(), "the first text: {published:?}");
+    anyhow::ensure!(published.is_done(), "failed to publish the initial content: {published:?}");
     let (now, moment) = (SystemTime::now(), Instant::now() + AHEAD);
     let at = now.duration_since(UNIX_EPOCH)? + AHEAD + offsets[leader];
     plan_change(&mut client, &key, at).await?;
@@ -175,7 +175,7 @@ async fn kill_at_the_moment(
     cluster.nodes[leader].wait_until_it_writes(START_PATIENCE).await?;
     let around = i128::from(around_ms) - i128::from(AROUND_MS);
     let told = format!(
-        "node {}, {around} ms after the given time; published {} ms later",
+        "node {}, {around} ms after the scheduled time; published {} ms later",
         leader + 1,
         taken.as_millis()
     );
@@ -194,6 +194,6 @@ async fn plan_change(client: &mut Client, key: &str, at: Duration) -> anyhow::Re
     );
     match client.send(request.as_bytes()).await {
         Outcome::Done(Reply { status: 200, .. }) => Ok(()),
-        other => anyhow::bail!("the change was not planned: {other:?}"),
+        other => anyhow::bail!("failed to schedule the change: {other:?}"),
     }
 }

@@ -43,13 +43,13 @@ pub async fn run(
         let killed = Instant::now();
         writers.stop().await;
         if let Err(error) = cluster.repair(START_PATIENCE).await {
-            report.violate(format!("round {round}: not back after kill -9 of all: {error:#}"));
+            report.violate(format!("round {round}: the cluster did not recover after kill -9 of all nodes: {error:#}"));
             break;
         }
         recoveries.add(killed.elapsed());
         let written = ledger.count(Said::Done) - before;
         tell(format!(
-            "round {round} of {rounds}: {written} acknowledged, back after {} ms",
+            "round {round} of {rounds}: {written} acknowledged, recovered after {} ms",
             killed.elapsed().as_millis()
         ));
         report.demand(written > 0, || {
@@ -63,7 +63,7 @@ pub async fn run(
     report.figure("from kill to writes on all nodes", &recoveries);
     ledger.check(&cluster.addresses(), &mut report).await;
     report.demand(recoveries.count() == rounds, || {
-        "not all rounds were carried out".to_owned()
+        "not all rounds were completed".to_owned()
     });
     Ok(report)
 }

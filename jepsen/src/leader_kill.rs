@@ -104,8 +104,8 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: Plan) -> anyhow::Result
     }
     report.figure("leaders killed", failovers.count());
     report.figure("first acknowledged write after a kill", &failovers);
-    report.figure("of these, while the disk itself did not stall", &on_a_sound_disk);
-    report.figure("a sync of the disk beside the servers", probe.durations());
+    report.figure("of these, without a disk stall", &on_a_sound_disk);
+    report.figure("disk sync latency, measured alongside the servers", probe.durations());
     ledger.check(&addresses, &mut report).await;
     if let Some(limit) = plan.failover_p99 {
         judge_time(&on_a_sound_disk, limit, plan.count, &mut report);
@@ -122,7 +122,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: Plan) -> anyhow::Result
 fn demand_load(kills: usize, wanted: usize, writes: usize, report: &mut Report) {
     report.demand(kills == wanted, || format!("only {kills} of {wanted} kills"));
     report.demand(writes >= wanted * WRITES_PER_KILL, || {
-        format!("only {writes} writes were acknowledged: that is no load")
+        format!("only {writes} writes were acknowledged: the load is too low")
     });
 }
 
@@ -137,13 +137,13 @@ async fn wait_for_writes(ledger: &Ledger, count: usize) {
 fn tell_kill(kill: usize, of: usize, node: usize, taken: Duration, stall: Duration) {
     let (ms, stall_ms) = (taken.as_millis(), stall.as_millis());
     tell(format!(
-        "kill {kill} of {of}: node {node}, first write after {ms} ms; slowest sync of the disk {stall_ms} ms"
+        "kill {kill} of {of}: node {node}, first write after {ms} ms; slowest disk sync {stall_ms} ms"
     ));
 }
 
 fn judge_time(on_a_sound_disk: &Durations, limit: Duration, kills: usize, report: &mut Report) {
     if on_a_sound_disk.percentile(99) > limit {
-        report.violate(format!("p99 of the failovers is above {} ms", limit.as_millis()));
+        report.violate(format!("p99 failover time exceeds {} ms", limit.as_millis()));
     }
     report.demand(on_a_sound_disk.count() * 2 > kills, || {
         format!(

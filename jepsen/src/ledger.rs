@@ -112,7 +112,7 @@ impl Ledger {
         report.figure(
             "writes",
             format!(
-                "{} acknowledged, {} refused, {} unknown",
+                "{} acknowledged, {} rejected, {} unknown",
                 of(Said::Done),
                 of(Said::Refused),
                 of(Said::Unknown)
@@ -134,7 +134,7 @@ impl Ledger {
                     Ok(findings) => findings
                         .into_iter()
                         .for_each(|what| report.violate(format!("node {}: {what}", place + 1))),
-                    Err(error) => report.void(format!("a checker of node {} failed: {error}", place + 1)),
+                    Err(error) => report.void(format!("a checker for node {} failed: {error}", place + 1)),
                 }
             }
         }
@@ -174,11 +174,11 @@ async fn check_once(lines: &[Line], address: SocketAddr, report: &mut Report) {
         match times {
             Outcome::Done(0 | 1) => {}
             Outcome::Done(times) => report.violate(format!(
-                "write {number}, sent once to node {}, was carried out {times} times",
+                "write {number}, sent once to node {}, was applied {times} times",
                 node + 1
             )),
             Outcome::Refused(why) | Outcome::Unknown(why) => {
-                report.void(format!("the history of write {number} cannot be read: {why}"));
+                report.void(format!("failed to read the history of write {number}: {why}"));
                 return;
             }
         }
@@ -201,15 +201,15 @@ async fn check_line(client: &mut Client, line: &Line) -> Option<Finding> {
             waits: false,
         }),
         (Said::Refused, Outcome::Done(Some(_))) => Some(Finding {
-            what: format!("write {number} was refused by node {sent_to} and is there"),
+            what: format!("write {number} was rejected by node {sent_to} but was applied"),
             waits: false,
         }),
         (Said::Done, Outcome::Done(None)) => Some(Finding {
-            what: format!("write {number} was acknowledged by node {sent_to} and is not there"),
+            what: format!("write {number} was acknowledged by node {sent_to} but is missing"),
             waits: true,
         }),
         (Said::Done, Outcome::Refused(why) | Outcome::Unknown(why)) => Some(Finding {
-            what: format!("acknowledged write {number} cannot be read: {why}"),
+            what: format!("failed to read acknowledged write {number}: {why}"),
             waits: true,
         }),
         _ => None,

@@ -265,7 +265,7 @@ fn naming_fault(word: &str) -> Result<Option<Group>, String> {
         "kill" => Ok(Some(Group::Kill)),
         "pause" => Ok(Some(Group::Pause)),
         "partition" => Ok(Some(Group::Partition)),
-        _ => Err("kill, pause or partition".to_owned()),
+        _ => Err("expected kill, pause or partition".to_owned()),
     }
 }
 
@@ -336,7 +336,7 @@ fn main() -> ExitCode {
     match carry_out() {
         Ok(code) => ExitCode::from(code),
         Err(error) => {
-            tell(format!("not carried out: {error:#}"));
+            tell(format!("failed to run the scenario: {error:#}"));
             ExitCode::from(3)
         }
     }
@@ -361,7 +361,7 @@ fn carry_out() -> anyhow::Result<u8> {
     }
     let server = std::fs::canonicalize(&arguments.server).with_context(|| {
         format!(
-            "{}: build the server first (cargo build --release), or give --server",
+            "{}: build the server first (cargo build --release), or specify --server",
             arguments.server.display()
         )
     })?;
@@ -375,7 +375,7 @@ fn carry_out() -> anyhow::Result<u8> {
     if arguments.keep || !passed {
         scratch.keep();
         tell(format!(
-            "data folders and logs are kept in {}",
+            "data directories and logs are kept in {}",
             scratch.path().display()
         ));
     }
@@ -450,7 +450,7 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &Scratch) ->
 
 fn older(from: &std::path::Path) -> anyhow::Result<PathBuf> {
     std::fs::canonicalize(from)
-        .with_context(|| format!("{}: give the older server with --from", from.display()))
+        .with_context(|| format!("{}: specify the older server binary with --from", from.display()))
 }
 
 async fn kill_leaders(

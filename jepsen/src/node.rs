@@ -138,12 +138,12 @@ impl Node {
 
     /// Starts the process. Does not wait until the node answers.
     pub fn start(&mut self) -> anyhow::Result<()> {
-        anyhow::ensure!(!self.runs(), "node {} is running already", self.spec.id);
+        anyhow::ensure!(!self.runs(), "node {} is already running", self.spec.id);
         let child = self
             .spec
             .program()
             .start()
-            .with_context(|| format!("start node {}", self.spec.id))?;
+            .with_context(|| format!("failed to start node {}", self.spec.id))?;
         self.child = Some(child);
         self.paused = false;
         self.starts += 1;
@@ -234,7 +234,7 @@ impl Node {
         self.pause()?;
         let deadline = Instant::now() + STOP_WITHIN;
         while self.pid().is_some_and(has_running_thread) {
-            anyhow::ensure!(Instant::now() < deadline, "a thread does not stop");
+            anyhow::ensure!(Instant::now() < deadline, "a thread did not stop in time");
             sleep(Duration::from_millis(1)).await;
         }
         work()?;
@@ -283,7 +283,7 @@ impl Node {
         while begun.elapsed() < patience {
             if let Some(status) = self.ended()? {
                 anyhow::bail!(
-                    "node {} ended ({}); it said:\n{}",
+                    "node {} exited ({}); output:\n{}",
                     self.spec.id,
                     describe(status),
                     tail(&self.said())
@@ -300,7 +300,7 @@ impl Node {
         }
         let said = tail(&self.said());
         anyhow::bail!(
-            "node {} took no write within {} s ({last}); it said:\n{said}",
+            "node {} accepted no write within {} s ({last}); output:\n{said}",
             self.spec.id,
             patience.as_secs()
         )

@@ -80,20 +80,20 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     // On a full volume the server gives up its history, which would look like a loss.
     anyhow::ensure!(
         node.runs() && !node.said().contains("volume is nearly full"),
-        "the older node has ended, or its volume is full; it said:\n{}",
+        "the older node exited, or its volume is full; output:\n{}",
         tail(&node.said())
     );
     node.kill()?;
     small.stop().await;
     let written = large.join_all().await.concat();
     let tables = image::count(&folder, "state", is_table)?;
-    report.figure("tables of the state at the kill", tables);
+    report.figure("state tables at the time of the kill", tables);
     report.figure(
         "large writes",
         written.iter().map(|written| written.times.start()).sum::<u32>(),
     );
     report.demand(tables >= plan.tables, || {
-        format!("only {tables} of {} tables gathered", plan.tables)
+        format!("only {tables} of {} tables were created", plan.tables)
     });
     report.demand(ledger.count(Said::Done) > 0, || {
         "no small write was acknowledged".to_owned()
@@ -139,7 +139,7 @@ async fn open_twice(
         .iter()
         .filter(|name| !is_end_of_journal(name))
     {
-        report.violate(format!("{name} was moved to aside/"));
+        report.violate(format!("{name} was quarantined in aside/"));
     }
     Ok(report)
 }

@@ -47,7 +47,7 @@ pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
     force_single(server, &cluster.nodes[0])?;
     cluster.nodes[0].start()?;
     cluster.nodes[0].wait_until_it_writes(START_PATIENCE).await?;
-    tell("two of three nodes are lost, the third is recovered");
+    tell("two of three nodes are lost; recovering the third");
 
     let survivor = [cluster.nodes[0].spec.address()];
     for place in [1, 2] {
@@ -55,7 +55,7 @@ pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
         cluster.nodes[place].start()?;
         let told = says(&mut cluster.nodes[place], "has left cluster").await;
         report.demand(told, || {
-            format!("old node {} was not told that it was left behind", place + 1)
+            format!("old node {} was not notified that it no longer belongs to the cluster", place + 1)
         });
         watch
             .end(&mut cluster.nodes[0], "an old member", &mut report)
@@ -65,12 +65,12 @@ pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
     let watch = Watch::start(&ledger, &survivor);
     stranger.start()?;
     let told = says(&mut stranger, "belongs to cluster").await;
-    report.demand(told, || "the node of another cluster was not told so".to_owned());
+    report.demand(told, || "the node from another cluster was not notified of the cluster mismatch".to_owned());
     watch
         .end(&mut cluster.nodes[0], "a node of another cluster", &mut report)
         .await;
     stranger.kill()?;
-    tell("old members and a stranger were refused");
+    tell("old members and a node from another cluster were rejected");
 
     for place in [1, 2] {
         std::fs::remove_dir_all(&cluster.nodes[place].spec.data)?;
@@ -148,13 +148,13 @@ async fn put_an_old_copy_back(
     cluster.nodes[1].start()?;
     let told = says(&mut cluster.nodes[2], "is an older copy of itself").await;
     report.demand(told, || {
-        "node 3 did not notice that its folder is an old copy".to_owned()
+        "node 3 did not detect that its data directory is an outdated copy".to_owned()
     });
     cluster.nodes[0].start()?;
     for node in &mut cluster.nodes {
         node.wait_until_it_writes(START_PATIENCE).await?;
     }
-    tell("a folder was replaced by an older copy of itself");
+    tell("replaced a data directory with an outdated copy");
     Ok(())
 }
 
@@ -172,12 +172,12 @@ async fn run_a_copy(cluster: &mut Cluster, ledger: &Arc<Ledger>, report: &mut Re
     let watch = Watch::start(ledger, &cluster.addresses());
     copy.start()?;
     let told = says(&mut copy, "another process runs as node 3").await;
-    report.demand(told, || "the copy of node 3's folder was not refused".to_owned());
+    report.demand(told, || "the copy of node 3's data directory was not rejected".to_owned());
     watch
-        .end(&mut cluster.nodes[2], "a copy of its folder", report)
+        .end(&mut cluster.nodes[2], "a copy of its data directory", report)
         .await;
     copy.kill()?;
-    tell("a copy of a folder ran beside the original");
+    tell("ran a copy of a data directory alongside the original");
     Ok(())
 }
 
@@ -224,17 +224,17 @@ impl Watch {
         self.ledger.settle().await;
         let gap = self.gap.lock().map(|gap| *gap).unwrap_or_default();
         report.figure(
-            &format!("longest time without a write beside {who}"),
+            &format!("longest write gap while running alongside {who}"),
             format!("{} ms", gap.as_millis()),
         );
         if gap > GAP_MAX {
             report.violate(format!(
-                "no write was acknowledged for {} ms beside {who}",
+                "no write was acknowledged for {} ms while running alongside {who}",
                 gap.as_millis()
             ));
         }
         if !node.runs() {
-            report.violate(format!("node {} ended because of {who}", node.spec.id));
+            report.violate(format!("node {} exited because of {who}", node.spec.id));
         }
     }
 }

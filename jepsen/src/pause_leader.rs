@@ -64,23 +64,23 @@ pub async fn run(server: &Path, scratch: &Scratch, rounds: usize, pause: Duratio
     ledger.settle().await;
     check_twice(&mut cluster, &ledger, &mut report).await?;
     report.figure(
-        "new leader while the old one slept",
+        "new leader while the old one was paused",
         format!("{} of {rounds}", tally.new_leaders),
     );
-    report.figure("queued writes acknowledged after waking", tally.acknowledged_late);
+    report.figure("queued writes acknowledged after resuming", tally.acknowledged_late);
     report.figure("queued writes not acknowledged", tally.refused_late);
-    report.figure("queued linearizable reads answered", tally.fresh_reads);
+    report.figure("queued linearizable reads served", tally.fresh_reads);
     report.demand(tally.new_leaders == rounds, || {
-        "in some round no new leader took a write during the pause".to_owned()
+        "in at least one round, no new leader accepted a write during the pause".to_owned()
     });
     let answered = tally.acknowledged_late + tally.refused_late;
-    report.demand(answered > 0, || "no queued write was answered".to_owned());
+    report.demand(answered > 0, || "no queued write received a response".to_owned());
     Ok(report)
 }
 
 /// Checks all writes now, and again after all nodes were restarted.
 async fn check_twice(cluster: &mut Cluster, ledger: &Arc<Ledger>, report: &mut Report) -> anyhow::Result<()> {
-    for when in ["after the last pause", "after a restart of all"] {
+    for when in ["after the last pause", "after restarting all nodes"] {
         if let Err(error) = cluster.wait_until_equal(HEAL_PATIENCE).await {
             report.violate(format!("{when}: {error:#}"));
         }
@@ -154,7 +154,8 @@ async fn one_round(
     for read in reads {
         match read.await? {
             Outcome::Done(found) if set && found.as_deref() != Some(&register) => report.violate(format!(
-                "round {round}: a linearizable read sent to the sleeping leader after {register:?} was acknowledged gave {found:?}"
+                "round {round}: a linearizable read, sent to the paused leader after {register:?} was acknowledged, \
+                 returned {found:?}"
             )),
             Outcome::Done(_) => tally.fresh_reads += 1,
             Outcome::Refused(_) | Outcome::Unknown(_) => {}

@@ -38,7 +38,7 @@ pub async fn run(
             Ok(disk) => disks.push(disk),
             Err(error) => {
                 report.void(format!(
-                    "no disk can be mounted here (root and loop devices are needed): {error:#}"
+                    "failed to mount a disk image (requires root and loop devices): {error:#}"
                 ));
                 return Ok(report);
             }
@@ -61,23 +61,23 @@ pub async fn run(
         writers.stop().await;
         cuts += 1;
         if let Err(error) = cluster.repair(START_PATIENCE).await {
-            report.violate(format!("round {round}: not back after the power cut: {error:#}"));
+            report.violate(format!("round {round}: the cluster did not recover after the power cut: {error:#}"));
             break;
         }
         let written = ledger.count(Said::Done) - before;
         tell(format!(
-            "cut {round} of {rounds}: {written} acknowledged before it"
+            "power cut {round} of {rounds}: {written} writes acknowledged before it"
         ));
         report.demand(written > 0, || {
-            format!("round {round}: nothing was acknowledged before the cut")
+            format!("round {round}: nothing was acknowledged before the power cut")
         });
     }
     if let Err(error) = cluster.wait_until_equal(HEAL_PATIENCE).await {
-        report.violate(format!("after the last cut: {error:#}"));
+        report.violate(format!("after the last power cut: {error:#}"));
     }
     ledger.check(&cluster.addresses(), &mut report).await;
     report.figure("power cuts of all nodes", cuts);
-    report.demand(cuts == rounds, || "not all cuts were carried out".to_owned());
+    report.demand(cuts == rounds, || "not all power cuts were completed".to_owned());
     drop(cluster);
     Ok(report)
 }

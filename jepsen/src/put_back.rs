@@ -30,7 +30,7 @@ const ALONE: Duration = Duration::from_secs(3);
 pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
     let mut report = Report::new("put-back");
     let mut cluster = Cluster::on_loopback(server, 3, scratch.path()).await?;
-    tell("node 2 is copied, and goes on; node 3 is stopped");
+    tell("copying the data directory of node 2, which then continues; stopping node 3");
     cluster.nodes[1].terminate(ENDS).await?;
     let (folder, copy) = (cluster.nodes[1].spec.data.clone(), scratch.path().join("copy"));
     copy_directory(&folder, &copy)?;
@@ -46,7 +46,7 @@ pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
     report.demand(written == LATER, || {
         format!("only {written} of {LATER} writes were acknowledged")
     });
-    tell("node 1 is stopped, node 2 gets the copy back");
+    tell("stopping node 1; restoring node 2 from the copy");
     for place in [0, 1] {
         cluster.nodes[place].terminate(ENDS).await?;
     }
@@ -61,18 +61,18 @@ pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
     loop {
         let missing = missing(&cluster).await;
         if missing == Some(0) && cluster.wait_until_equal(POLL).await.is_ok() {
-            report.figure("everything acknowledged is on every node after", seconds(began));
+            report.figure("all acknowledged writes are on every node after", seconds(began));
             agreement::judge(&cluster.addresses(), HEAL_PATIENCE, &mut report).await;
             return Ok(report);
         }
         if let Some(alarm) = alarm(server, &cluster).await {
-            report.figure("the cluster says so after", seconds(began));
-            report.figure("it says", alarm);
+            report.figure("the cluster reports the problem after", seconds(began));
+            report.figure("reported warning", alarm);
             return Ok(report);
         }
         if began.elapsed() > HEAL_PATIENCE {
             report.violate(format!(
-                "{missing:?} acknowledged writes are missing somewhere, and nobody says so"
+                "{missing:?} acknowledged writes are missing on some node, and the cluster does not report it"
             ));
             return Ok(report);
         }

@@ -73,13 +73,13 @@ async fn leave(server: &Path, cluster: &mut Cluster, report: &mut Report) -> any
         let output = operator(server, &cluster.nodes[0], &["remove", &id.to_string()]).await?;
         removals.add(began.elapsed());
         ensure!(output.status.code() == Some(0), "remove {id}: {}", said(&output));
-        let mut gone = cluster.nodes.pop().context("more nodes than stay")?;
+        let mut gone = cluster.nodes.pop().context("no node left to remove")?;
         let ended = wait_for_exit(&mut gone).await?;
         report.demand(
             ended.code == Some(1) && ended.said.contains("was removed from the cluster"),
             || {
                 format!(
-                    "node {id} was taken out and ended with {:?}: {}",
+                    "node {id} was removed and exited with {:?}: {}",
                     ended.code, ended.said
                 )
             },
@@ -103,11 +103,11 @@ async fn restart_all(cluster: &mut Cluster, report: &mut Report) -> anyhow::Resu
         });
         start(node).await?;
     }
-    report.figure("SIGTERM to the end of the process", &stops);
+    report.figure("from SIGTERM to exit", &stops);
     report.demand(stops.max() < STOPS_WITHIN, || {
-        format!("a stop took more than {} ms", STOPS_WITHIN.as_millis())
+        format!("a shutdown took more than {} ms", STOPS_WITHIN.as_millis())
     });
-    tell("restarted one after the other");
+    tell("completed a rolling restart");
     Ok(())
 }
 
@@ -123,7 +123,7 @@ async fn lose_a_disk(server: &Path, cluster: &mut Cluster, report: &mut Report) 
         refused.said.contains(&format!("rnacos cluster remove {id}")),
         || {
             format!(
-                "node {id} started without its data ended with {:?}: {}",
+                "node {id}, started without its data, exited with {:?}: {}",
                 refused.code, refused.said
             )
         },
@@ -131,7 +131,7 @@ async fn lose_a_disk(server: &Path, cluster: &mut Cluster, report: &mut Report) 
     let output = operator(server, &cluster.nodes[0], &["remove", &id]).await?;
     ensure!(output.status.code() == Some(0), "remove {id}: {}", said(&output));
     start(&mut cluster.nodes[place]).await?;
-    tell(format!("node {id} lost its disk and is back"));
+    tell(format!("node {id} lost its disk and has rejoined"));
     Ok(())
 }
 

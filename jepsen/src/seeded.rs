@@ -42,55 +42,55 @@ pub enum Finder {
 pub const BUGS: [Bug; 9] = [
     Bug {
         name: "stale-read",
-        what: "a node answers linearizable reads from what it has, without asking the leader",
+        what: "a node serves linearizable reads from local state, without contacting the leader",
         finder: Finder::Chaos,
         faults: &[Group::Kill, Group::Pause, Group::Partition],
     },
     Bug {
         name: "lost-ack",
-        what: "a leader acknowledges what it has appended and not committed",
+        what: "a leader acknowledges entries that are appended but not committed",
         finder: Finder::Chaos,
         faults: &[Group::Kill, Group::Pause, Group::Partition],
     },
     Bug {
         name: "double-apply",
-        what: "a second copy of an operation that was sent again is applied",
+        what: "a retried operation is applied twice",
         finder: Finder::Chaos,
         faults: &[Group::Kill, Group::Pause, Group::Partition],
     },
     Bug {
         name: "unsynced-ack",
-        what: "followers acknowledge, and a leader counts itself, before the sync",
+        what: "followers acknowledge, and a leader counts its own copy, before fsync",
         finder: Finder::Chaos,
         faults: &[Group::Kill, Group::Power],
     },
     Bug {
         name: "applied-apart",
-        what: "a node keeps another time for what is published than the others: only their digests show it",
+        what: "a node stores a different publish time than the other nodes: only the state digests reveal it",
         finder: Finder::Chaos,
         faults: &[Group::Kill],
     },
     Bug {
         name: "no-grace",
-        what: "the instances of a node that is gone are dropped at once",
+        what: "the instances of a failed node are dropped immediately",
         finder: Finder::Naming,
         faults: &[Group::Kill],
     },
     Bug {
         name: "empty-at-once",
-        what: "a node that starts answers lists before it knows anything",
+        what: "a starting node serves instance lists before it has loaded any instances",
         finder: Finder::Naming,
         faults: &[Group::Kill],
     },
     Bug {
         name: "not-deregistered",
-        what: "deregistering says yes and does nothing",
+        what: "deregistration reports success but does nothing",
         finder: Finder::Naming,
         faults: &[],
     },
     Bug {
         name: "never-told",
-        what: "subscribers are not told of changes",
+        what: "subscribers are not notified of changes",
         finder: Finder::Naming,
         faults: &[],
     },
@@ -154,14 +154,14 @@ async fn look_for(
                 return Ok(());
             }
             Verdict::Void if found.figure_of("disks").starts_with("none") => {
-                report.void(format!("{}: no power can be cut here", bug.name));
+                report.void(format!("{}: power cuts cannot be simulated on this host", bug.name));
                 return Ok(());
             }
             Verdict::Void | Verdict::Passed => {}
         }
     }
     report.violate(format!(
-        "{} was not found in {} runs from seed {} on",
+        "{} was not found in {} runs starting at seed {}",
         bug.name, plan.runs, plan.first_seed
     ));
     Ok(())
@@ -216,7 +216,7 @@ async fn demand_a_wrong_server(server: &Path, scratch: &Scratch) -> anyhow::Resu
         node.wait_until_it_writes(START_PATIENCE).await?;
         anyhow::ensure!(
             node.said().contains(CONFESSION),
-            "{} is an ordinary server: build one with --features seeded-bugs, in a target folder of its own",
+            "{} has no seeded bugs: build the server with --features seeded-bugs, in a separate target directory",
             server.display()
         );
         node.kill()?;

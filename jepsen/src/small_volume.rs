@@ -35,7 +35,7 @@ pub async fn run(server: &Path, scratch: &Scratch, sizes: &[u64], rounds: usize)
             Ok(volume) => volume,
             Err(error) => {
                 report.void(format!(
-                    "a tmpfs cannot be mounted here (root is needed): {error:#}"
+                    "failed to mount a tmpfs (requires root): {error:#}"
                 ));
                 return Ok(report);
             }
@@ -57,7 +57,7 @@ pub async fn run(server: &Path, scratch: &Scratch, sizes: &[u64], rounds: usize)
             Ok(configs) => {
                 let configs = configs.iter().map(ToString::to_string).collect::<Vec<_>>();
                 report.figure(
-                    &format!("{size} MiB: configs of 100 kB that fitted, by round"),
+                    &format!("{size} MiB: 100 kB configs stored, per round"),
                     configs.join(", "),
                 );
             }
@@ -78,7 +78,7 @@ async fn fill_and_empty(
     for round in 1..=rounds {
         let mut client = nodes[0].client(PATIENCE);
         let count = fill(&mut client, round).await?;
-        anyhow::ensure!(count > 0, "round {round}: nothing can be written");
+        anyhow::ensure!(count > 0, "round {round}: no config could be written");
         tell(format!(
             "round {round} of {rounds}: {count} configs, then {} MiB are free",
             volume.free_bytes()? >> 20
@@ -105,7 +105,7 @@ async fn fill_and_empty(
         }
         wait_for_room(&mut client, round).await?;
         until_nothing_is_freed(volume).await?;
-        anyhow::ensure!(nodes[0].runs(), "the node has ended: {}", nodes[0].said());
+        anyhow::ensure!(nodes[0].runs(), "the node has exited: {}", nodes[0].said());
         fitted.push(count);
     }
     // History is only given up for writes. If it leaves no room for a snapshot, the node must say so, and go on with more.
@@ -116,12 +116,12 @@ async fn fill_and_empty(
         let said = nodes[0].said();
         anyhow::ensure!(
             said.contains("make room on the volume"),
-            "the cause is not named: {said}"
+            "the log does not mention the cause: {said}"
         );
         volume.grow(1 << 30)?;
     }
     nodes[1].wait_until_it_writes(HEAL_PATIENCE).await?;
-    anyhow::ensure!(nodes[1].runs(), "the second node has ended: {}", nodes[1].said());
+    anyhow::ensure!(nodes[1].runs(), "the second node has exited: {}", nodes[1].said());
     Ok(fitted)
 }
 
@@ -157,7 +157,7 @@ async fn check(client: &mut Client, round: usize, count: usize) -> anyhow::Resul
             let is_starting = !read.is_done() && begun.elapsed() < START_PATIENCE;
             anyhow::ensure!(
                 is_starting,
-                "round {round}: config {number} is not what was written: {}",
+                "round {round}: config {number} does not match what was written: {}",
                 format!("{read:?}").chars().take(200).collect::<String>()
             );
             sleep(Duration::from_millis(100)).await;
@@ -190,7 +190,7 @@ async fn wait_for_room(client: &mut Client, round: usize) -> anyhow::Result<()> 
         }
         anyhow::ensure!(
             begun.elapsed() < FREED_WITHIN,
-            "round {round}: writes are not taken again after everything was deleted: {written:?}"
+            "round {round}: writes are still rejected after all configs were deleted: {written:?}"
         );
         sleep(Duration::from_millis(200)).await;
     }

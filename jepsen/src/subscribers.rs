@@ -50,7 +50,7 @@ impl Shared {
         self.lists.fetch_add(1, Relaxed);
         if hosts == 0 && self.all_there.load(Relaxed) {
             let mut wrong = self.wrong.lock().unwrap_or_else(PoisonError::into_inner);
-            wrong.push(format!("client {client} got an empty list by {from}"));
+            wrong.push(format!("client {client} received an empty list via {from}"));
         }
     }
 }
@@ -109,7 +109,7 @@ impl Subscribers {
         wrong.into_iter().for_each(|what| report.violate(what));
         report.figure("lists received by gRPC clients", self.shared.lists.load(Relaxed));
         report.figure(
-            "connections that gRPC clients made anew",
+            "gRPC client reconnects",
             self.shared.reconnected.load(Relaxed),
         );
     }

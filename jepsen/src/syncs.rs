@@ -29,16 +29,16 @@ const COUNTING: Duration = Duration::from_secs(3);
 pub async fn run(server: &Path, scratch: &Scratch) -> anyhow::Result<Report> {
     let mut report = Report::new("syncs");
     if !strace::available() {
-        report.void("strace cannot be used here (not installed, or tracing is forbidden)");
+        report.void("strace is unavailable (not installed, or tracing is not permitted)");
         return Ok(report);
     }
     follow(server, scratch, &mut report)
         .await
-        .context("follow single writes")?;
+        .context("failed to trace single writes")?;
     for nodes in [1, 3] {
         count(server, scratch, nodes, &mut report)
             .await
-            .with_context(|| format!("count syncs of {nodes} nodes"))?;
+            .with_context(|| format!("failed to count syncs (nodes: {nodes})"))?;
     }
     Ok(report)
 }
@@ -111,7 +111,7 @@ async fn follow(server: &Path, scratch: &Scratch, report: &mut Report) -> anyhow
             .find(|call| call.entered >= *sent && call.entered <= *received);
         let Some(answer) = answer else {
             report.void(format!(
-                "the answer sent by node {} is not in its trace",
+                "the response sent by node {} is not in its trace",
                 node + 1
             ));
             continue;
@@ -125,20 +125,20 @@ async fn follow(server: &Path, scratch: &Scratch, report: &mut Report) -> anyhow
             on_majority += 1;
         } else {
             report.violate(format!(
-                "a write was answered by node {} when {synced} of 3 nodes had synced",
+                "a write was acknowledged by node {} when only {synced} of 3 nodes had synced",
                 node + 1
             ));
         }
     }
     report.figure(
-        "answers after a sync on a majority",
+        "writes acknowledged after a sync on a majority",
         format!("{on_majority} of {}", writes.len()),
     );
     report.demand(writes.len() == FOLLOWED, || {
         format!("only {} of {FOLLOWED} writes were acknowledged", writes.len())
     });
     tell(format!(
-        "followed {} writes, at least {fewest} nodes had synced before each answer",
+        "traced {} writes; at least {fewest} nodes had synced before each acknowledgement",
         writes.len()
     ));
     Ok(())
@@ -197,6 +197,6 @@ fn load(cluster: &Cluster, clients: usize) -> Plan {
 }
 
 fn read_calls(file: &Path) -> anyhow::Result<Vec<Call>> {
-    let bytes = std::fs::read(file).with_context(|| format!("read {}", file.display()))?;
+    let bytes = std::fs::read(file).with_context(|| format!("failed to read {}", file.display()))?;
     Ok(strace::parse(&String::from_utf8_lossy(&bytes)))
 }

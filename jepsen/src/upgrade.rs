@@ -73,7 +73,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     let mut replacements = Durations::default();
     let ways = [
         ("new, feature level held", server, Some(HOLD_LEVEL)),
-        ("older again", plan.from.as_path(), None),
+        ("downgraded to the older version", plan.from.as_path(), None),
         ("new", server, None),
     ];
     for (name, binary, setting) in ways {
@@ -102,7 +102,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     }
     report.figure("replacement of a node", &replacements);
     report.demand(ledger.count(Said::Done) >= replacements.count(), || {
-        "less than one write for each replacement was acknowledged".to_owned()
+        "fewer than one write per node replacement was acknowledged".to_owned()
     });
     ledger.check(&addresses, &mut report).await;
     Ok(report)
@@ -118,7 +118,7 @@ pub(crate) async fn replace(
     let status = node.terminate(ENDS_WITHIN).await?;
     anyhow::ensure!(
         status.is_some(),
-        "node {} did not end within {} s of SIGTERM",
+        "node {} did not exit within {} s of SIGTERM",
         node.spec.id,
         ENDS_WITHIN.as_secs()
     );
@@ -196,7 +196,7 @@ impl Users {
     async fn stop(self, report: &mut Report) {
         self.stop.store(true, Ordering::Relaxed);
         if let Err(error) = self.changer.await {
-            report.void(format!("the client that writes failed: {error}"));
+            report.void(format!("the writing client failed: {error}"));
         }
         let last = {
             let changes = self.changes.lock().unwrap_or_else(PoisonError::into_inner);
@@ -211,7 +211,7 @@ impl Users {
             if !knows(heard) {
                 let heard = heard.load(Ordering::Relaxed);
                 report.violate(format!(
-                    "listener {number} knows change {heard}, the last one was {last}"
+                    "listener {number} is at change {heard}, but the last change was {last}"
                 ));
             }
         }
@@ -220,11 +220,11 @@ impl Users {
         }
         let notes = std::mem::take(&mut *self.notes.lock().unwrap_or_else(PoisonError::into_inner));
         notes.wrong.into_iter().for_each(|what| report.violate(what));
-        report.figure("write and read, repeated until answered", &notes.answers);
+        report.figure("write and read latency, including retries", &notes.answers);
         report.figure("from a change to its listeners", &notes.told);
         report.demand(last > 0, || "no change was acknowledged".to_owned());
         report.demand(notes.told.count() > 0, || {
-            "no listener was told of a change".to_owned()
+            "no listener was notified of a change".to_owned()
         });
     }
 }
@@ -291,7 +291,7 @@ impl Changer {
             match tokio::time::timeout_at(begun + self.patience, asked).await {
                 Ok(Outcome::Done(answer)) => return Some(answer),
                 Ok(Outcome::Refused(why) | Outcome::Unknown(why)) => last = why,
-                Err(_) => last.push_str("; then no answer"),
+                Err(_) => last.push_str("; then no response"),
             }
             self.clients.rotate_left(1);
             sleep(POLL).await;
@@ -300,7 +300,7 @@ impl Changer {
         Notes::add(&self.notes, |notes| {
             notes
                 .wrong
-                .push(format!("{ask:?} was repeated for {ms} ms and failed: {last}"));
+                .push(format!("{ask:?} was retried for {ms} ms and failed: {last}"));
         });
         None
     }
@@ -366,7 +366,7 @@ impl Listener {
                 let ms = took.as_millis();
                 notes
                     .wrong
-                    .push(format!("a listener was told of change {change} after {ms} ms"));
+                    .push(format!("a listener was notified of change {change} after {ms} ms"));
             }
         });
     }

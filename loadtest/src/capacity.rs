@@ -105,7 +105,7 @@ impl CapacityPlan {
     /// The present memory is without the pages of the program, so that small differences can be measured.
     fn usage(&self) -> anyhow::Result<Usage> {
         Ok(Usage {
-            rss_bytes: procfs::anonymous_bytes(&self.pids).context("the server has ended")?,
+            rss_bytes: procfs::anonymous_bytes(&self.pids).context("the server has exited")?,
             ..procfs::usage(&self.pids)?
         })
     }
@@ -148,7 +148,7 @@ async fn with_each(
 async fn ask(client: &mut Sdk, request: &impl Message) -> anyhow::Result<Payload> {
     Ok(timeout(PATIENCE, client.ask(request))
         .await
-        .context("no answer")??)
+        .context("request timed out")??)
 }
 
 /// Listens to configs that do not exist. They cost a listener as much as others.

@@ -55,7 +55,7 @@ pub(super) async fn run(arguments: CapacityArguments) -> anyhow::Result<()> {
     let is_part = |scale: &f64| *scale > 0.0 && *scale <= 1.0;
     anyhow::ensure!(
         arguments.scale.iter().all(is_part),
-        "--scale must be above 0, and at most 1"
+        "--scale must be greater than 0 and at most 1"
     );
     for case in &arguments.case {
         let scales = if *case == Case::Overflow {
@@ -91,7 +91,7 @@ async fn run_one(arguments: &CapacityArguments, case: Case, scale: f64) -> anyho
     };
     let figures = Box::pin(capacity::run(case, &plan)).await;
     let figures =
-        figures.with_context(|| format!("{case:?} has failed; the server said:\n{}", server.said()))?;
+        figures.with_context(|| format!("{case:?} failed; server output:\n{}", server.said()))?;
     Ok(say(&if arguments.json {
         serde_json::to_string(&figures)?
     } else {

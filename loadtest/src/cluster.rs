@@ -127,7 +127,7 @@ impl Servers {
         folder: &Path,
     ) -> anyhow::Result<Servers> {
         let path = std::fs::canonicalize(server)
-            .with_context(|| format!("{}: build it, or give --server", server.display()))?;
+            .with_context(|| format!("{}: build the server, or specify --server", server.display()))?;
         let mut servers = Servers {
             addresses: Vec::new(),
             children: Vec::new(),
@@ -177,7 +177,7 @@ impl Servers {
             let mut child = program.start()?;
             let address = format!("127.0.0.1:{http}");
             wait_until_it_serves(&address, Check::Content, || {
-                anyhow::ensure!(child.ended()?.is_none(), "a node ended: {}", child.said());
+                anyhow::ensure!(child.ended()?.is_none(), "a node exited: {}", child.said());
                 Ok(())
             })
             .await?;
@@ -193,7 +193,7 @@ impl Servers {
             totals.push(Totals {
                 usage: procfs::usage(&[child.pid()])?,
                 threads: procfs::threads(child.pid())?,
-                metrics: metrics_text(address.parse()?).await.context("no metrics")?,
+                metrics: metrics_text(address.parse()?).await.context("failed to fetch metrics")?,
             });
         }
         Ok(totals)
@@ -411,7 +411,7 @@ impl fmt::Display for Compared {
                 let percent = busiest * 100.0;
                 write!(
                     f,
-                    "\n      {who} used {percent:.0} % of its share: the clients or the disk were the limit"
+                    "\n      {who} used {percent:.0} % of its CPU quota: the clients or the disk were the bottleneck"
                 )?;
             }
         }

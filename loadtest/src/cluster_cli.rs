@@ -83,12 +83,13 @@ pub(super) async fn run(arguments: ClusterArguments) -> anyhow::Result<()> {
             {
                 let (one, cluster) = server.beside(other);
                 say(&format!(
-                    "      beside {}: one node writes {one:.2} times as much, the cluster {cluster:.2} times",
+                    "      compared with {}: write throughput is {one:.2} times on one node, {cluster:.2} times on \
+                     the cluster",
                     other.server.display()
                 ))?;
             }
         }
     }
-    anyhow::ensure!(errors == 0, "{errors} requests were not answered rightly");
+    anyhow::ensure!(errors == 0, "requests that failed or returned an incorrect response: {errors}");
     Ok(())
 }

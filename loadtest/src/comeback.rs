@@ -74,7 +74,7 @@ impl fmt::Display for ComebackFigures {
         let Latency { p50, p99, max, .. } = self.served_us;
         write!(
             f,
-            "{:<24} {} clients came back: told p50 {} p99 {} max {} ms  refused {}  missing {}",
+            "{:<24} {} clients reconnected: notified p50 {} p99 {} max {} ms  rejected {}  missing {}",
             self.name,
             self.clients,
             ms(p50),
@@ -84,7 +84,7 @@ impl fmt::Display for ComebackFigures {
             self.missing
         )?;
         if let Some(refusal) = &self.refusal {
-            write!(f, "\n  last refusal: {refusal}")?;
+            write!(f, "\n  last rejection: {refusal}")?;
         }
         Ok(())
     }
@@ -99,7 +99,7 @@ pub async fn comeback(plan: &ComebackPlan) -> anyhow::Result<ComebackFigures> {
     tokio::select! {
         figures = come(plan, beside(http)) => figures,
         ended = run(plan.load.clone()) => {
-            anyhow::bail!("the load ended before all were served: {:?}", ended?)
+            anyhow::bail!("the background load ended before all clients were served: {:?}", ended?)
         }
     }
 }
@@ -232,7 +232,7 @@ async fn listen(sdk: &mut Sdk, number: usize, configs: usize) -> anyhow::Result<
     let answer = sdk.ask(&request).await?;
     let told: ConfigChangeBatchListenResponse<'_> = understood(&answer)?;
     let told = told.changed_configs.len();
-    anyhow::ensure!(told == configs, "told of {told} changes, not of {configs}");
+    anyhow::ensure!(told == configs, "notified of {told} changes, expected {configs}");
     Ok(())
 }
 

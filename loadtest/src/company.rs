@@ -200,8 +200,8 @@ impl fmt::Display for CompanyFigures {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}, {} applications", self.name, self.applications)?;
         for phase in &self.phases {
-            let right = phase.right_after_s.map_or("NEVER right".to_owned(), |time| {
-                format!("right after {time:.2} s")
+            let right = phase.right_after_s.map_or("NEVER converged".to_owned(), |time| {
+                format!("converged after {time:.2} s")
             });
             write!(
                 f,
@@ -214,11 +214,11 @@ impl fmt::Display for CompanyFigures {
             }
             write!(
                 f,
-                ", {:.2} s of CPU, {:.0} MiB, {} refusals, {} short lists",
+                ", {:.2} s of CPU, {:.0} MiB, {} rejections, {} incomplete lists",
                 phase.cpu_s, phase.rss_mib, phase.refusals, phase.short_lists
             )?;
             if let Some(first) = &phase.first_refusal {
-                write!(f, "\n    first refusal: {first}")?;
+                write!(f, "\n    first rejection: {first}")?;
             }
         }
         Ok(())

@@ -100,10 +100,10 @@ pub struct Row {
 impl Comparison {
     /// Reads the description of a comparison from a JSON file.
     pub fn load(path: &Path) -> anyhow::Result<Self> {
-        let text = std::fs::read_to_string(path).with_context(|| format!("read {}", path.display()))?;
+        let text = std::fs::read_to_string(path).with_context(|| format!("failed to read {}", path.display()))?;
         let comparison: Self =
-            serde_json::from_str(&text).with_context(|| format!("understand {}", path.display()))?;
-        anyhow::ensure!(!comparison.peers.is_empty(), "{} names no peers", path.display());
+            serde_json::from_str(&text).with_context(|| format!("failed to parse {}", path.display()))?;
+        anyhow::ensure!(!comparison.peers.is_empty(), "{} defines no peers", path.display());
         anyhow::ensure!(
             comparison.rounds > 0,
             "{}: rounds must be at least 1",
@@ -117,7 +117,7 @@ impl Comparison {
         for name in names {
             anyhow::ensure!(
                 self.peers.iter().any(|peer| peer.name == *name),
-                "there is no peer {name:?} among {:?}",
+                "unknown peer {name:?}; available peers: {:?}",
                 self.peers.iter().map(|peer| &peer.name).collect::<Vec<_>>()
             );
         }
@@ -131,8 +131,8 @@ impl Comparison {
         let mut running = Vec::new();
         for (number, peer) in self.peers.iter().enumerate() {
             let started = Running::start(peer, &scratch.path().join(format!("peer{}", number + 1))).await;
-            running.push(started.with_context(|| format!("start {}", peer.name))?);
-            tell(&format!("{} serves what it acknowledges", peer.name));
+            running.push(started.with_context(|| format!("failed to start {}", peer.name))?);
+            tell(&format!("{} is ready and serves acknowledged writes", peer.name));
         }
         let mut runs = Vec::new();
         for round in 0..self.rounds {

@@ -115,7 +115,7 @@ impl Asker {
                 asked.push(self.last);
             }
             for (buffer, length) in &mut answers {
-                *length = self.socket.recv(buffer).context("an answer is missing")?;
+                *length = self.socket.recv(buffer).context("no DNS response received")?;
             }
             latency_us.record(sent.elapsed().as_micros() as u64)?;
             for (service, (buffer, length)) in asked.iter().zip(&answers) {
@@ -131,7 +131,7 @@ impl Asker {
     }
 
     fn check(&self, service: usize, bytes: &[u8]) -> anyhow::Result<()> {
-        let answer = Message::from_vec(bytes).context("an answer is malformed")?;
+        let answer = Message::from_vec(bytes).context("malformed DNS response")?;
         let is_right = match self.each {
             None => bytes == self.questions[service],
             Some(each) => {
@@ -141,7 +141,7 @@ impl Asker {
                 answer.response_code == ResponseCode::NoError && found.into_iter().eq(expected)
             }
         };
-        anyhow::ensure!(is_right, "the answer for {} is wrong:\n{answer}", name(service));
+        anyhow::ensure!(is_right, "incorrect DNS response for {}:\n{answer}", name(service));
         Ok(())
     }
 }

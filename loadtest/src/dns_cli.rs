@@ -126,7 +126,7 @@ async fn start_node(
     let title = format!("{services} services");
     let first_us = cpu_us(&first, 0.0);
     say(&format!(
-        "{title}: the first question for each costs {first_us:.2} µs of CPU"
+        "{title}: the first query for each service costs {first_us:.2} µs of CPU"
     ))?;
     Ok(Side {
         title,
@@ -156,7 +156,7 @@ fn compare(sides: &mut [Side], arguments: &DnsArguments, burst: usize) -> anyhow
         for (number, side) in sides.iter_mut().enumerate() {
             let turn = side.asker.ask(arguments.questions, burst);
             let turn =
-                turn.with_context(|| format!("{}; the server said:\n{}", side.title, side.server.said()))?;
+                turn.with_context(|| format!("{}; server output:\n{}", side.title, side.server.said()))?;
             costs_us[number].push(cpu_us(&turn, side.idle));
             latencies_us[number].add(turn.latency_us)?;
         }
@@ -164,7 +164,8 @@ fn compare(sides: &mut [Side], arguments: &DnsArguments, burst: usize) -> anyhow
     for ((side, own), latency_us) in sides.iter().zip(&costs_us).zip(&latencies_us) {
         let ratios = own.iter().zip(&costs_us[0]).map(|(own, echo)| own / echo);
         say(&format!(
-            "  {:>16}: {:.2} µs of CPU a question, {:.2} × the echo; a burst takes {} µs, p99 {} µs; idle {:.1} % of a core",
+            "  {:>16}: {:.2} µs of CPU per query, {:.2} × the echo; a burst takes {} µs, p99 {} µs; idle {:.1} % of \
+             a core",
             side.title,
             median(own.clone()),
             median(ratios.collect()),

@@ -263,7 +263,7 @@ impl fmt::Display for FanoutFigures {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "{:<24} fanout {:>6} clients  told p50 {} p99 {} µs  last p50 {} max {} µs  publish p50 {} µs",
+            "{:<24} fanout {:>6} clients  notified p50 {} p99 {} µs  last p50 {} max {} µs  publish p50 {} µs",
             self.name,
             self.clients,
             self.told_us.p50,

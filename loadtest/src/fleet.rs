@@ -76,8 +76,8 @@ impl fmt::Display for FleetFigures {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "{} applications with one account ({}), {} rounds: all have their config within {} ms; reads of others: \
-             p50 {} µs, p99 {} µs, max {} µs",
+            "{} applications with one account ({}), {} rounds: all received their config within {} ms; reads by \
+             other clients: p50 {} µs, p99 {} µs, max {} µs",
             self.clients,
             self.kind,
             self.rounds,
@@ -110,7 +110,7 @@ pub async fn fleet(plan: &FleetPlan) -> anyhow::Result<Vec<FleetFigures>> {
             tokio::time::sleep(AFTER).await;
             is_over.store(true, Ordering::Relaxed);
             reads.add(reading.await??)?;
-            times.push(arrived.with_context(|| format!("the account {} ({})", account.0, kind.kind))?);
+            times.push(arrived.with_context(|| format!("account {} ({})", account.0, kind.kind))?);
         }
     }
     let found = plan.accounts.iter().zip(found).map(|(kind, (reads, mut times))| {
@@ -135,7 +135,7 @@ async fn arrive(plan: &FleetPlan, account: &(String, String)) -> anyhow::Result<
         let (address, (user, password)) = (plan.address, account.clone());
         starting.spawn(async move {
             let started = timeout(PATIENCE, start(address, &user, &password)).await;
-            started.context("no answer in time")?
+            started.context("request timed out")?
         });
     }
     // They stay connected until all are there.

@@ -79,7 +79,7 @@ pub async fn serve(port: u16, directory: &Path, plan: FloorPlan) -> anyhow::Resu
         .create(true)
         .append(true)
         .open(&path)
-        .with_context(|| format!("open {}", path.display()))?;
+        .with_context(|| format!("failed to open {}", path.display()))?;
     let (log, queue) = mpsc::sync_channel(QUEUE_MAX);
     let syncs = Arc::new(AtomicU64::new(0));
     let counter = Arc::clone(&syncs);

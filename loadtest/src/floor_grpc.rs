@@ -75,7 +75,7 @@ impl Answers {
             health: nacos::frame(&HealthCheckResponse::ok()),
             query: nacos::frame(&query),
             published: nacos::frame(&ConfigPublishResponse::ok()),
-            failed: nacos::frame(&ErrorResponse::with_code(500, "the log cannot be written")),
+            failed: nacos::frame(&ErrorResponse::with_code(500, "failed to write the log")),
             unknown: nacos::frame(&ErrorResponse::with_code(302, "no handler")),
         }
     }

@@ -86,7 +86,7 @@ pub(crate) async fn run(arguments: FollowArguments) -> anyhow::Result<()> {
     let is_within = figures.is_within(Duration::from_secs(600), Duration::from_secs(2));
     anyhow::ensure!(
         is_within,
-        "the first copy took over 10 minutes, a change over 2 s, or instances are missing"
+        "the initial sync took more than 10 minutes, a change took more than 2 s, or instances are missing"
     );
     Ok(())
 }

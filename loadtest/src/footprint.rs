@@ -143,10 +143,10 @@ impl Footprint {
             self.disk_peak_mib,
             self.unreadable
         );
-        for (name, start) in [("empty", self.empty), ("started again", self.again)] {
+        for (name, start) in [("empty", self.empty), ("after restart", self.again)] {
             let Some(start) = start else { continue };
             text += &format!(
-                "\n{name}: {:.2} s to the first answer, {:.0} MiB RSS, {:.0} MiB on disk, {} not readable",
+                "\n{name}: {:.2} s to the first response, {:.0} MiB RSS, {:.0} MiB on disk, {} not readable",
                 start.seconds, start.rss_mib, start.disk_mib, start.unreadable
             );
         }

@@ -114,7 +114,7 @@ impl Step {
             ("first page", self.first_page_us),
             ("middle page", self.middle_page_us),
             ("exact search", self.exact_us),
-            ("search by data id", self.data_id_us),
+            ("search by Data ID", self.data_id_us),
             ("history", self.history_us),
             ("memory", self.bytes_per_config),
         ]
@@ -163,7 +163,7 @@ pub fn grown(steps: &[Step]) -> Vec<String> {
 impl Grown {
     /// Creates the description of an empty server.
     pub fn new(plan: Plan) -> anyhow::Result<Self> {
-        let address = *resolve(&plan.addresses)?.first().context("no address")?;
+        let address = *resolve(&plan.addresses)?.first().context("no address specified")?;
         Ok(Self {
             name: plan.name.clone(),
             empty_bytes: procfs::usage(&plan.pids)?.rss_bytes,
@@ -308,7 +308,7 @@ impl Grown {
             let items = found["pageItems"].as_array().map_or(0, Vec::len);
             anyhow::ensure!(
                 found["totalCount"] == total && items == total.min(PAGE) as usize,
-                "{target}: {items} items of {}, not of {total}",
+                "{target}: got {items} items with a total count of {}, expected a total count of {total}",
                 found["totalCount"]
             );
         }

@@ -53,9 +53,9 @@ pub(super) async fn growth(arguments: GrowthArguments) -> anyhow::Result<()> {
     let mut failures = Vec::new();
     for (cores, preload) in preloads {
         let told = if cores == 0 {
-            "own cores".to_owned()
+            "actual cores".to_owned()
         } else {
-            format!("told of {cores} cores")
+            format!("{cores} simulated cores")
         };
         let folder = Scratch::new(Some(scratch.path()), "run")?;
         let (steps, restored) = fill(&arguments, folder.path(), preload.as_deref(), &told).await?;
@@ -69,12 +69,12 @@ pub(super) async fn growth(arguments: GrowthArguments) -> anyhow::Result<()> {
     }
     anyhow::ensure!(
         failures.is_empty(),
-        "VIOLATED: these cost over {GROWTH_MAX} times as much with {} configs as with {}:\n{}",
+        "VIOLATED: these operations cost more than {GROWTH_MAX} times as much with {} configs as with {}:\n{}",
         arguments.configs,
         arguments.step,
         failures.join("\n")
     );
-    Ok(say("PASSED: nothing grows with the number of configs")?)
+    Ok(say("PASSED: no cost grows with the number of configs")?)
 }
 
 /// Returns the results of the server that is checked: of each step, and after a restore of its backup.
@@ -197,10 +197,10 @@ fn pretended_cores(cores: u32, folder: &Path) -> anyhow::Result<Option<PathBuf>>
         .args(["-shared", "-fPIC", "-O1", &format!("-DCORES={cores}"), "-o"])
         .args([&library, &source])
         .output()
-        .context("VOID: no C compiler (cc) to pretend other cores with; --cores 0 does without")?;
+        .context("VOID: a C compiler (cc) is required to simulate a different core count; use --cores 0 to skip this")?;
     anyhow::ensure!(
         built.status.success(),
-        "VOID: cc cannot build the library that pretends {cores} cores:\n{}",
+        "VOID: cc failed to build the library that simulates {cores} cores:\n{}",
         String::from_utf8_lossy(&built.stderr)
     );
     Ok(Some(library))

@@ -120,7 +120,7 @@ impl fmt::Display for CallError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Broken(what) => write!(f, "connection broken: {what}"),
-            Self::NotNacos(what) => write!(f, "no answer of a Nacos server: {what}"),
+            Self::NotNacos(what) => write!(f, "not a valid Nacos response: {what}"),
         }
     }
 }
@@ -325,7 +325,7 @@ impl Sdk {
         let mut decoder = FrameDecoder::default();
         self.exchange(frame, |chunk| decoder.push(chunk)).await?;
         let frame = decoder.next_frame().map_err(not_nacos)?;
-        let frame = frame.ok_or_else(|| not_nacos("an answer without a message"))?;
+        let frame = frame.ok_or_else(|| not_nacos("the response contains no message"))?;
         payload_of(frame, self.manner)
     }
 
@@ -376,7 +376,7 @@ fn broken(error: std::io::Error) -> CallError {
 fn uri(address: SocketAddr, path: &str) -> Uri {
     format!("http://{address}{path}")
         .parse()
-        .unwrap_or_else(|_| unreachable!("an address and a constant path are a URI"))
+        .unwrap_or_else(|_| unreachable!("an address and a constant path form a valid URI"))
 }
 
 /// The status is in the headers if the answer has no body, otherwise in the trailers.
@@ -399,7 +399,7 @@ fn payload_of(frame: Frame, manner: Manner) -> Result<Payload, CallError> {
     let message = match frame.compressed {
         false => frame.message,
         true if manner.offers_gzip => unpacked(&frame, MESSAGE_BYTES_MAX as u64)?.into(),
-        true => return Err(not_nacos("compressed without being asked")),
+        true => return Err(not_nacos("the response is compressed although compression was not requested")),
     };
     Payload::decode(message).map_err(not_nacos)
 }
@@ -420,7 +420,7 @@ fn answer_to_skimmed(frame: &Frame) -> Result<Bytes, CallError> {
     let id = beginning
         .split_once("\"requestId\":\"")
         .and_then(|(_, rest)| rest.split('"').next());
-    let id = id.ok_or_else(|| not_nacos("a push that does not begin with its id"))?;
+    let id = id.ok_or_else(|| not_nacos("the push does not start with its request ID"))?;
     Ok(ok::<naming::NotifySubscriberResponse<'_>>(Some(id.into())))
 }
 
@@ -436,7 +436,7 @@ pub fn understood<'a, R: nacos::Response<'a> + serde::Deserialize<'a>>(
         let shown = answer.json().get(..200).unwrap_or(answer.json());
         let shown = String::from_utf8_lossy(shown);
         CallError::NotNacos(format!(
-            "{} where {} was expected: {shown}",
+            "got {}, expected {}: {shown}",
             answer.type_name(),
             R::TYPE
         ))
@@ -523,7 +523,7 @@ pub async fn wait_until_open(http: &[SocketAddr]) -> anyhow::Result<()> {
                 Ok(Err(error)) if Instant::now() > deadline => {
                     return Err(error).with_context(|| format!("gRPC at {}", beside(*address)));
                 }
-                Err(_) => anyhow::bail!("gRPC at {}: no answer", beside(*address)),
+                Err(_) => anyhow::bail!("gRPC at {}: no response", beside(*address)),
                 Ok(Err(_)) => sleep(Duration::from_millis(100)).await,
             }
         }

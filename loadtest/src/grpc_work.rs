@@ -56,7 +56,7 @@ impl Line {
         }
         self.sdk
             .as_mut()
-            .ok_or_else(|| Problem::Broken("no connection".into()))
+            .ok_or_else(|| Problem::Broken("not connected".into()))
     }
 
     /// Sends one request. `content` is the content of a write.
@@ -110,7 +110,7 @@ impl Expected<'_> {
         }
         let shown = answer.json().get(..200).unwrap_or(answer.json());
         let shown = String::from_utf8_lossy(shown);
-        Err(Problem::Wrong(format!("an unexpected answer: {shown}")))
+        Err(Problem::Wrong(format!("unexpected response: {shown}")))
     }
 }
 

@@ -40,9 +40,9 @@ impl ExchangeError {
 impl fmt::Display for ExchangeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Unsent(error) => write!(f, "not sent: {error}"),
-            Self::Unanswered(error) => write!(f, "sent but not answered: {error}"),
-            Self::Malformed(what) => write!(f, "answer is not HTTP/1.1: {what}"),
+            Self::Unsent(error) => write!(f, "request not sent: {error}"),
+            Self::Unanswered(error) => write!(f, "request sent, but no response received: {error}"),
+            Self::Malformed(what) => write!(f, "invalid HTTP/1.1 response: {what}"),
         }
     }
 }
@@ -138,7 +138,7 @@ impl Connection {
         let (frame, reusable) = self.read_answer().await?;
         self.usable = reusable;
         let head = std::str::from_utf8(&self.inbound[..frame.head_end])
-            .map_err(|_| ExchangeError::Malformed("head is not text"))?;
+            .map_err(|_| ExchangeError::Malformed("headers are not valid UTF-8"))?;
         let body = match frame.body {
             Body::Plain { start, end } => &self.inbound[start..end],
             Body::Joined => &self.joined,
@@ -153,8 +153,8 @@ impl Connection {
     async fn read_answer(&mut self) -> Result<(Frame, bool), ExchangeError> {
         let head_end = self.read_head().await?;
         let head = std::str::from_utf8(&self.inbound[..head_end])
-            .map_err(|_| ExchangeError::Malformed("head is not text"))?;
-        let status = status(head).ok_or(ExchangeError::Malformed("status line"))?;
+            .map_err(|_| ExchangeError::Malformed("headers are not valid UTF-8"))?;
+        let status = status(head).ok_or(ExchangeError::Malformed("invalid status line"))?;
         let close = header(head, "connection").is_some_and(|value| value.eq_ignore_ascii_case("close"));
         let chunked =
             header(head, "transfer-encoding").is_some_and(|v| v.to_ascii_lowercase().ends_with("chunked"));
@@ -252,7 +252,7 @@ impl Connection {
 
     async fn read_more(&mut self) -> Result<(), ExchangeError> {
         if self.inbound.len() >= ANSWER_BYTES_MAX {
-            return Err(ExchangeError::Malformed("longer than this client reads"));
+            return Err(ExchangeError::Malformed("response exceeds the size limit of this client"));
         }
         let read = self
             .stream
@@ -282,11 +282,11 @@ fn header<'h>(head: &'h str, name: &str) -> Option<&'h str> {
 }
 
 fn chunk_size(line: &[u8]) -> Result<usize, ExchangeError> {
-    let text = std::str::from_utf8(line).map_err(|_| ExchangeError::Malformed("chunk size"))?;
+    let text = std::str::from_utf8(line).map_err(|_| ExchangeError::Malformed("invalid chunk size"))?;
     let digits = text.split(';').next().unwrap_or("").trim();
-    let size = usize::from_str_radix(digits, 16).map_err(|_| ExchangeError::Malformed("chunk size"))?;
+    let size = usize::from_str_radix(digits, 16).map_err(|_| ExchangeError::Malformed("invalid chunk size"))?;
     if size > ANSWER_BYTES_MAX {
-        return Err(ExchangeError::Malformed("chunk longer than this client reads"));
+        return Err(ExchangeError::Malformed("chunk exceeds the size limit of this client"));
     }
     Ok(size)
 }

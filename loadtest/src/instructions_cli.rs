@@ -53,11 +53,11 @@ pub(super) async fn run(arguments: InstructionsArguments) -> anyhow::Result<()> 
         let base = count(&arguments, server, 0).await?;
         let all = count(&arguments, server, arguments.rounds).await?;
         let each = all.saturating_sub(base) / publishes;
-        anyhow::ensure!(each > 0, "VOID: {publishes} publishes are too few to be counted");
+        anyhow::ensure!(each > 0, "VOID: {publishes} publishes are too few to measure");
         let percent = (each * 100).div_ceil(*first.get_or_insert(each));
         highest = highest.max(percent);
         say(&format!(
-            "{}: {each} instructions for each of {publishes} publishes, {percent} %",
+            "{}: {each} instructions per publish over {publishes} publishes, {percent} %",
             server.display()
         ))?;
     }
@@ -96,13 +96,13 @@ async fn count(arguments: &InstructionsArguments, server: &Path, rounds: u32) ->
     let status = child.terminate(STOP_PATIENCE)?;
     anyhow::ensure!(
         status.is_some_and(|status| status.success()),
-        "the server did not stop in order ({status:?}); it said:\n{}",
+        "the server did not shut down cleanly ({status:?}); output:\n{}",
         child.said()
     );
-    let counts = std::fs::read_to_string(scratch.path().join(COUNTS)).context("the counts of valgrind")?;
+    let counts = std::fs::read_to_string(scratch.path().join(COUNTS)).context("failed to read the valgrind output")?;
     let summary = counts.lines().find_map(|line| line.strip_prefix("summary:"));
     Ok(summary
-        .context("valgrind has written no summary")?
+        .context("the valgrind output contains no summary")?
         .trim()
         .parse()?)
 }

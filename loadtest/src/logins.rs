@@ -103,14 +103,14 @@ impl fmt::Display for LoginsFigures {
         for cost in &self.costs {
             writeln!(
                 f,
-                "check of {}: {:.2} µs ({} in turn; a read takes {:.1} µs of CPU with it, {:.1} without)",
+                "verifying {}: {:.2} µs ({} tokens in rotation; a read takes {:.1} µs of CPU with it, {:.1} without)",
                 cost.kind, cost.check_us, cost.tokens, cost.guarded_us, cost.open_us
             )?;
         }
         for flood in &self.floods {
             writeln!(
                 f,
-                "reads beside {} wrong logins of {} names: p50 {} µs, p99 {} µs, max {} µs",
+                "reads during {} failed logins with {} usernames: p50 {} µs, p99 {} µs, max {} µs",
                 flood.logins, flood.names, flood.reads.p50, flood.reads.p99, flood.reads.max
             )?;
         }
@@ -131,7 +131,7 @@ pub async fn require_logins(address: SocketAddr, password: &str) -> anyhow::Resu
         if token != NO_TOKEN {
             break token;
         }
-        anyhow::ensure!(begun.elapsed() < PATIENCE, "there is no administrator");
+        anyhow::ensure!(begun.elapsed() < PATIENCE, "timed out waiting for the administrator to be created");
         tokio::time::sleep(Duration::from_millis(50)).await;
     };
     let mut request = Vec::new();
@@ -156,7 +156,7 @@ pub async fn logins(plan: &LoginsPlan) -> anyhow::Result<LoginsFigures> {
     let users = user_tokens(plan, &admin).await?;
     let costs = vec![
         cost(plan, "an API token", api).await?,
-        cost(plan, "the token of a login", users).await?,
+        cost(plan, "a login token", users).await?,
     ];
     let mut floods = Vec::new();
     for names in [0, 1, 200] {
@@ -188,7 +188,7 @@ pub(crate) async fn login(address: SocketAddr, user: &str, password: &str) -> an
     )
     .await?;
     let body: Value = serde_json::from_str(&body)?;
-    let token = body["accessToken"].as_str().context("a login gives a token")?;
+    let token = body["accessToken"].as_str().context("the login response contains no token")?;
     Ok(token.to_owned())
 }
 
@@ -308,7 +308,7 @@ async fn read_all(subject: &Subject, tokens: &Arc<Vec<String>>, count: usize) ->
         readers.push(tokio::spawn(async move {
             let mut connection = Connection::open(address).await?;
             for number in (reader..count).step_by(CONNECTIONS) {
-                let token = tokens.get(number % tokens.len()).context("there are tokens")?;
+                let token = tokens.get(number % tokens.len()).context("no tokens available")?;
                 let answer = connection.exchange(&read_request(token)).await?;
                 anyhow::ensure!(answer.status == 200, "{} {}", answer.status, answer.text());
             }

@@ -43,13 +43,13 @@ pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
         let address = format!("127.0.0.1:{port}");
         let child = serving(&program, &address).await?;
         let subject = Subject {
-            address: address.parse().context("an address")?,
+            address: address.parse().context("invalid address")?,
             pid: child.pid(),
         };
         running.push((subject, child, scratch));
     }
     let mut subjects = running.iter().map(|(subject, ..)| subject.clone());
-    let (guarded, open) = subjects.next().zip(subjects.next()).context("two servers")?;
+    let (guarded, open) = subjects.next().zip(subjects.next()).context("expected two servers")?;
     require_logins(guarded.address, PASSWORD).await?;
     let plan = LoginsPlan {
         guarded,
@@ -105,12 +105,12 @@ pub(super) async fn run_fleet(arguments: FleetArguments) -> anyhow::Result<()> {
 }
 
 fn accounts(text: &str) -> anyhow::Result<Accounts> {
-    let (kind, file) = text.split_once('=').context("KIND=FILE is expected")?;
+    let (kind, file) = text.split_once('=').context("expected KIND=FILE")?;
     let lines = std::fs::read_to_string(file).with_context(|| file.to_owned())?;
     let logins = lines.lines().map(|line| {
         let (name, password) = line
             .split_once('\t')
-            .with_context(|| format!("{file}: a line without a tab"))?;
+            .with_context(|| format!("{file}: a line has no tab separator"))?;
         Ok((name.to_owned(), password.to_owned()))
     });
     Ok(Accounts {

@@ -382,7 +382,7 @@ async fn fan_out(arguments: FanoutArguments) -> anyhow::Result<()> {
             figures.to_string()
         })?;
     }
-    anyhow::ensure!(missing == 0, "{missing} clients were not told");
+    anyhow::ensure!(missing == 0, "clients that were not notified: {missing}");
     Ok(())
 }
 
@@ -417,7 +417,7 @@ async fn come_back(arguments: ComebackArguments) -> anyhow::Result<()> {
     })?;
     anyhow::ensure!(
         figures.missing == 0 && figures.refused == 0,
-        "{} clients were refused, {} never served",
+        "clients rejected: {}, never served: {}",
         figures.refused,
         figures.missing
     );
@@ -474,7 +474,7 @@ async fn ask_for_tools(arguments: ToolsArguments) -> anyhow::Result<()> {
     })?;
     anyhow::ensure!(
         figures.errors == 0,
-        "{} questions had no right answer",
+        "queries that failed or returned an incorrect response: {}",
         figures.errors
     );
     Ok(())
@@ -507,7 +507,7 @@ async fn load(arguments: ConfigArguments) -> anyhow::Result<()> {
             figures.line()
         })?;
     }
-    anyhow::ensure!(wrong == 0, "{wrong} requests were not answered rightly");
+    anyhow::ensure!(wrong == 0, "requests that failed or returned an incorrect response: {wrong}");
     Ok(())
 }
 
@@ -517,7 +517,7 @@ async fn serving(program: &Program, address: &str) -> anyhow::Result<Child> {
     wait_until_it_serves(address, Check::Content, || match child.ended()? {
         None => Ok(()),
         Some(status) => anyhow::bail!(
-            "the server ended ({}); it said:\n{}",
+            "the server exited ({}); output:\n{}",
             describe(status),
             child.said()
         ),
@@ -547,7 +547,7 @@ async fn take_footprint(arguments: FootprintArguments) -> anyhow::Result<()> {
         found.text()
     })?;
     let wrong = found.wrong();
-    anyhow::ensure!(wrong == 0, "{wrong} configs were not given back");
+    anyhow::ensure!(wrong == 0, "configs that could not be read back: {wrong}");
     Ok(())
 }
 
@@ -566,7 +566,7 @@ async fn footprint_of_own(arguments: &FootprintArguments, settle: Duration) -> a
     let mut found = footprint::fill(&plan, &folder, settle).await?;
     found.empty = Some(empty);
     let ended = child.terminate(END_PATIENCE)?;
-    anyhow::ensure!(ended.is_some(), "the server did not end when it was asked to");
+    anyhow::ensure!(ended.is_some(), "the server did not exit after SIGTERM");
     let started = Instant::now();
     let child = serving(&program, &address).await?;
     let seconds = started.elapsed().as_secs_f64();
@@ -596,7 +596,7 @@ fn footprint_plan(arguments: &FootprintArguments, address: &str, pid: u32) -> Pl
 
 fn lone_node(server: &Path, port: u16, scratch: &Scratch) -> anyhow::Result<Program> {
     let path = std::fs::canonicalize(server)
-        .with_context(|| format!("{} (build it, or give --server or --address)", server.display()))?;
+        .with_context(|| format!("{} (build the server, or specify --server or --address)", server.display()))?;
     let environment = [
         ("RNACOS_HTTP_PORT", port.to_string()),
         ("RNACOS_HTTP_CONSOLE_PORT", "0".to_owned()),
@@ -637,7 +637,7 @@ async fn side_by_side(arguments: CompareArguments) -> anyhow::Result<()> {
         report.table()
     })?;
     let wrong: u64 = report.rows.iter().map(|row| row.errors).sum();
-    anyhow::ensure!(wrong == 0, "{wrong} requests were not answered rightly");
+    anyhow::ensure!(wrong == 0, "requests that failed or returned an incorrect response: {wrong}");
     Ok(())
 }
 

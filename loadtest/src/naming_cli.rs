@@ -139,7 +139,7 @@ pub(crate) async fn company(arguments: CompanyArguments) -> anyhow::Result<()> {
     }
     anyhow::ensure!(
         are_well,
-        "something was refused, or a list was short or never right"
+        "a request was rejected, or a list was incomplete or never converged"
     );
     Ok(())
 }
@@ -196,7 +196,7 @@ pub(crate) async fn push(arguments: PushArguments) -> anyhow::Result<()> {
             }
         }
     }
-    anyhow::ensure!(missing == 0, "{missing} subscribers were not told");
+    anyhow::ensure!(missing == 0, "subscribers that were not notified: {missing}");
     Ok(())
 }
 
@@ -234,7 +234,7 @@ pub(crate) async fn storm(arguments: StormArguments) -> anyhow::Result<()> {
             arguments.servers.tell(&figures)?;
         }
     }
-    anyhow::ensure!(missing == 0, "{missing} subscribers were not told of the whole");
+    anyhow::ensure!(missing == 0, "subscribers that did not receive the complete list: {missing}");
     Ok(())
 }
 
@@ -275,7 +275,7 @@ pub(crate) async fn fill(arguments: FillArguments) -> anyhow::Result<()> {
             }
         }
     }
-    anyhow::ensure!(missing == 0, "{missing} instances were not listed");
+    anyhow::ensure!(missing == 0, "instances that were not listed: {missing}");
     Ok(())
 }
 
@@ -319,7 +319,7 @@ pub(crate) async fn spread(arguments: SpreadArguments) -> anyhow::Result<()> {
     let mut all = arguments.servers.all(&scratch).await?;
     // A comparison file may contain single nodes, which cannot be measured here.
     all.retain(|tested| tested.addresses.len() > 1);
-    anyhow::ensure!(!all.is_empty(), "there is no cluster among the servers");
+    anyhow::ensure!(!all.is_empty(), "none of the servers is a cluster");
     let mut missing = 0;
     for _ in 0..arguments.servers.rounds.max(1) {
         for tested in &all {
@@ -333,6 +333,6 @@ pub(crate) async fn spread(arguments: SpreadArguments) -> anyhow::Result<()> {
             arguments.servers.tell(&figures)?;
         }
     }
-    anyhow::ensure!(missing == 0, "{missing} times a node did not see a registration");
+    anyhow::ensure!(missing == 0, "registrations that a node did not see: {missing}");
     Ok(())
 }

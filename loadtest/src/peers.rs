@@ -78,7 +78,7 @@ struct Mute(String);
 
 impl std::fmt::Display for Mute {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "acknowledged and not given back: {}", self.0)
+        write!(f, "an acknowledged write could not be read back: {}", self.0)
     }
 }
 
@@ -115,7 +115,7 @@ impl Running {
             let path = words.next().context("a node's command is empty")?;
             // A path is relative to the working directory of the harness. A name without a path is looked up in PATH.
             let path = if path.contains('/') {
-                std::fs::canonicalize(&path).with_context(|| format!("find {path}"))?
+                std::fs::canonicalize(&path).with_context(|| format!("failed to find {path}"))?
             } else {
                 path.into()
             };
@@ -165,7 +165,7 @@ impl Running {
             if let Some(status) = child.ended()? {
                 let how = crate::process::describe(status);
                 anyhow::bail!(
-                    "{}: node {} ended ({how}); it said:\n{}",
+                    "{}: node {} exited ({how}); output:\n{}",
                     self.peer.name,
                     number + 1,
                     child.said()
@@ -211,15 +211,15 @@ pub async fn wait_until_it_serves(
                 if error.is::<Mute>() {
                     let since = *mute_since.get_or_insert_with(Instant::now);
                     if since.elapsed() > MUTE_PATIENCE {
-                        return Err(error.context(format!("{address} does not serve")));
+                        return Err(error.context(format!("{address} is not serving requests")));
                     }
                 }
             }
-            Err(_) => last = format!("no answer within {} s", PROBE_PATIENCE.as_secs()),
+            Err(_) => last = format!("no response within {} s", PROBE_PATIENCE.as_secs()),
         }
         sleep(Duration::from_millis(50)).await;
     }
-    anyhow::bail!("{address} does not serve what it acknowledges: {last}")
+    anyhow::bail!("{address} does not serve acknowledged writes: {last}")
 }
 
 /// Publishes one config and reads it again, since r-nacos may acknowledge writes and not return them.

@@ -70,7 +70,7 @@ impl Program {
         let inner = command.spawn().map_err(|error| {
             io::Error::new(
                 error.kind(),
-                format!("{} cannot be started: {error}", self.path.display()),
+                format!("failed to start {}: {error}", self.path.display()),
             )
         })?;
         Ok(Child {
@@ -203,7 +203,7 @@ impl Scratch {
         }
         Err(io::Error::new(
             io::ErrorKind::AlreadyExists,
-            "10,000 scratch folders of this process exist",
+            "this process already has 10,000 scratch directories",
         ))
     }
 

@@ -148,16 +148,16 @@ pub async fn run(plan: Plan) -> anyhow::Result<Figures> {
 
 /// Resolves each `host:port`.
 pub(crate) fn resolve(addresses: &[String]) -> anyhow::Result<Vec<SocketAddr>> {
-    anyhow::ensure!(!addresses.is_empty(), "no address given");
+    anyhow::ensure!(!addresses.is_empty(), "no address specified");
     addresses
         .iter()
         .map(|address| {
             let mut found = address
                 .to_socket_addrs()
-                .with_context(|| format!("address {address}"))?;
+                .with_context(|| format!("failed to resolve {address}"))?;
             found
                 .next()
-                .with_context(|| format!("address {address} resolves to nothing"))
+                .with_context(|| format!("{address} does not resolve to any IP address"))
         })
         .collect()
 }
@@ -179,7 +179,7 @@ async fn spent(shared: &Shared) -> anyhow::Result<Spent> {
     let server = if plan.pids.is_empty() {
         None
     } else {
-        Some(procfs::usage(&plan.pids).context("usage of the server processes")?)
+        Some(procfs::usage(&plan.pids).context("failed to read the resource usage of the server processes")?)
     };
     let mut syncs = Some(0.0);
     for address in &shared.addresses {
@@ -213,7 +213,7 @@ fn figures(shared: &Shared, tallies: &[Tally], seconds: f64, spent: Spent, lost:
     let mut operations = 0;
     for tally in tallies {
         all.add(&tally.histogram)
-            .unwrap_or_else(|_| unreachable!("equal bounds"));
+            .unwrap_or_else(|_| unreachable!("the histograms have equal bounds"));
         errors.add(tally.errors.clone());
         operations += tally.operations;
     }
@@ -297,7 +297,7 @@ impl Client {
                 Err(_) => {
                     self.hang_up();
                     Err(Problem::Broken(format!(
-                        "no answer within {} s",
+                        "no response within {} s",
                         PATIENCE.as_secs()
                     )))
                 }
@@ -392,7 +392,7 @@ impl Client {
             );
         }
         let Some(connection) = self.connection.as_mut() else {
-            return Err(Problem::Broken("no connection".into()));
+            return Err(Problem::Broken("not connected".into()));
         };
         let Shared { plan, contents, .. } = &*self.shared;
         if plan.work.is_naming() {
@@ -464,9 +464,9 @@ pub(crate) enum Problem {
 impl std::fmt::Display for Problem {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Refused(words) => write!(f, "refused: {words}"),
-            Self::Wrong(words) => write!(f, "wrong: {words}"),
-            Self::Broken(words) => write!(f, "broken: {words}"),
+            Self::Refused(words) => write!(f, "rejected: {words}"),
+            Self::Wrong(words) => write!(f, "incorrect response: {words}"),
+            Self::Broken(words) => write!(f, "connection error: {words}"),
         }
     }
 }

@@ -43,7 +43,7 @@ pub async fn open_many(
         opening.spawn(async move {
             let _permit = permits.acquire_owned().await?;
             let sdk = timeout(PATIENCE, Sdk::open(address, on_push)).await;
-            sdk.context("no answer")?
+            sdk.context("connection timed out")?
                 .with_context(|| format!("connection {number} to {address}"))
         });
     }
@@ -68,7 +68,7 @@ pub(crate) fn allow_files(wanted: u64) -> anyhow::Result<()> {
     setrlimit(Resource::Nofile, raised)?;
     anyhow::ensure!(
         limit.maximum.is_none_or(|maximum| maximum >= wanted),
-        "{wanted} open files are needed, {:?} are allowed (ulimit -Hn)",
+        "{wanted} open files are needed, but the limit is {:?} (ulimit -Hn)",
         limit.maximum
     );
     Ok(())
@@ -130,7 +130,7 @@ impl IdleFigures {
             value.map_or_else(String::new, |value| format!("  {value:.1} {unit}"))
         };
         let mut line = format!(
-            "{:<24} idle {:>6} clients at {:>5.0} s  {} beats, p50 {} p99 {} µs  {} churned",
+            "{:<24} idle {:>6} clients at {:>5.0} s  {} heartbeats, p50 {} p99 {} µs  {} churned",
             self.name,
             self.clients,
             self.seconds,

@@ -37,17 +37,16 @@ impl Share {
         static NUMBER: AtomicU64 = AtomicU64::new(0);
         anyhow::ensure!(
             (0.1..=1_024.0).contains(&cores),
-            "a share is a number of processors from 0.1 on, not {cores}"
+            "the CPU share must be from 0.1 to 1024 cores, got {cores}"
         );
-        let own = fs::read_to_string("/proc/self/cgroup").context("control groups exist only on Linux")?;
+        let own = fs::read_to_string("/proc/self/cgroup").context("cgroups are only available on Linux")?;
         let mounts = fs::read_to_string("/proc/self/mounts")?;
         let parent = parent(&own, &mounts, |folder| {
             fs::read_to_string(folder.join("cgroup.subtree_control")).unwrap_or_default()
         });
         let Some(parent) = parent else {
             bail!(
-                "this machine has no control groups for processor time (controller `cpu`), so --share is not possible \
-                 here"
+                "--share requires the cgroup `cpu` controller, which is not available on this host"
             );
         };
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);
@@ -58,8 +57,8 @@ impl Share {
         };
         fs::create_dir(&share.folder).with_context(|| {
             format!(
-                "a control group cannot be created in {}, so --share is not possible here: run this as root, or in a \
-                 delegated group (systemd-run --user --scope -p Delegate=yes)",
+                "failed to create a cgroup in {}, which --share requires: run as root, or in a delegated cgroup \
+                 (systemd-run --user --scope -p Delegate=yes)",
                 folder.display()
             )
         })?;

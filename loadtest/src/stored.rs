@@ -25,7 +25,7 @@ pub(crate) async fn publish_all(
     for address in addresses {
         let mut connection = Connection::open(*address)
             .await
-            .with_context(|| format!("connect to {address}"))?;
+            .with_context(|| format!("failed to connect to {address}"))?;
         for key in last.clone() {
             let found = find(plan, contents, *address, &mut connection, key, 0).await?;
             anyhow::ensure!(
@@ -49,7 +49,7 @@ pub async fn publish(
     for (number, address) in addresses.iter().cycle().take(HELPERS).enumerate() {
         let connection = Connection::open(*address)
             .await
-            .with_context(|| format!("connect to {address}"))?;
+            .with_context(|| format!("failed to connect to {address}"))?;
         connections.push((number, connection));
     }
     let publish = connections
@@ -69,10 +69,10 @@ pub async fn publish(
                 );
                 let answer = timeout(PATIENCE, connection.exchange(&request))
                     .await
-                    .context("publish before the run")??;
+                    .context("publish before the run timed out")??;
                 anyhow::ensure!(
                     answer.status == 200,
-                    "publish before the run: {} {}",
+                    "publish before the run failed: {} {}",
                     answer.status,
                     answer.text()
                 );
@@ -96,7 +96,7 @@ pub(crate) async fn read_back(
             let mut missing = Vec::new();
             let mut connection = Connection::open(*address)
                 .await
-                .with_context(|| format!("connect to {address}"))?;
+                .with_context(|| format!("failed to connect to {address}"))?;
             for (key, version) in acknowledged.iter().skip(helper).step_by(HELPERS) {
                 if !find(plan, contents, *address, &mut connection, *key, *version).await? {
                     missing.push((*key, *version));
@@ -108,7 +108,7 @@ pub(crate) async fn read_back(
             errors.lost += 1;
             errors.first.get_or_insert_with(|| {
                 format!(
-                    "{} version {version} was acknowledged and is not on {address}",
+                    "{} version {version} was acknowledged but is missing on {address}",
                     data_id(plan, key)
                 )
             });
@@ -132,7 +132,7 @@ async fn find(
     loop {
         let answer = timeout(PATIENCE, connection.exchange(&request))
             .await
-            .context("read back")??;
+            .context("the read-back request timed out")??;
         if answer.status == 200 && contents.matches(key, version, answer.body) {
             return Ok(true);
         }

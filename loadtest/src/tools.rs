@@ -74,8 +74,8 @@ impl ToolsFigures {
     #[must_use]
     pub fn line(&self) -> String {
         format!(
-            "{} MCP servers released in {:.1} s; {} clients: {:.0} answers/s, p50 {} p99 {} µs, {:.1} % CPU, \
-             {:.0} MiB RSS, {} errors",
+            "{} MCP servers released in {:.1} s; {} clients: {:.0} responses/s, p50 {} p99 {} µs, {:.1} % CPU, {:.0} \
+             MiB RSS, {} errors",
             self.servers,
             self.release_seconds,
             self.clients,
@@ -190,7 +190,7 @@ async fn release(sdk: &mut Sdk, number: usize, tools: usize) -> anyhow::Result<(
     };
     let answer = timeout(PATIENCE, sdk.ask(&request))
         .await
-        .context("no answer")??;
+        .context("request timed out")??;
     understood::<ReleaseMcpServerResponse<'_>>(&answer)?;
     Ok(())
 }

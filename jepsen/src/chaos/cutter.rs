@@ -54,7 +54,7 @@ impl Cutter {
         for (place, spec) in specs.iter_mut().enumerate() {
             let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
                 .await
-                .context("a port for a proxy")?;
+                .context("failed to bind a proxy port")?;
             spec.advertised = listener.local_addr()?.to_string();
             let behind = SocketAddr::new(spec.host, spec.grpc);
             tasks.push(tokio::spawn(accept(Arc::clone(&shared), listener, place, behind)));

@@ -57,7 +57,7 @@ impl Counts {
             format!("only {acknowledged} ledger writes were acknowledged, fewer than {seconds}")
         });
         report.demand(told >= seconds, || {
-            format!("listeners were told of {told} changes only, fewer than {seconds}")
+            format!("listeners were notified of only {told} changes, fewer than {seconds}")
         });
     }
 }
@@ -65,9 +65,9 @@ impl Counts {
 /// Marks the run as void if a requested fault did not happen or had no effect.
 pub(super) fn faults(nemesis: &Nemesis, history: &History, leader_changes: u64, report: &mut Report) {
     report.figure("faults", format!("{:?}", nemesis.done()));
-    report.figure("writes refused for want of space", history.refused_for_space());
+    report.figure("writes rejected for lack of disk space", history.refused_for_space());
     for group in nemesis.missing(history) {
-        report.void(format!("the demanded fault {group:?} did not happen"));
+        report.void(format!("the requested fault {group:?} was not injected"));
     }
     report.demand(nemesis.done().is_empty() || leader_changes > 0, || {
         "the leader never changed".to_owned()

@@ -119,16 +119,17 @@ impl Listeners {
         for (number, notes) in self.notes.iter().enumerate() {
             if let Some((key, has)) = lacks(notes, last) {
                 report.violate(format!(
-                    "listener {number} was not told of the last value of register {key} within {} s: it has {has:?}",
+                    "listener {number} was not notified of the last value of register {key} within {} s: it has \
+                     {has:?}",
                     patience.as_secs()
                 ));
             }
             let notes = notes.lock().unwrap_or_else(PoisonError::into_inner);
             notes.wrong.iter().for_each(|wrong| report.violate(wrong));
         }
-        report.figure("changes told to listeners", self.told());
+        report.figure("change notifications to listeners", self.told());
         report.figure(
-            "listeners had the last values after",
+            "listeners received the final values after",
             format!("{} ms", begun.elapsed().as_millis()),
         );
     }
@@ -178,7 +179,7 @@ impl Listener {
         for id in told {
             match (0..self.registers.used()).find(|key| data_id(*key) == id) {
                 Some(key) => self.read(node, key, polled).await,
-                None => self.complain(format!("was told of {id}, to which it does not listen")),
+                None => self.complain(format!("was notified of {id}, which it does not listen to")),
             }
         }
         true
@@ -207,7 +208,7 @@ impl Listener {
         // and deleted again meanwhile.
         if had == Some(found) && found != ABSENT {
             self.complain(format!(
-                "was told by node {} of a change of register {key}, which holds {found} as before",
+                "was notified by node {} of a change to register {key}, but its value is still {found}",
                 node + 1
             ));
         }

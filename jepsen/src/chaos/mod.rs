@@ -160,7 +160,7 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
     match heal(&mut cluster, plan.limits).await {
         Ok(()) => {
             report.figure(
-                "equal after the last fault within",
+                "converged after the last fault within",
                 format!("{} ms", healed.elapsed().as_millis()),
             );
             let last = last_words(&cluster, &registers, &history, plan.limits, &mut report).await;
@@ -171,7 +171,7 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
         Err(error) => report.violate(format!("after healing: {error:#}")),
     }
     let leader_changes = term(&mut cluster).await.saturating_sub(first_term);
-    report.figure("terms begun", leader_changes);
+    report.figure("new Raft terms", leader_changes);
     drop(cluster);
     judge::faults(&nemesis, &history, leader_changes, &mut report);
     judge::history(&history, &mut report);
@@ -200,7 +200,7 @@ async fn set_up(
     }
     let (disks, faults) = disks(plan, &mut specs, directory, report);
     let network = Network::make(plan.network, &mut specs, directory).await?;
-    report.figure("links are cut by", network.kind());
+    report.figure("partition method", network.kind());
     let cluster = form(specs, &network, plan.limits).await?;
     Ok((disks, faults, network, cluster))
 }
@@ -221,10 +221,10 @@ fn disks(plan: &Plan, specs: &mut [Spec], directory: &Path, report: &mut Report)
             let why = format!("{error:#}");
             if plan.faults.is_some() {
                 report.void(format!(
-                    "no disk can be mounted here (root and loop devices are needed): {why}"
+                    "failed to mount a disk image (requires root and loop devices): {why}"
                 ));
             }
-            report.figure("disks", format!("none: no power cuts, no full disks here: {why}"));
+            report.figure("disks", format!("none: power cut and disk full faults are unavailable: {why}"));
             let possible = wanted.into_iter().filter(|group| !group.needs_disks());
             (Disks::default(), possible.collect())
         }
@@ -287,7 +287,7 @@ async fn last_words(
         for action in [Action::Read, Action::Write(last_value(key))] {
             if let Err(why) = until_done(&mut of_node[node], node, key, action, history, deadline).await {
                 report.violate(format!(
-                    "after healing, register {key}: {action:?} at node {} does not succeed: {why}",
+                    "after healing, register {key}: {action:?} on node {} failed: {why}",
                     node + 1
                 ));
             }
@@ -305,7 +305,7 @@ async fn last_words(
             }
             if found != expected {
                 report.violate(format!(
-                    "after healing, node {} holds {found:?} in register {key}, not its last value",
+                    "after healing, node {} has {found:?} in register {key} instead of its last value",
                     place + 1
                 ));
             }
@@ -365,7 +365,7 @@ fn leave(output: &Path, plan: &Plan, history: &History, report: &Report) -> anyh
     let create = |name: &str| {
         File::create(output.join(name))
             .map(BufWriter::new)
-            .with_context(|| format!("write {name}"))
+            .with_context(|| format!("failed to write {name}"))
     };
     serde_json::to_writer(
         create("history.json")?,

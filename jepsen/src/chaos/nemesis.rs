@@ -226,7 +226,7 @@ impl Nemesis {
                         let (id, seconds) = (place + 1, ground.terminates.as_secs());
                         anyhow::ensure!(
                             ended.is_some(),
-                            "node {id} did not end within {seconds} s of SIGTERM"
+                            "node {id} did not exit within {seconds} s of SIGTERM"
                         );
                     }
                     start(ground, &[place])?;

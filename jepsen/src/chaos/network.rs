@@ -89,11 +89,11 @@ pub fn enter(kind: Kind) -> anyhow::Result<Kind> {
             .args(std::env::args_os().skip(1))
             .env(INSIDE, "1")
             .exec();
-        return Err(error).context("continue inside a network namespace");
+        return Err(error).context("failed to re-execute inside a network namespace");
     }
     anyhow::ensure!(
         kind == Kind::Auto,
-        "network namespaces may not be made here (unshare {options})"
+        "not permitted to create network namespaces (unshare {options})"
     );
     Ok(Kind::Cutter)
 }
@@ -123,7 +123,7 @@ impl Network {
     pub fn kind(&self) -> &'static str {
         match self.links {
             Links::Namespaces { .. } => "network namespaces",
-            Links::Cutter(_) => "TCP cutter",
+            Links::Cutter(_) => "TCP proxy",
         }
     }
 
@@ -247,7 +247,7 @@ fn wait_for_namespace(pid: u32) -> anyhow::Result<()> {
     let own = std::fs::read_link("/proc/self/ns/net")?;
     let deadline = Instant::now() + Duration::from_secs(5);
     while std::fs::read_link(format!("/proc/{pid}/ns/net"))? == own {
-        anyhow::ensure!(Instant::now() < deadline, "no network namespace after 5 s");
+        anyhow::ensure!(Instant::now() < deadline, "network namespace was not created within 5 s");
         std::thread::sleep(Duration::from_millis(2));
     }
     Ok(())

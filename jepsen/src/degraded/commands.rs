@@ -109,7 +109,7 @@ impl Case {
                     history
                         .first()
                         .and_then(|row| row["id"].as_str())
-                        .context("no version")?,
+                        .context("the history contains no version")?,
                 )?;
             }
             Verb::Import => {
@@ -197,7 +197,7 @@ async fn rescue(trial: &Trial, bed: &Testbed, target: &Target) {
         let has_warned = output.contains("stale") || output.contains("newer data");
         anyhow::ensure!(
             values.is_current(&content) || (has_warned && values.is_current_or_stale(&content)),
-            "node {} gave {content:?}, and the output was: {output}",
+            "node {} returned {content:?}, and the output was: {output}",
             target.node + 1
         );
         Ok(())

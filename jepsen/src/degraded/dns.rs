@@ -50,7 +50,7 @@ pub(super) async fn operate(trial: &Trial, target: &Target) {
             };
             anyhow::ensure!(
                 is_allowed,
-                "node {} answers {code} for {service}",
+                "node {} returned {code} for {service}",
                 target.node + 1
             );
             Ok(())

@@ -65,7 +65,7 @@ pub(super) async fn operate(trial: &Trial, target: &Target) {
         admin.register(&service, ip, true).await?;
         anyhow::ensure!(
             admin.instances(&service).await? == [ip],
-            "node {} does not list it",
+            "node {} does not list the instance",
             node + 1
         );
         Ok(())
@@ -102,7 +102,7 @@ async fn read(trial: &Trial, target: &Target, key: &str) -> anyhow::Result<()> {
     };
     anyhow::ensure!(
         is_allowed,
-        "node {}, which is {}, answers {answer:?} for {key}",
+        "node {}, which is {}, returned {answer:?} for {key}",
         target.node + 1,
         target.state.label()
     );
@@ -131,7 +131,7 @@ async fn listen(trial: &Trial, target: &Target) -> anyhow::Result<()> {
     };
     anyhow::ensure!(
         is_allowed,
-        "node {}, which is {}, answers {answer:?}",
+        "node {}, which is {}, returned {answer:?}",
         target.node + 1,
         target.state.label()
     );

@@ -61,7 +61,7 @@ impl Ledger {
                 values.earlier.push(before);
                 Ok(())
             }
-            Outcome::Refused(reason) => anyhow::bail!("writing {item:?} was refused: {reason}"),
+            Outcome::Refused(reason) => anyhow::bail!("writing {item:?} was rejected: {reason}"),
             Outcome::Unknown(reason) => {
                 values.uncertain.push(value);
                 anyhow::bail!("writing {item:?} failed: {reason}")

@@ -80,7 +80,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
             .await
             .with_context(|| format!("{condition} with seed {seed}"))?;
         let summary = format!(
-            "{} checks, {} violated, correct again after {:.0?}, {:.0?} in total",
+            "{} checks, {} violated, recovered after {:.0?}, {:.0?} in total",
             result.checks,
             result.violations.len(),
             result.recovery,

@@ -48,7 +48,7 @@ pub(super) async fn operate(trial: &Trial, target: &Target) {
         let verdict = match answer.is_ok() == must_pass {
             true => Ok(()),
             false => Err(anyhow::anyhow!(
-                "node {}, which is {}, answers {answer:?}",
+                "node {}, which is {}, returned {answer:?}",
                 target.node + 1,
                 target.state.label()
             )),

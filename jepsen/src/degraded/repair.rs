@@ -63,13 +63,13 @@ pub(super) async fn follow_runbook(bed: &mut Testbed) -> anyhow::Result<()> {
     let status = bed.administer(intact, &["cluster", "status"]).await?.text;
     anyhow::ensure!(
         status.contains("Most members are damaged"),
-        "the runbook is not named: {status}"
+        "the status does not mention the runbook: {status}"
     );
     let (_, log) = status
         .lines()
         .filter_map(quarantined_log)
         .max()
-        .with_context(|| format!("no log is named: {status}"))?;
+        .with_context(|| format!("the status does not mention a quarantined log: {status}"))?;
     for node in bed.nodes() {
         bed.stop(node).await?;
     }

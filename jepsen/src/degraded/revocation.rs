@@ -49,7 +49,7 @@ impl Revocation {
             login_token: Session::login(&admin.spec, USER).await?.token,
             api_token: created["data"]["token"]
                 .as_str()
-                .context("no API token")?
+                .context("the response contains no API token")?
                 .to_owned(),
         };
         for token in [&revocation.login_token, &revocation.api_token] {
@@ -58,7 +58,7 @@ impl Revocation {
                 ..admin.clone()
             };
             let written = session.write("permitted", Some(NEW)).await;
-            anyhow::ensure!(written.is_done(), "a write before the revocation: {written:?}");
+            anyhow::ensure!(written.is_done(), "write before the revocation failed: {written:?}");
         }
         Ok(revocation)
     }

@@ -40,11 +40,11 @@ impl Schedules {
         for version in 0..VERSIONS {
             anyhow::ensure!(
                 admin.write(AUDITED, Some(&version.to_string())).await.is_done(),
-                "no publish"
+                "publish failed"
             );
         }
         for (key, after) in [TONIGHT, SOON] {
-            anyhow::ensure!(admin.write(key, Some(OLD)).await.is_done(), "no publish");
+            anyhow::ensure!(admin.write(key, Some(OLD)).await.is_done(), "publish failed");
             let at_ms = u64::try_from(
                 (SystemTime::now() + after)
                     .duration_since(UNIX_EPOCH)?
@@ -62,7 +62,7 @@ impl Schedules {
                 .await;
             anyhow::ensure!(
                 matches!(answer, Outcome::Done(Reply { status: 200, .. })),
-                "scheduling a release: {answer:?}"
+                "failed to schedule a release: {answer:?}"
             );
         }
         Ok(schedules)
@@ -81,7 +81,7 @@ impl Schedules {
         let audit = admin
             .json("GET", "/nacos/v3/console/rnacos/audit", &[("target", AUDITED)])
             .await?;
-        let rows = audit["data"]["items"].as_array().context("no audit log")?.len();
+        let rows = audit["data"]["items"].as_array().context("the response contains no audit log entries")?.len();
         anyhow::ensure!(
             rows == VERSIONS,
             "{rows} audit rows on node {}, expected {VERSIONS}",
@@ -100,7 +100,7 @@ impl Schedules {
             foreign == self.foreign_backups,
             "a backup of another cluster was deleted"
         );
-        anyhow::ensure!(own.len() >= bed.nodes().len(), "some node has no backup: {own:?}");
+        anyhow::ensure!(own.len() >= bed.nodes().len(), "at least one node has no backup: {own:?}");
         for name in own {
             let path = directory.join(name);
             bed.administer(0, &["backup", "verify", &path.to_string_lossy()])

@@ -50,7 +50,7 @@ impl Template {
         retry(START_PATIENCE, async || {
             anyhow::ensure!(
                 !super::schedules::backups(&foreign_backups)?.is_empty(),
-                "no scheduled backup"
+                "no scheduled backup was created"
             );
             Ok(())
         })
@@ -191,7 +191,7 @@ impl Testbed {
 
     pub(super) async fn stop(&mut self, node: usize) -> anyhow::Result<()> {
         let status = self.cluster.nodes[node].terminate(START_PATIENCE).await?;
-        status.map(drop).context("a node does not stop")
+        status.map(drop).context("a node did not stop in time")
     }
 
     pub(super) fn start_stopped(&mut self) -> anyhow::Result<()> {
@@ -220,7 +220,7 @@ impl Testbed {
                     .client(Duration::from_secs(3))
                     .metric("rnacos_disk_space")
                     .await;
-                anyhow::ensure!(space == Some(1.0), "the node does not notice its low volume");
+                anyhow::ensure!(space == Some(1.0), "the node did not detect low disk space");
                 Ok(())
             })
             .await?;

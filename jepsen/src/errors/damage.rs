@@ -40,7 +40,7 @@ pub(super) async fn log(ground: &Ground<'_>) -> anyhow::Result<Shown> {
     let at = flip_in_the_middle(&journal)?;
     node.start()?;
     let words = wait_for_words(&mut node).await;
-    let words = words.with_context(|| format!("after a flipped byte at {at} of {}", journal.display()))?;
+    let words = words.with_context(|| format!("after flipping a byte at offset {at} of {}", journal.display()))?;
     Ok(Shown::Said(words))
 }
 
@@ -55,13 +55,13 @@ async fn wait_for_words(node: &mut Node) -> anyhow::Result<String> {
         let ended = node.ended()?;
         anyhow::ensure!(
             !ended.is_some_and(|status| status.success()),
-            "ended with success:\n{}",
+            "exited with code 0, expected a failure:\n{}",
             node.said()
         );
         if ended.is_none() {
             match publish_reply(node, "damage.new", "must not be taken").await {
                 Outcome::Done(Reply { status: 200, .. }) => {
-                    anyhow::bail!("took a write with a damaged log:\n{}", node.said())
+                    anyhow::bail!("the node accepted a write with a corrupt log:\n{}", node.said())
                 }
                 Outcome::Done(Reply { status, body }) if missing(&body, &WORDS[..1]).is_empty() => {
                     return Ok(format!("HTTP {status}: {body}\n{}", relevant(&node.said())));
@@ -76,7 +76,7 @@ async fn wait_for_words(node: &mut Node) -> anyhow::Result<String> {
             let missing = missing(&node.said(), &WORDS);
             anyhow::ensure!(
                 missing.is_empty(),
-                "its words do not name {missing:?}:\n{}",
+                "the error message does not mention {missing:?}:\n{}",
                 node.said()
             );
             return Ok(relevant(&node.said()));
@@ -87,7 +87,7 @@ async fn wait_for_words(node: &mut Node) -> anyhow::Result<String> {
 
 fn largest_journal(wal: &Path) -> anyhow::Result<PathBuf> {
     let mut found = None;
-    for entry in fs::read_dir(wal).with_context(|| format!("read {}", wal.display()))? {
+    for entry in fs::read_dir(wal).with_context(|| format!("failed to read {}", wal.display()))? {
         let path = entry?.path();
         if path.extension().is_some_and(|extension| extension == "jnl") {
             let used = used_bytes(&fs::read(&path)?);

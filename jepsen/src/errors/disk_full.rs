@@ -34,7 +34,7 @@ pub(super) async fn run(ground: &Ground<'_>) -> anyhow::Result<Shown> {
         Ok(disk) => disk,
         Err(error) => {
             return Ok(Shown::NotPossibleHere(format!(
-                "a tmpfs cannot be mounted here: {error:#}"
+                "failed to mount a tmpfs: {error:#}"
             )));
         }
     };
@@ -52,33 +52,33 @@ async fn fill_and_free(node: &mut Node, disk: &SmallVolume) -> anyhow::Result<Sh
     let mut client = node.client(Duration::from_secs(10));
     anyhow::ensure!(
         client.publish("full", "before").await.is_done(),
-        "no write before"
+        "the write before filling the disk failed"
     );
 
     let filler = fill(disk)?;
     let (status, body) = wait_for(node, |reply| reply.status != 200)
         .await
-        .context("writes go on with a full disk")?;
+        .context("writes are still accepted with a full disk")?;
     let missing = missing(&body, &WORDS);
     anyhow::ensure!(
         missing.is_empty(),
-        "the refusal ({status}) does not name {missing:?}: {body}"
+        "the error response ({status}) does not mention {missing:?}: {body}"
     );
     let read = client.get("full", false).await;
     anyhow::ensure!(
         read == Outcome::Done(Some("before".to_owned())),
-        "reads do not go on: {read:?}"
+        "reads fail with a full disk: {read:?}"
     );
-    anyhow::ensure!(node.runs(), "the node ended: {}", node.said());
+    anyhow::ensure!(node.runs(), "the node exited: {}", node.said());
 
     fs::remove_file(filler)?;
     wait_for(node, |reply| reply.status == 200)
         .await
-        .context("writes are not taken again after room was made")?;
+        .context("writes are still rejected after disk space was freed")?;
     let read = client.get("full", true).await;
     anyhow::ensure!(
         read == Outcome::Done(Some("before".to_owned())),
-        "not what was written before: {read:?}"
+        "the read does not return the earlier write: {read:?}"
     );
     Ok(Shown::Said(format!("HTTP {status}: {body}")))
 }

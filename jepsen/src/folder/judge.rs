@@ -102,12 +102,12 @@ pub struct Inspection {
 impl fmt::Display for Start {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.end, &self.served) {
-            (End::Ended(Some(code)), _) => write!(f, "it ended with exit code {code}")?,
-            (End::Ended(None), _) => f.write_str("a signal ended it")?,
-            (_, Served::Everything) => f.write_str("it serves everything")?,
+            (End::Ended(Some(code)), _) => write!(f, "exited with code {code}")?,
+            (End::Ended(None), _) => f.write_str("terminated by a signal")?,
+            (_, Served::Everything) => f.write_str("serves all data")?,
             (_, Served::Configs(why) | Served::Nothing(why) | Served::Wrong(why)) => f.write_str(why)?,
         }
-        write!(f, "; it said:{}", quoted(&self.said))
+        write!(f, "; output:{}", quoted(&self.said))
     }
 }
 
@@ -117,7 +117,7 @@ pub fn judge(case: &Case, seen: &Seen) -> Result<&'static str, String> {
         judge_start(start)?;
     }
     if let Some(said) = seen.others_ended.first() {
-        return Err(format!("another node ended; it said:{}", quoted(said)));
+        return Err(format!("another node exited; output:{}", quoted(said)));
     }
     let (Some(first), Some(last)) = (seen.starts.first(), seen.starts.last()) else {
         return Err("the node was not started".to_owned());
@@ -152,11 +152,11 @@ fn judge_start(start: &Start) -> Result<(), String> {
         return Err(format!("the node {}", lines.join(" ")));
     }
     match (start.end, &start.served) {
-        (_, Served::Wrong(what)) => Err(format!("a wrong answer: {what}; it said:{}", quoted(&start.said))),
+        (_, Served::Wrong(what)) => Err(format!("incorrect response: {what}; output:{}", quoted(&start.said))),
         (End::Ended(None), _) => Err(format!("the node crashed: {start}")),
-        (End::Ended(Some(0)), _) => Err(format!("the node reports success, but does not run: {start}")),
+        (End::Ended(Some(0)), _) => Err(format!("the node exited with code 0 instead of running: {start}")),
         (End::IgnoredSigterm, _) => Err(format!("the node hangs after SIGTERM: {start}")),
-        (End::Runs, Served::Nothing(_)) => Err(format!("the node neither serves nor ends: {start}")),
+        (End::Runs, Served::Nothing(_)) => Err(format!("the node neither serves requests nor exits: {start}")),
         _ => Ok(()),
     }
 }
@@ -169,35 +169,35 @@ fn judge_passing(
     next: &Start,
 ) -> Result<&'static str, String> {
     if let Some(name) = seen.aside.iter().find(|name| !may_be_aside(name)) {
-        return Err(format!("nothing is damaged, but {name} is in aside/: {first}"));
+        return Err(format!("nothing is corrupt, but {name} was quarantined in aside/: {first}"));
     }
     if next.end != End::Runs || next.served != Served::Everything {
         return Err(format!(
-            "the cause has passed, but the next start does not serve everything: {next}"
+            "the fault was removed, but the next start does not serve all data: {next}"
         ));
     }
     match first.end {
-        End::Runs if seen.fault_happened => Ok("served in spite of the cause"),
-        End::Runs => Ok("the call was not made"),
+        End::Runs if seen.fault_happened => Ok("served despite the fault"),
+        End::Runs => Ok("the system call was not made"),
         _ if complaints(&first.said).any(|line| line.contains(cause)) => {
-            Ok("named the cause, served afterwards")
+            Ok("reported the cause, served afterwards")
         }
-        _ => Err(format!("the failed start does not name \"{cause}\": {first}")),
+        _ => Err(format!("the failed start does not mention \"{cause}\": {first}")),
     }
 }
 
 fn judge_member(seen: &Seen, last: &Start) -> Result<&'static str, String> {
     if last.end != End::Runs || last.served != Served::Everything {
         return Err(format!(
-            "the member has not healed at start {}: {last}",
+            "the member has not recovered at start {}: {last}",
             seen.starts.len()
         ));
     }
     if seen.damaged_table_stays {
-        return Err(format!("the member keeps the damaged table: {last}"));
+        return Err(format!("the member still has the corrupt table: {last}"));
     }
     Ok(if seen.starts.len() > 1 {
-        "healed after a restart"
+        "recovered after a restart"
     } else {
         "healed"
     })
@@ -231,20 +231,20 @@ fn judge_lone(damage: Damage, path: &Path, seen: &Seen, last: &Start) -> Result<
             ));
         }
         if seen.starts.iter().any(|start| start.end == End::Runs) {
-            return Err(format!("the node served, but refuses after a restart: {last}"));
+            return Err(format!("the node served requests, but refuses to after a restart: {last}"));
         }
         if !names_damage(&last.said) {
             return Err(format!(
-                "the node refuses, but does not say what is wrong: {last}"
+                "the node refuses to serve, but does not report the cause: {last}"
             ));
         }
-        return Ok("refused and deleted nothing");
+        return Ok("refused to serve and deleted nothing");
     }
     let is_named = seen.starts.iter().any(|start| names_damage(&start.said));
     match (&last.served, seen.damaged_table_stays) {
-        (Served::Everything, false) => Ok("served everything"),
-        _ if !is_named => Err(format!("the node does not tell of the damage: {last}")),
-        _ => Ok("served all configs and named the damage"),
+        (Served::Everything, false) => Ok("served all data"),
+        _ if !is_named => Err(format!("the node does not report the corruption: {last}")),
+        _ => Ok("served all configs and reported the corruption"),
     }
 }
 
@@ -253,14 +253,14 @@ fn judge_inspection(inspection: &Inspection) -> Result<(), String> {
     let wrong = if !inspection.has_ended || said.contains("panicked at") {
         "panics or hangs".to_owned()
     } else if !inspection.lost.is_empty() {
-        format!("has deleted {:?}", inspection.lost)
+        format!("deleted {:?}", inspection.lost)
     } else if inspection.must_find && !names_damage(said) {
-        "does not find the damaged table".to_owned()
+        "does not detect the corrupt table".to_owned()
     } else {
         return Ok(());
     };
     Err(format!(
-        "`rnacos recover inspect` {wrong}; it said:{}",
+        "`rnacos recover inspect` {wrong}; output:{}",
         quoted(said)
     ))
 }

@@ -71,14 +71,14 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     cases.truncate(plan.cases.unwrap_or(known));
     if plan.list {
         cases.iter().for_each(tell);
-        report.void("the cases were only listed");
+        report.void("the cases were listed, not run");
         return Ok(report);
     }
     let begun = Instant::now();
     let mut outcomes: BTreeMap<String, usize> = BTreeMap::new();
     let (mut tried, mut happened) = (0, 0);
     for case in &cases {
-        let bench = benches.get_mut(&case.shape).context("a case without a sample")?;
+        let bench = benches.get_mut(&case.shape).context("no sample data directory for this case")?;
         let case_begun = Instant::now();
         let seen = bench
             .try_case(case, plan.seed)
@@ -91,11 +91,11 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
                     "jepsen folder --seed {} --on {} --only '{case}'",
                     plan.seed, case.shape
                 );
-                report.violate(format!("{case}: {wrong}\n    repeat: {again}"));
+                report.violate(format!("{case}: {wrong}\n    reproduce with: {again}"));
                 if report.violations().len() <= KEPT_MAX {
                     bench.keep(&scratch.path().join(format!("case-{}", tried + 1)))?;
                 }
-                tell(format!("{case}: {wrong}\n    repeat: {again}"));
+                tell(format!("{case}: {wrong}\n    reproduce with: {again}"));
                 "WRONG".to_owned()
             }
         };
@@ -119,7 +119,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
         report.figure(&outcome, count);
     }
     report.demand(happened > 0 && happened * 2 >= tried, || {
-        format!("the fault happened in only {happened} of {tried} cases")
+        format!("the fault was triggered in only {happened} of {tried} cases")
     });
     Ok(report)
 }
@@ -150,8 +150,8 @@ async fn prepare(
     let tasks: Vec<_> = all.into_iter().map(write).collect();
     let mut benches = BTreeMap::new();
     for (shape, task) in tasks {
-        let bench = task.await?.with_context(|| format!("the sample {shape}"))?;
-        report.figure(&format!("folder {shape}"), bench.sample());
+        let bench = task.await?.with_context(|| format!("failed to create sample {shape}"))?;
+        report.figure(&format!("data directory {shape}"), bench.sample());
         benches.insert(shape, bench);
     }
     Ok(benches)
@@ -167,14 +167,14 @@ async fn choose(
     if !can_trace {
         report.figure(
             "SKIPPED",
-            "failing system calls, because strace is missing or may not trace",
+            "system call failures, because strace is missing or not permitted to trace",
         );
     }
     let can_forbid = trial::without_privileges().is_some();
     if !can_forbid {
         report.figure(
             "SKIPPED",
-            "unreadable files, because setpriv cannot take the rights of root away",
+            "unreadable files, because setpriv cannot drop root privileges",
         );
     }
     let mut cases = Vec::new();

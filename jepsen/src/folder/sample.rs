@@ -128,7 +128,7 @@ impl Sample {
         }
         publish(&mut client, &key(CONFIG_COUNT), "this text is removed").await?;
         let removed = client.remove(&key(CONFIG_COUNT)).await;
-        anyhow::ensure!(removed.is_done(), "removing a config: {removed:?}");
+        anyhow::ensure!(removed.is_done(), "failed to delete a config: {removed:?}");
         cluster.wait_until_equal(HEAL_PATIENCE).await?;
         let (configs, records) = (ask_configs(&mut client).await?, ask_records(&mut client).await?);
         if is_cut {
@@ -168,7 +168,7 @@ impl fmt::Display for Sample {
         };
         write!(
             f,
-            "{} files; {} tables of the state, {} tables and {} journals of the log",
+            "{} files; {} state tables, {} log tables and {} log journals",
             self.image.files.len(),
             count("state", is_table),
             count("wal", is_table),
@@ -191,7 +191,7 @@ async fn publish(client: &mut Client, key: &str, content: &str) -> anyhow::Resul
     loop {
         match client.publish(key, content).await {
             Outcome::Done(()) => return Ok(()),
-            failed => anyhow::ensure!(Instant::now() < deadline, "publishing {key}: {failed:?}"),
+            failed => anyhow::ensure!(Instant::now() < deadline, "failed to publish {key}: {failed:?}"),
         }
         sleep(POLL).await;
     }
@@ -217,7 +217,7 @@ async fn wait_for_table_of_log(folder: &Path) -> anyhow::Result<()> {
     // Keyspace 0 is the list of keyspaces, which always has tables.
     let has_entries = |path: &Path| is_table(path) && !path.starts_with("keyspaces/0");
     while image::count(folder, "wal", has_entries)? == 0 {
-        anyhow::ensure!(Instant::now() < deadline, "the log of an idle node got no table");
+        anyhow::ensure!(Instant::now() < deadline, "the log of an idle node was not flushed to a table");
         sleep(POLL * 10).await;
     }
     Ok(())
@@ -257,7 +257,7 @@ async fn write_until_cut(client: &mut Client, folder: &Path) -> anyhow::Result<(
             break;
         }
     }
-    anyhow::ensure!(is_cut, "the log was not cut after {MEGABYTES_MAX} MB");
+    anyhow::ensure!(is_cut, "the log was not truncated after {MEGABYTES_MAX} MB");
     Ok(())
 }
 
@@ -309,7 +309,7 @@ async fn ask_records(client: &mut Client) -> anyhow::Result<Vec<Question>> {
         );
         let list = ask(client, format!("{history}&search=accurate"), 200, &key).await?;
         let page: serde_json::Value = serde_json::from_str(&list.reply.body)?;
-        for row in page["pageItems"].as_array().context("a history without rows")? {
+        for row in page["pageItems"].as_array().context("the history response contains no rows")? {
             let id = row["id"].to_string();
             questions.push(
                 ask(

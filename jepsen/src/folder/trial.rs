@@ -77,7 +77,7 @@ impl Bench {
         let faults = case::of_calls(&calls, self.folder());
         anyhow::ensure!(
             !faults.is_empty(),
-            "{} shows no call on the folder",
+            "{} shows no system call on the data directory",
             self.trace().display()
         );
         Ok(faults)
@@ -135,7 +135,7 @@ impl Bench {
                 let path = place.path.as_ref().map(|path| self.folder().join(path));
                 strace::failing(&place.call, path.as_deref(), place.number, error, &self.trace())
             }
-            Fault::Damage(..) => anyhow::bail!("damage does not pass"),
+            Fault::Damage(..) => anyhow::bail!("corruption is not a transient fault"),
         };
         let first = self.watch(wrapper, serves).await?;
         let first = self.stop(first).await?;
@@ -304,7 +304,7 @@ impl Bench {
         let key = format!("written.{}", self.configs.len());
         match client.publish(&key, &key).await {
             Outcome::Done(()) => self.configs.push(Question::config(&key, &key)),
-            failed => served = Served::Configs(format!("a publish: {failed:?}")),
+            failed => served = Served::Configs(format!("publish failed: {failed:?}")),
         }
         served
     }

@@ -140,7 +140,7 @@ async fn one_change(
     next: &str,
     diary: &Diary,
 ) -> Result<(), String> {
-    let late = |what: &str| format!("{what}: nothing within {} s", PATIENCE.as_secs());
+    let late = |what: &str| format!("{what}: timed out after {} s", PATIENCE.as_secs());
     let words = |error: CallError| error.to_string();
     listen(listener, key, last).await.map_err(words)?;
     // A push about an earlier change may still have arrived.

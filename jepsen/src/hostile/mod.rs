@@ -84,7 +84,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     let published = node.client(START_PATIENCE).publish(LARGE_KEY, &large).await;
     anyhow::ensure!(
         published.is_done(),
-        "a config of {LARGE_BYTES} bytes: {published:?}"
+        "failed to publish a config of {LARGE_BYTES} bytes: {published:?}"
     );
 
     let diaries = ["gRPC", "listeners", "HTTP", "registry"].map(|name| (name, Arc::new(Diary::default())));
@@ -109,7 +109,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
         memory.watch(&node, Instant::now() + SETTLE).await?;
         left.push(memory.now_mib);
         tell(format!(
-            "round {round}: {} MiB now, {} at most",
+            "round {round}: {} MiB now, {} MiB peak",
             memory.now_mib, memory.most_mib
         ));
     }
@@ -118,7 +118,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
         .for_each(|(_, diary)| diary.ends.store(true, Ordering::Relaxed));
     while clients.join_next().await.is_some() {}
 
-    report.figure("RSS at most", format!("{} MiB", memory.most_mib));
+    report.figure("peak RSS", format!("{} MiB", memory.most_mib));
     report.figure("RSS after each round", format!("{left:?} MiB"));
     judge_memory(&mut report, &left, memory.most_mib);
     for (name, diary) in &diaries {
@@ -127,7 +127,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     judge_log(&mut report, &node.said(), &counts);
     let ended = node.terminate(END_PATIENCE).await?;
     if ended.is_none() {
-        report.violate("the server did not end when it was asked to");
+        report.violate("the server did not exit after SIGTERM");
     }
     Ok(report)
 }
@@ -208,13 +208,13 @@ impl Memory {
 
 fn judge_memory(report: &mut Report, left: &[u64], most_mib: u64) {
     if most_mib > RSS_MAX_MIB {
-        report.violate(format!("the server took {most_mib} MiB, more than {RSS_MAX_MIB}"));
+        report.violate(format!("the server used {most_mib} MiB, more than the limit of {RSS_MAX_MIB} MiB"));
     }
     if let [first, second] = left
         && *second > first + GROWTH_MAX_MIB
     {
         report.violate(format!(
-            "memory grows: {first} MiB after the first round, {second} after the second"
+            "memory usage is growing: {first} MiB after the first round, {second} MiB after the second"
         ));
     }
 }
@@ -237,7 +237,7 @@ fn judge_clients(report: &mut Report, name: &str, diary: &Diary, p99_max: Durati
 }
 
 fn judge_log(report: &mut Report, log: &str, counts: &[(Attack, Arc<AtomicU64>)]) {
-    report.figure("lines of the log", log.lines().count());
+    report.figure("log lines", log.lines().count());
     if log.contains("panicked") {
         report.violate("the server panicked: see its log");
     }
@@ -247,14 +247,14 @@ fn judge_log(report: &mut Report, log: &str, counts: &[(Attack, Arc<AtomicU64>)]
         // 10.
         let who = format!("{}:", source(attack.name));
         let lines: Vec<&str> = log.lines().filter(|line| line.contains(&who)).collect();
-        let first = lines.first().copied().unwrap_or("not named in the log");
+        let first = lines.first().copied().unwrap_or("not mentioned in the log");
         report.figure(
             attack.name,
             format!("{done} times, {} lines: {first}", lines.len()),
         );
-        report.demand(done > 0, || format!("{} did not happen", attack.name));
+        report.demand(done > 0, || format!("attack {} was not executed", attack.name));
         if attack.logged && lines.is_empty() {
-            report.violate(format!("{}: the log does not say who it was", attack.name));
+            report.violate(format!("{}: the log does not identify the source", attack.name));
         }
         if lines.len() > LINES_MAX {
             report.violate(format!("{}: {} lines in the log", attack.name, lines.len()));

@@ -151,7 +151,7 @@ pub(super) async fn over_naming(http: SocketAddr, key: String, diary: Arc<Diary>
                 (Ok(Ok(())), Ok(Ok(read))) if read == expected => {}
                 (wrote, read) => {
                     diary.complain(format!(
-                        "registry client {key}: said {version}: {wrote:?}, read {read:?}"
+                        "registry client {key}: registered version {version}: {wrote:?}, read {read:?}"
                     ));
                     break;
                 }

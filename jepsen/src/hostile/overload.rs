@@ -215,7 +215,7 @@ impl<'a> Scene<'a> {
             &url,
         ];
         let mut wrk = program(self.folder, "wrk", &arguments).start()?;
-        wait_until("wrk ends", self.plan.flooded + HEAL_PATIENCE, async || {
+        wait_until("wrk exits", self.plan.flooded + HEAL_PATIENCE, async || {
             !matches!(wrk.ended(), Ok(None))
         })
         .await?;
@@ -239,7 +239,7 @@ impl<'a> Scene<'a> {
         let refused = "rnacos_grpc_connections_refused_total{reason=\"too_many\"}";
         let mut clients = 0;
         while self.metric(self.leader, refused).await? == 0.0 {
-            anyhow::ensure!(clients < 2 * CONNECTIONS_MAX, "the node does not fill up");
+            anyhow::ensure!(clients < 2 * CONNECTIONS_MAX, "the node did not reach its connection limit");
             clients += 1;
             let name = clients.to_string();
             leaking.connect(&name, &[self.leader], json!({})).await?;
@@ -276,10 +276,10 @@ impl<'a> Scene<'a> {
             .post("/nacos/v1/auth/login", &form)
             .await
         else {
-            anyhow::bail!("no answer to a login");
+            anyhow::bail!("no response to the login request");
         };
         let login: Value = serde_json::from_str(&login.body)?;
-        let token: Arc<str> = login["accessToken"].as_str().context("no token")?.into();
+        let token: Arc<str> = login["accessToken"].as_str().context("the login response contains no token")?.into();
         let (tls, pids) = (
             crowd::trusting(self.certificate.der().clone())?,
             self.cluster.pids(),
@@ -307,14 +307,14 @@ impl<'a> Scene<'a> {
         );
         self.report.figure(
             "time",
-            format!("{took:.1?}; the CPU of the nodes needs {needed:.1?}"),
+            format!("{took:.1?}; CPU time of the nodes: {needed:.1?}"),
         );
         let generated = procfs::usage(&own)?.since(own_before).cpu;
         self.report
-            .figure("CPU of the clients", format!("{generated:.1?}"));
-        self.require(returning.is_empty(), || "clients were not served".to_owned());
+            .figure("client CPU time", format!("{generated:.1?}"));
+        self.require(returning.is_empty(), || "some clients were not served".to_owned());
         self.require(took <= needed.mul_f64(1.5), || {
-            "the storm took more than 1.5 times the time that its CPU needs".to_owned()
+            "the reconnect storm took more than 1.5 times its CPU time".to_owned()
         });
         Ok(())
     }
@@ -355,11 +355,11 @@ impl<'a> Scene<'a> {
         for judge in &subscribers {
             let ((time, least), name) = (judge.short_since(killed, all), judge.sdk.name);
             self.report.figure(
-                &format!("{name}, short list"),
+                &format!("{name}, incomplete list"),
                 format!("{time:.1?}, at least {least} of {all}"),
             );
             self.require(time <= Duration::from_secs(1), || {
-                format!("{name} had a short list for {time:.1?}")
+                format!("{name} had an incomplete list for {time:.1?}")
             });
         }
         Ok(())
@@ -435,7 +435,7 @@ async fn wait_until(
 ) -> anyhow::Result<()> {
     let deadline = Instant::now() + patience;
     while !holds().await {
-        anyhow::ensure!(Instant::now() < deadline, "not within {patience:?}: {what}");
+        anyhow::ensure!(Instant::now() < deadline, "timed out after {patience:?} waiting until {what}");
         sleep(Duration::from_millis(100)).await;
     }
     Ok(())

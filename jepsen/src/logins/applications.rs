@@ -133,7 +133,7 @@ impl Applications {
                 if matches!(&list, Outcome::Done(reply) if missing(&reply.body).is_empty()) {
                     break;
                 }
-                anyhow::ensure!(Instant::now() < deadline, "not all are listed: {list:?}");
+                anyhow::ensure!(Instant::now() < deadline, "not all instances are listed: {list:?}");
                 sleep(POLL).await;
             }
         }
@@ -169,9 +169,9 @@ impl Applications {
             .into_iter()
             .for_each(|what| report.violate(what));
         let answers = self.world.answers.lock().unwrap_or_else(PoisonError::into_inner);
-        report.figure("requests, repeated until answered", &*answers);
+        report.figure("request latency, including retries", &*answers);
         report.demand(answers.count() > 100, || {
-            "hardly anything was answered".to_owned()
+            "too few requests received a response".to_owned()
         });
     }
 }
@@ -236,7 +236,7 @@ impl OverHttp {
             let is_content = |text: &str| text.parse::<u64>().is_ok_and(|read| read <= change);
             if read.as_deref().is_some_and(|text| !is_content(text)) {
                 self.world
-                    .wrong(format!("{config}: {content} was written, {read:?} was read"));
+                    .wrong(format!("{config}: wrote {content}, but read {read:?}"));
             }
             let beat = format!("{INSTANCE}/beat");
             let beat = self.ask("PUT", &beat, &instance).await;
@@ -257,7 +257,7 @@ impl OverHttp {
         let missing = missing(&list);
         if must_be_whole && !missing.is_empty() {
             self.world
-                .wrong(format!("a list lacks the instances {missing:?}"));
+                .wrong(format!("instances {missing:?} are missing from a list"));
         }
     }
 
@@ -285,7 +285,7 @@ impl OverHttp {
                     body,
                 }) => {
                     self.world
-                        .wrong(format!("{method} {path} was refused: {status} {body}"));
+                        .wrong(format!("{method} {path} was rejected: {status} {body}"));
                     return None;
                 }
                 other => last = format!("{other:?}"),
@@ -294,7 +294,7 @@ impl OverHttp {
             sleep(POLL).await;
         }
         self.world
-            .wrong(format!("{method} {path} was repeated and failed: {last}"));
+            .wrong(format!("{method} {path} failed after retries: {last}"));
         None
     }
 }
@@ -386,7 +386,7 @@ impl OverGrpc {
     fn note(&self, answer: &Result<(), Failure>) {
         if let Err(Failure::Refused(why)) = answer {
             self.world
-                .wrong(format!("application {} was refused: {why}", self.number));
+                .wrong(format!("application {} was rejected: {why}", self.number));
         }
     }
 }

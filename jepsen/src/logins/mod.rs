@@ -57,9 +57,9 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
         administrator.without_login(0).await?,
         applications.without_login(),
     );
-    report.figure("applications without a login", noted.len());
+    report.figure("unauthenticated applications", noted.len());
     report.demand(noted == known, || {
-        format!("noted without a login: {noted:?}, there are {known:?}")
+        format!("observed unauthenticated applications {noted:?}, expected {known:?}")
     });
 
     administrator.make_user().await?;
@@ -69,17 +69,17 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     sleep(WATCHED_FOR).await;
     let left = administrator.without_login(since).await?;
     report.demand(left.is_empty(), || {
-        format!("still noted without a login: {left:?}")
+        format!("applications still observed as unauthenticated: {left:?}")
     });
 
     administrator.require_logins().await?;
-    tell("logins are required");
+    tell("enabled client authentication");
     sleep(WATCHED_FOR).await;
     let stranger = Client::new(cluster.addresses()[1], HEAL_PATIENCE)
         .publish("stranger", "1")
         .await;
     report.demand(matches!(stranger, Outcome::Refused(_)), || {
-        format!("a stranger's write was answered {stranger:?}")
+        format!("an unauthenticated write returned {stranger:?}")
     });
     for node in &mut cluster.nodes {
         restart(node).await?;
@@ -95,7 +95,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
 async fn restart(node: &mut crate::node::Node) -> anyhow::Result<()> {
     anyhow::ensure!(
         node.terminate(HEAL_PATIENCE).await?.is_some(),
-        "node {} did not end by itself",
+        "node {} did not shut down gracefully",
         node.spec.id
     );
     node.start()?;
@@ -151,7 +151,7 @@ impl Administrator {
     async fn token_of(&mut self, user: &str) -> anyhow::Result<String> {
         let form = encode(&[("username", user), ("password", PASSWORD)]);
         let Outcome::Done(reply) = self.client.post("/nacos/v1/auth/login", &form).await else {
-            anyhow::bail!("the login was not answered");
+            anyhow::bail!("no response to the login request");
         };
         let answer: Value = serde_json::from_str(&reply.body).unwrap_or_default();
         let is_real = answer["tokenTtl"].as_u64().is_some_and(|seconds| seconds > 600);

@@ -44,7 +44,7 @@ pub async fn run(server: &Path, scratch: &Scratch, own_ports: bool) -> anyhow::R
         });
         if answer != right {
             report.violate(format!(
-                "a registration on node {} was answered {answer:?}, not ok",
+                "registration on node {} returned {answer:?}, expected ok",
                 place + 1
             ));
         }
@@ -55,12 +55,12 @@ pub async fn run(server: &Path, scratch: &Scratch, own_ports: bool) -> anyhow::R
         match all_listed(Client::new(node, SPREAD)).await {
             Ok(()) => complete += 1,
             Err(found) => report.violate(format!(
-                "node {} lists {found}, not the three that were registered",
+                "node {} lists {found}, expected the three registered instances",
                 place + 1
             )),
         }
     }
-    report.figure("nodes that list all three", complete);
+    report.figure("nodes that list all three instances", complete);
     report.figure(
         "after the last registration, at most",
         format!("{} ms", begun.elapsed().as_millis()),

@@ -186,7 +186,8 @@ fn losses(
         let all_knew = taught <= end.asked && !troubles.any_dead(taught, end.asked);
         if all_knew && is_kept(judged.life, end.asked) {
             findings.violations.push(format!(
-                "loss: node {} answered 20404 to a beat of instance {} of service {service} at {}, which all nodes knew",
+                "loss: node {} returned 20404 to a heartbeat of instance {} of service {service} at {}, although all \
+                 nodes knew the instance",
                 node + 1,
                 judged.life.instance,
                 seconds(end.asked)
@@ -231,8 +232,8 @@ fn emptiness(
             continue;
         }
         findings.violations.push(format!(
-            "empty: node {} listed nobody of service {service} at {}, {:.2} s after its start, though {there} were \
-             there when it died at {}",
+            "empty: node {} listed no instances of service {service} at {}, {:.2} s after its start, although \
+             {there} were registered when it died at {}",
             node + 1,
             seconds(empty.asked),
             (empty.asked - started) as f64 / SECOND as f64,
@@ -361,9 +362,9 @@ fn ghosts(
             }
             if shows && (again || too_late) {
                 let why = if again {
-                    "had forgotten it before"
+                    "had already removed it earlier"
                 } else {
-                    "should have learnt of it"
+                    "should have known that by then"
                 };
                 findings.violations.push(format!(
                     "ghost: node {} listed instance {} of service {service} at {}, which ended at {}, and {why}",
@@ -464,14 +465,14 @@ fn stamps(node: usize, service: u32, lists: &[&Seen], findings: &mut Findings) {
         let changed = seen.hosts != highest.hosts;
         if seen.stamp < highest.stamp || (changed && seen.stamp == highest.stamp) {
             findings.violations.push(format!(
-                "stamp: node {} answered service {service} with stamp {} at {}, after {} at {}{}",
+                "stamp: node {} returned service {service} with stamp {} at {}, after {} at {}{}",
                 node + 1,
                 seen.stamp,
                 seconds(seen.asked),
                 highest.stamp,
                 seconds(highest.asked),
                 if changed {
-                    ", with another content"
+                    ", with different content"
                 } else {
                     ", with the same content"
                 }
@@ -506,7 +507,7 @@ fn pushes(record: &Record, troubles: &Troubles, findings: &mut Findings) {
         let restarted = troubles.dead(seen.node, first.asked, seen.answered);
         if first.hosts != seen.hosts && !restarted && told.insert((seen.node, seen.service)) {
             findings.violations.push(format!(
-                "stamp: node {} showed service {} with stamp {} and two contents, {:?} at {} and {:?} at {}",
+                "stamp: node {} returned service {} with stamp {} and two different lists, {:?} at {} and {:?} at {}",
                 seen.node + 1,
                 seen.service,
                 seen.stamp,
@@ -535,7 +536,7 @@ fn availability(record: &Record, troubles: &Troubles, nodes: usize, findings: &m
     for ((node, what), all) in wrong {
         let Some(first) = all.first() else { continue };
         findings.violations.push(format!(
-            "unavailable: node {} did not answer {} times to {what:?} as it should, first over {:?} from {} to {}: {}",
+            "unavailable: node {} failed to respond correctly {} times to {what:?}, first over {:?} from {} to {}: {}",
             node + 1,
             all.len(),
             first.way,

@@ -204,6 +204,6 @@ impl GrpcClient {
 fn settled<T>(outcome: Result<Result<T, CallError>, tokio::time::error::Elapsed>) -> Result<T, String> {
     match outcome {
         Ok(outcome) => outcome.map_err(|error| error.to_string()),
-        Err(_) => Err(format!("no answer within {} s", PATIENCE.as_secs())),
+        Err(_) => Err(format!("no response within {} s", PATIENCE.as_secs())),
     }
 }

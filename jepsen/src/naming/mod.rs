@@ -88,7 +88,7 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
         spec.extra.extend(plan.environment.iter().cloned());
     }
     let mut network = Network::make(plan.network, &mut specs, directory).await?;
-    report.figure("links are cut by", network.kind());
+    report.figure("partition method", network.kind());
     let mut cluster = form(specs, &network, plan.limits).await?;
 
     let history = History::begin();
@@ -100,7 +100,7 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
     });
     let mut readers = readers(&world);
     report.figure(
-        "a new cluster answers lists after",
+        "a new cluster serves instance lists after",
         millis(all_answer(&world, &mut readers, plan.limits.start).await?),
     );
     // Answers before this point are not part of the run.
@@ -123,7 +123,7 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
     }
     for (place, node) in cluster.nodes.iter_mut().enumerate() {
         if !node.runs() {
-            report.violate(format!("node {} has ended by itself: {}", place + 1, node.said()));
+            report.violate(format!("node {} exited unexpectedly: {}", place + 1, node.said()));
         }
     }
     cluster.repair(plan.limits.start).await?;
@@ -133,7 +133,7 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
     judge(&record, &nemesis, &history, plan, &mut report);
     serde_json::to_writer(fs::File::create(output.join("record.json"))?, &record)?;
     serde_json::to_writer_pretty(fs::File::create(output.join("report.json"))?, &report)?;
-    tell(format!("the record is in {}", output.display()));
+    tell(format!("the history is saved in {}", output.display()));
     Ok(report)
 }
 
@@ -155,7 +155,7 @@ async fn converge(world: &Arc<World>, told: &Told, plan: &Plan, report: &mut Rep
     world.settle.store(true, Ordering::Relaxed);
     let mut readers = readers(world);
     match all_answer(world, &mut readers, plan.limits.start).await {
-        Ok(taken) => report.figure("healed, all answer after", millis(taken)),
+        Ok(taken) => report.figure("healed, all nodes respond after", millis(taken)),
         Err(error) => {
             report.violate(format!("after healing: {error:#}"));
             return;
@@ -163,9 +163,9 @@ async fn converge(world: &Arc<World>, told: &Told, plan: &Plan, report: &mut Rep
     }
     let patience = EQUAL_WITHIN * plan.patience;
     match equal_within(world, &mut readers, patience).await {
-        Ok(taken) => report.figure("all nodes equal after", millis(taken)),
+        Ok(taken) => report.figure("all nodes converged after", millis(taken)),
         Err(differ) => report.violate(format!(
-            "after healing nodes differ for {} s: {differ}",
+            "nodes have not converged {} s after healing: {differ}",
             patience.as_secs()
         )),
     }
@@ -175,7 +175,7 @@ async fn converge(world: &Arc<World>, told: &Told, plan: &Plan, report: &mut Rep
     }
     let settled = world.settled.load(Ordering::Relaxed);
     report.demand(settled == CLIENTS, || {
-        format!("{} clients could not get what they wanted", CLIENTS - settled)
+        format!("{} clients did not reach their desired state", CLIENTS - settled)
     });
     // Instances of dead clients must expire first. This takes their timeout, the grace period and the delay of
     // timers.
@@ -189,12 +189,12 @@ async fn converge(world: &Arc<World>, told: &Told, plan: &Plan, report: &mut Rep
     match wrong {
         None => {
             report.figure(
-                "lists and subscribers are the model's after",
+                "lists and subscribers match the model after",
                 millis(begun.elapsed()),
             );
             sleep(plan.rest).await;
             if let Some(wrong) = model_differs(world, told, &mut readers).await {
-                report.violate(format!("at the very end: {wrong}"));
+                report.violate(format!("in the final check: {wrong}"));
             }
         }
         Some(wrong) => report.violate(format!("at the end: {wrong}")),
@@ -219,7 +219,7 @@ fn readers(world: &World) -> Vec<Client> {
 async fn all_answer(world: &World, readers: &mut [Client], patience: Duration) -> anyhow::Result<Duration> {
     let begun = Instant::now();
     while let Err(why) = all_lists(world, readers).await {
-        anyhow::ensure!(begun.elapsed() < patience, "not all nodes answer lists: {why}");
+        anyhow::ensure!(begun.elapsed() < patience, "not all nodes serve instance lists: {why}");
         sleep(POLL).await;
     }
     Ok(begun.elapsed())
@@ -305,14 +305,15 @@ async fn model_differs(world: &World, told: &Told, readers: &mut [Client]) -> Op
             let listed = lists.get(number).unwrap_or(&nothing);
             if !same(listed, wanted) {
                 return Some(format!(
-                    "node {} lists {listed:?} of service {number}, alive are {wanted:?}",
+                    "node {} lists {listed:?} for service {number}, expected {wanted:?}",
                     node + 1
                 ));
             }
             let told = told.lock().unwrap_or_else(PoisonError::into_inner);
             if let Some(told) = told.get(&(node, *number)).filter(|told| !same(told, wanted)) {
                 return Some(format!(
-                    "the subscriber of node {} was told last of {told:?} of service {number}, alive are {wanted:?}",
+                    "the last push to the subscriber on node {} was {told:?} for service {number}, expected \
+                     {wanted:?}",
                     node + 1
                 ));
             }
@@ -337,8 +338,9 @@ fn stamps_at_the_end(world: &World, report: &mut Report) {
                 .find(|seen| seen.service == service && seen.stamp >= stamp && seen.hosts != hosts);
             if let Some(newer) = newer {
                 wrong.push(format!(
-                    "stamp: at the end node {} shows service {service} with stamp {stamp}, but node {} showed another \
-                     content with {} before: an SDK that comes from there drops it",
+                    "stamp: at the end, node {} returns service {service} with stamp {stamp}, but node {} earlier \
+                     returned different content with stamp {}: an SDK that reconnects from that node would discard \
+                     the list",
                     node + 1,
                     newer.node + 1,
                     newer.stamp
@@ -363,7 +365,7 @@ fn judge(record: &Record, nemesis: &Nemesis, history: &History, plan: &Plan, rep
         .for_each(|violation| report.violate(violation));
     report.figure("faults", format!("{:?}", nemesis.done()));
     for group in nemesis.missing(history) {
-        report.void(format!("the demanded fault {group:?} did not happen"));
+        report.void(format!("the requested fault {group:?} was not injected"));
     }
     let ended = |how: Ending| {
         let ends = record.lives.values().filter_map(|life| life.end);
@@ -386,33 +388,33 @@ fn judge(record: &Record, nemesis: &Nemesis, history: &History, plan: &Plan, rep
         ),
     );
     let pushes = record.seen.iter().filter(|seen| seen.via != Via::List).count();
-    report.figure("beats over HTTP", beats);
+    report.figure("HTTP heartbeats", beats);
     report.figure("lists seen", record.seen.len() - pushes);
     report.figure("pushes seen", pushes);
     report.figure(
-        "lists judged for losses, for ghosts",
+        "lists checked for lost instances, for ghost instances",
         format!("{judged_present}, {judged_absent}"),
     );
-    report.figure("answered by nodes cut off alone", format!("{alone:?}"));
+    report.figure("requests served by isolated nodes", format!("{alone:?}"));
     for what in [What::Register, What::Beat, What::Deregister, What::List] {
         report.figure(
-            &format!("{what:?}, answered by nodes that ran"),
+            &format!("{what:?}, served by running nodes"),
             latencies(record, what),
         );
     }
     let seconds = usize::try_from(plan.duration.as_secs()).unwrap_or(usize::MAX);
     report.demand(registered + beats >= ACTS_PER_SECOND * seconds, || {
-        format!("only {registered} registrations and {beats} beats were acknowledged")
+        format!("only {registered} registrations and {beats} heartbeats were acknowledged")
     });
     report.demand(judged_present > 0 && judged_absent > 0, || {
-        "nothing was judged".to_owned()
+        "too few lists were checked for lost and ghost instances".to_owned()
     });
     let answered_alone: usize = alone.values().sum();
     let cuts = plan.faults.contains(&Group::Partition) && seconds >= 60;
     report.demand(!cuts || answered_alone >= ALONE_MIN, || {
-        format!("nodes cut off alone answered {answered_alone} requests only")
+        format!("isolated nodes served only {answered_alone} requests")
     });
-    report.demand(pushes > 0, || "nothing was pushed".to_owned());
+    report.demand(pushes > 0, || "no pushes were received".to_owned());
 }
 
 /// Duration of successful requests to running nodes.

@@ -73,7 +73,7 @@ pub async fn list_once(
     let outcome = client.send(&request).await;
     if connections > 0 && connections == client.connections() && matches!(outcome, Outcome::Unknown(_)) {
         // The connection was idle, and may have been closed meanwhile.
-        return Err("a connection has ended".to_owned());
+        return Err("a connection was closed".to_owned());
     }
     let reply = match outcome {
         Outcome::Done(Reply { status: 200, body }) => Ok(body),

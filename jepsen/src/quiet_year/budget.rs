@@ -109,7 +109,7 @@ impl Gauge {
             .filter_map(|series| {
                 let (first, last) = (series.first()?.0, series.last()?.0);
                 Some(format!(
-                    "from day {first} to day {last}, most of all {}",
+                    "from day {first} to day {last}, at worst {}",
                     worst_of(series)
                 ))
             })

@@ -88,7 +88,7 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
     for day in 1..=plan.days {
         if let Err(error) = year.pass(day, plan).await {
             let said = fs::read_to_string(year.node.spec.directory.join("output.log"))?;
-            report.violate(format!("day {day}: {error:#}; the node said:\n{}", tail(&said)));
+            report.violate(format!("day {day}: {error:#}; node output:\n{}", tail(&said)));
             break;
         }
     }
@@ -103,8 +103,8 @@ pub async fn run(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Resul
         year.check_configs(&mut report).await;
     }
     report.figure("days", year.day);
-    for (name, gauge) in [("folder", &year.folder), ("memory of a start", &year.memory)] {
-        report.figure(&format!("{name}, nearest to its limit"), gauge.worst());
+    for (name, gauge) in [("data directory", &year.folder), ("startup memory", &year.memory)] {
+        report.figure(&format!("{name}, closest to its limit"), gauge.worst());
         for excess in gauge.excesses() {
             report.violate(format!("the {name} is too large {excess}"));
         }
@@ -116,7 +116,7 @@ impl Year {
     async fn begin(server: &Path, scratch: &Scratch, plan: &Plan) -> anyhow::Result<Self> {
         anyhow::ensure!(
             plan.library.exists(),
-            "{} is missing: install the Debian package faketime, or name the library with --library",
+            "{} is missing: install the Debian package faketime, or specify the library with --library",
             plan.library.display()
         );
         let clock = scratch.path().join("clock");
@@ -204,12 +204,12 @@ impl Year {
             patience
         };
         let (pid, limit) = (
-            self.node.pid().context("no process")?,
+            self.node.pid().context("the node is not running")?,
             self.budget.folder_max(day),
         );
         sleep_until(begun + DAY_LASTS).await;
         let bytes = loop {
-            anyhow::ensure!(self.node.runs(), "the node has ended");
+            anyhow::ensure!(self.node.runs(), "the node has exited");
             let bytes = allocated(&self.node.spec.data, pid)?;
             if bytes <= limit || begun.elapsed() > patience {
                 break bytes;
@@ -217,11 +217,11 @@ impl Year {
             sleep(POLL * 10).await;
         };
         self.folder.add(day, bytes, limit);
-        let mut line = format!("day {day}: folder {} of {} MiB", bytes / MIB, limit / MIB);
+        let mut line = format!("day {day}: data directory {} of {} MiB", bytes / MIB, limit / MIB);
         if has_started {
             let (peak, limit) = (procfs::usage(&[pid])?.rss_peak_bytes, self.budget.memory_max());
             self.memory.add(day, peak, limit);
-            line += &format!(", memory of the start {} of {} MiB", peak / MIB, limit / MIB);
+            line += &format!(", startup memory {} of {} MiB", peak / MIB, limit / MIB);
         }
         tell(line);
         Ok(())
@@ -246,7 +246,7 @@ impl Year {
                         Some(text) => client.publish(&key, &text).await,
                         None => client.remove(&key).await,
                     };
-                    anyhow::ensure!(outcome.is_done(), "changing {key}: {outcome:?}");
+                    anyhow::ensure!(outcome.is_done(), "failed to change {key}: {outcome:?}");
                 }
                 Ok(())
             });
@@ -280,7 +280,7 @@ impl Year {
             Outcome::Done(Reply { status: 200, body }) if body.contains(&format!(":{IMPORTED_CONFIGS}")) => {
                 Ok(())
             }
-            other => anyhow::bail!("the import: {:.500}", format!("{other:?}")),
+            other => anyhow::bail!("import failed: {:.500}", format!("{other:?}")),
         }
     }
 
@@ -306,12 +306,12 @@ impl Year {
             .call("GET", "/nacos/v3/console/rnacos/audit?pageSize=1")
             .await;
         let Outcome::Done(Reply { status: 200, body }) = &answer else {
-            anyhow::bail!("the audit: {answer:?}");
+            anyhow::bail!("failed to read the audit log: {answer:?}");
         };
         let page: serde_json::Value = serde_json::from_str(body)?;
         let at_ms = page["data"]["items"][0]["atMs"]
             .as_u64()
-            .with_context(|| format!("the audit: {body}"))?;
+            .with_context(|| format!("unexpected audit log response: {body}"))?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
         Ok((at_ms / 1_000 + DAY_SECONDS / 2).saturating_sub(now) / DAY_SECONDS)
     }
@@ -322,7 +322,7 @@ impl Year {
         for (config, version) in &self.versions {
             let key = key(*config);
             if client.get(&key, false).await != Outcome::Done(self.text(*config, *version)) {
-                report.violate(format!("{key} does not read as it was written last"));
+                report.violate(format!("{key} does not have the content that was last written"));
             }
             let recent = self.budget.changes_since(&key, self.day.saturating_sub(29));
             if recent > 0 {

@@ -70,13 +70,13 @@ pub(super) async fn list(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     let pushed_bytes = |clients: &[Sdk]| clients.iter().map(|sdk| sdk.pushed().1).sum::<u64>();
     let (before, begun) = (pushed_bytes(&clients), Instant::now());
     register(&mut newcomer, SERVICE, instances..instances + 1, &described).await?;
-    until("all have the change", || {
+    until("the change to reach all subscribers", || {
         clients.iter().all(|sdk| sdk.pushed().0 >= 2)
     })
     .await?;
     let seconds = begun.elapsed().as_secs_f64();
     let checking = count.div_ceil(CHECKING_EVERY);
-    anyhow::ensure!(complete.load(Relaxed) == checking, "a list lacks instances");
+    anyhow::ensure!(complete.load(Relaxed) == checking, "a list is missing instances");
     Ok(vec![
         ("instances", instances as f64),
         ("subscribers", count as f64),
@@ -125,12 +125,12 @@ pub(super) async fn config(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     let read: ConfigQueryResponse<'_> = understood(&answer)?;
     anyhow::ensure!(
         read.content.as_deref() == Some(&*content),
-        "the config has another content"
+        "the config has unexpected content"
     );
     let expected = other.ask_and_count(&large).await?;
     anyhow::ensure!(
         sizes.iter().all(|size| *size == expected),
-        "a reader has another answer"
+        "a reader received a response of unexpected size"
     );
     Ok(vec![
         ("readers", sizes.len() as f64),
@@ -162,7 +162,7 @@ fn properties(bytes: usize) -> String {
 async fn until(what: &str, is_true: impl Fn() -> bool) -> anyhow::Result<()> {
     let deadline = Instant::now() + PATIENCE;
     while !is_true() {
-        anyhow::ensure!(Instant::now() < deadline, "waited in vain: {what}");
+        anyhow::ensure!(Instant::now() < deadline, "timed out waiting for {what}");
         sleep(POLL).await;
     }
     Ok(())

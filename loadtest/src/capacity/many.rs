@@ -52,7 +52,7 @@ pub(super) async fn watches(plan: &CapacityPlan, case: Case) -> anyhow::Result<F
     let full = plan.usage()?;
     anyhow::ensure!(
         clients.iter().all(Sdk::usable),
-        "the node has closed a connection"
+        "the node closed a connection"
     );
     Ok(vec![
         ("clients", count as f64),
@@ -105,7 +105,7 @@ pub(super) async fn instances(plan: &CapacityPlan) -> anyhow::Result<Figures> {
         while listed_count(plan).await? == listed {
             anyhow::ensure!(
                 Instant::now() < deadline,
-                "the instances of a closed connection stay"
+                "the instances of a closed connection were not removed"
             );
             sleep(SETTLE).await;
         }

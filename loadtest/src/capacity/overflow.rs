@@ -53,7 +53,7 @@ pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     figures.push(("MiB with them", mib(plan.usage()?.rss_bytes)));
 
     let failure = loop {
-        anyhow::ensure!(held.len() < CONNECTIONS_MAX, "no connection was refused");
+        anyhow::ensure!(held.len() < CONNECTIONS_MAX, "no connection was rejected");
         match plan.open_many(AT_ONCE).await {
             Ok(more) => held.extend(more),
             Err(error) => break error,
@@ -64,14 +64,14 @@ pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<Figures> {
     understood::<HealthCheckResponse<'_>>(&answer)?;
     anyhow::ensure!(
         held.iter().all(Sdk::usable),
-        "the node has closed a connection that it had accepted"
+        "the node closed a connection that it had accepted"
     );
     // The request for the metrics needs a file.
     held.pop();
     let refused = metric(plan.address, "rnacos_grpc_connections_refused_total").await;
     anyhow::ensure!(
         refused > Some(0.0),
-        "the node has refused no connection: {failure:#}"
+        "the node reports no rejected connections: {failure:#}"
     );
     Ok(figures)
 }
@@ -109,5 +109,5 @@ async fn fill(
             return Ok(accepted.into_inner());
         }
     }
-    anyhow::bail!("nothing was refused with \"{refusal}\"")
+    anyhow::bail!("no request was rejected with \"{refusal}\"")
 }

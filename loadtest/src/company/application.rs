@@ -215,7 +215,7 @@ async fn stay_at(
     *locked(&application.settled_at) = Some(node);
     loop {
         tokio::select! {
-            () = sdk.ended() => anyhow::bail!("the node has closed the connection"),
+            () = sdk.ended() => anyhow::bail!("the node closed the connection"),
             () = application.changed.notified() => announce(company, number, &mut sdk).await?,
             () = sleep(CHECK_EVERY) => {
                 understood::<HealthCheckResponse<'_>>(&ask(&mut sdk, &HealthCheckRequest::default()).await?)?;
@@ -250,7 +250,7 @@ async fn start(company: &Arc<Company>, number: usize, node: usize) -> anyhow::Re
         };
         let answer = ask(&mut sdk, &request).await?;
         let list = understood::<SubscribeServiceResponse<'_>>(&answer)?.service_info;
-        company.note_list(number, &list.context("an answer without a service")?);
+        company.note_list(number, &list.context("the response contains no service")?);
     }
     let own = company.service_name(number / SERVICE_SIZE);
     let context = |config| ListenContext {
@@ -274,5 +274,5 @@ async fn announce(company: &Company, number: usize, sdk: &mut Sdk) -> anyhow::Re
 }
 
 async fn ask(sdk: &mut Sdk, request: &impl Message) -> anyhow::Result<Payload> {
-    Ok(timeout(PATIENCE, sdk.ask(request)).await.context("no answer")??)
+    Ok(timeout(PATIENCE, sdk.ask(request)).await.context("request timed out")??)
 }

@@ -117,7 +117,7 @@ impl Ledger {
         found.empty += u64::from(missing.len() == alive.len());
         found
             .first
-            .get_or_insert_with(|| format!("service {service} without {missing:?}: {listed:?}"));
+            .get_or_insert_with(|| format!("service {service} is missing {missing:?}: {listed:?}"));
     }
 
     /// What readers of both sides have found: here, and there.

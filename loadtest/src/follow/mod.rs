@@ -111,14 +111,14 @@ impl fmt::Display for Followed {
         for arrival in &self.arrivals {
             writeln!(
                 f,
-                "  {} arrives after {} ms, at most {} ms",
+                "  {} is synced after {} ms, max {} ms",
                 arrival.what, arrival.p50_ms, arrival.longest_ms
             )?;
         }
         for costs in &self.costs {
             writeln!(
                 f,
-                "  {}: {} MiB before, {} MiB at most, {:.1} s CPU for the copy, {:.1} % CPU afterwards",
+                "  {}: {} MiB before, {} MiB peak, {:.1} s CPU for the initial sync, {:.1} % CPU afterwards",
                 costs.server,
                 costs.before_mib,
                 costs.peak_mib,
@@ -147,7 +147,7 @@ pub async fn run(plan: &FollowPlan) -> anyhow::Result<Followed> {
     // Our server removes more than a tenth of all copies within a minute only after 30 s.
     anyhow::ensure!(
         copies >= plan.changes * 10,
-        "with {} changes, each side needs {} instances, not {copies}",
+        "with {} changes, each side needs {} instances, got {copies}",
         plan.changes,
         plan.changes * 10
     );
@@ -277,7 +277,7 @@ async fn wait_until_copied(plan: &FollowPlan, console: &mut Asker) -> anyhow::Re
             return Ok(());
         }
         let is_late = begun.elapsed() > COPY_PATIENCE;
-        anyhow::ensure!(!is_late, "not everything was copied: {status}");
+        anyhow::ensure!(!is_late, "the initial sync did not complete in time: {status}");
         sleep(Duration::from_millis(500)).await;
     }
 }
@@ -317,7 +317,7 @@ async fn arrivals(plan: &FollowPlan, here: SocketAddr, there: SocketAddr) -> any
             ("a config changed", contents),
             ("a config created", created),
             ("an instance registered", comings),
-            ("an instance gone", goings),
+            ("an instance deregistered", goings),
         ] {
             found.extend(Arrival::of(format!("{what} {side}"), times));
         }
@@ -358,7 +358,7 @@ async fn arrived(
         anyhow::Ok(begun.elapsed())
     };
     let waited = timeout(CHANGE_PATIENCE, wait).await;
-    waited.context("the change does not arrive")?
+    waited.context("timed out waiting for the change to be synced")?
 }
 
 /// Number of instances that a side does not list.

@@ -80,7 +80,7 @@ pub struct Moved {
 impl fmt::Display for Moved {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{} services, {} applications moved", self.services, self.moved)?;
-        for (name, found) in [("our nodes", &self.here), ("r-nacos", &self.there)] {
+        for (name, found) in [("rnacos nodes", &self.here), ("r-nacos", &self.there)] {
             writeln!(
                 f,
                 "  {name}: {} lists, {} incomplete, {} without a live instance",
@@ -226,7 +226,7 @@ async fn restart_r_nacos(
         }
         anyhow::ensure!(
             begun.elapsed() < WHOLE_PATIENCE,
-            "r-nacos does not get its instances back"
+            "r-nacos did not recover its instances in time"
         );
         sleep(LOOK).await;
     }
@@ -242,7 +242,7 @@ async fn leader(nodes: &[SocketAddr]) -> anyhow::Result<usize> {
             return Ok(place);
         }
     }
-    anyhow::bail!("no node leads")
+    anyhow::bail!("no node is the leader")
 }
 
 /// Runs an application with one instance. It connects again like an SDK, and moves at its time.

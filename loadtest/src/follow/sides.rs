@@ -127,7 +127,7 @@ impl Asker {
             None => timeout(PATIENCE, Connection::open(self.address)).await??,
         };
         let answer = timeout(PATIENCE, connection.exchange(&self.request)).await;
-        let answer = answer.with_context(|| format!("{} does not answer", self.address))??;
+        let answer = answer.with_context(|| format!("{} is not responding", self.address))??;
         let answer = (answer.status, answer.body.to_vec());
         self.connection = Some(connection);
         Ok(answer)

@@ -113,7 +113,7 @@ async fn owners(service: &str, http: &[SocketAddr]) -> anyhow::Result<Vec<Sdk>> 
     for instance in 0..=OTHERS {
         let mut sdk = timeout(PATIENCE, Sdk::open(beside(http[0]), silent()))
             .await
-            .context("no answer")??;
+            .context("connection timed out")??;
         register(&mut sdk, service, instance, &[]).await?;
         owners.push(sdk);
     }

@@ -172,7 +172,8 @@ impl fmt::Display for Filled {
         )?;
         write!(
             f,
-            "  memory {:.0} B/instance and node, {:.0} MiB in all; at rest {:.1} % CPU (empty {:.1}), {:.0} beats/s",
+            "  memory {:.0} B per instance and node, {:.0} MiB in total; idle {:.1} % CPU (empty {:.1}), {:.0} \
+             heartbeats/s",
             self.rss_bytes_per_instance,
             self.rss_mib,
             self.rest_cpu_percent,
@@ -193,7 +194,8 @@ impl fmt::Display for Filled {
         let (partial, empty) = load.partial;
         write!(
             f,
-            "\n  killed and started: first answer after {:.2} s, everything after {:.2} s, {partial} lists too short, {empty} of them empty",
+            "\n  killed and restarted: first response after {:.2} s, complete after {:.2} s, {partial} incomplete \
+             lists, {empty} of them empty",
             load.first_answer_seconds, load.seconds
         )?;
         if let Some(bytes) = load.peer_bytes {
@@ -228,7 +230,7 @@ impl fmt::Debug for Full {
 pub async fn fill(plan: FillPlan) -> anyhow::Result<Full> {
     anyhow::ensure!(
         plan.over == Over::Http || plan.connections as u32 >= plan.instances.div_ceil(plan.services.max(1)),
-        "a connection has one instance of a service: more connections are needed"
+        "a connection can register only one instance per service: use more connections"
     );
     let http = resolve(&plan.addresses)?;
     wait_until_open(&http).await?;

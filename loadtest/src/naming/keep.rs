@@ -249,7 +249,7 @@ impl Keeper {
         };
         let answer = timeout(PATIENCE, connection.exchange(&self.request))
             .await
-            .context("no answer in time")??;
+            .context("request timed out")??;
         anyhow::ensure!(answer.status == 200, "{} {}", answer.status, answer.text());
         let body = answer.body.to_vec();
         self.connection = Some(connection);

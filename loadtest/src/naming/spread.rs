@@ -78,8 +78,8 @@ impl fmt::Display for SpreadFigures {
             );
             write!(
                 f,
-                "\n  {kind}: acknowledged p50 {} p99 {} µs; listed by the others p50 {} p99 {} max {} µs; \
-                 told p50 {} p99 {} max {} µs",
+                "\n  {kind}: acknowledged p50 {} p99 {} µs; listed by other nodes p50 {} p99 {} max {} µs; notified \
+                 p50 {} p99 {} max {} µs",
                 acknowledged.p50,
                 acknowledged.p99,
                 listed.p50,
@@ -92,7 +92,7 @@ impl fmt::Display for SpreadFigures {
         }
         let (listed, told) = self.missing;
         if listed + told > 0 {
-            write!(f, "\n  MISSING: not listed {listed}, not told {told}")?;
+            write!(f, "\n  MISSING: not listed {listed}, not notified {told}")?;
         }
         Ok(())
     }
@@ -170,13 +170,13 @@ impl Node {
 /// Performs the measurement.
 pub async fn run(plan: &SpreadPlan) -> anyhow::Result<SpreadFigures> {
     let addresses = resolve(&plan.addresses)?;
-    anyhow::ensure!(addresses.len() > 1, "one node has no others to spread to");
+    anyhow::ensure!(addresses.len() > 1, "measuring propagation requires at least two nodes");
     wait_until_open(&addresses).await?;
     let mut nodes = Vec::new();
     for address in &addresses {
         let node = timeout(PATIENCE, Node::open(*address))
             .await
-            .context("no answer")??;
+            .context("connection timed out")??;
         nodes.push(node);
     }
     let new = || [histogram(), histogram()];

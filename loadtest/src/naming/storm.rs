@@ -115,7 +115,7 @@ impl fmt::Display for StormFigures {
         if self.missing > 0 {
             write!(
                 f,
-                "  MISSING {}, who were told last of no more than {} restarts",
+                "  MISSING {}, whose last push showed no more than {} restarts",
                 self.missing, self.fewest_restarted
             )?;
         }
@@ -296,7 +296,7 @@ async fn restart_all(
     while let Some((instance, old)) = owners.pop_front() {
         sleep_until(begun + gap * instance).await;
         while restarting.len() >= RESTARTING_MAX {
-            let one: anyhow::Result<Sdk> = restarting.join_next().await.context("none is under way")??;
+            let one: anyhow::Result<Sdk> = restarting.join_next().await.context("no restart is in progress")??;
             restarted.push(one?);
         }
         let (address, service) = (beside(http[instance as usize % http.len()]), service.to_owned());
@@ -305,7 +305,7 @@ async fn restart_all(
             drop(old);
             let mut sdk = timeout(PATIENCE, Sdk::open(address, silent()))
                 .await
-                .context("no answer")??;
+                .context("connection timed out")??;
             register(&mut sdk, &service, instance + old_count, &[]).await?;
             Ok(sdk)
         });

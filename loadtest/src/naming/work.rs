@@ -170,7 +170,7 @@ impl Part {
         let Some(seen) = self.seen.get(&service).filter(|seen| *seen == answer.json()) else {
             return self.read_query(service, &answer);
         };
-        debug_assert!(!seen.is_empty(), "only right answers are kept");
+        debug_assert!(!seen.is_empty(), "only correct responses are kept");
         Ok(())
     }
 
@@ -182,7 +182,7 @@ impl Part {
             return Ok(());
         }
         let shown = String::from_utf8_lossy(answer.json().get(..200).unwrap_or(answer.json())).into_owned();
-        Err(Problem::Wrong(format!("an unexpected answer: {shown}")))
+        Err(Problem::Wrong(format!("unexpected response: {shown}")))
     }
 
     /// Service, number and time of every acknowledged registration.
@@ -261,14 +261,14 @@ pub(crate) async fn prepare(plan: &Plan, addresses: &[SocketAddr]) -> anyhow::Re
             let address = beside(addresses[host as usize % addresses.len()]);
             let mut sdk = timeout(PATIENCE, Sdk::open_as(Manner::NAMING, address, silent()))
                 .await
-                .context("no answer")??;
+                .context("connection timed out")??;
             for service in 0..services {
                 let name = layout.service(service);
                 let registered = register_over_grpc(&mut sdk, &name, service * HOSTS + host);
                 let registered = timeout(PATIENCE, registered)
                     .await
-                    .context("register before the run")?;
-                registered.map_err(|problem| anyhow::anyhow!("register before the run: {problem}"))?;
+                    .context("registration before the run timed out")?;
+                registered.map_err(|problem| anyhow::anyhow!("registration before the run failed: {problem}"))?;
             }
             owners.push(sdk);
         }
@@ -277,7 +277,7 @@ pub(crate) async fn prepare(plan: &Plan, addresses: &[SocketAddr]) -> anyhow::Re
     let errors = look_for(&layout, addresses, expected.collect()).await?;
     anyhow::ensure!(
         errors.total() == 0,
-        "what was registered before the run is not listed: {}",
+        "instances registered before the run are not listed: {}",
         errors.first.unwrap_or_default()
     );
     Ok(Prepared { _owners: owners })
@@ -328,7 +328,7 @@ async fn look_for(
                 loop {
                     let answer = timeout(PATIENCE, connection.exchange(&request))
                         .await
-                        .context("look back")??;
+                        .context("the verification request timed out")??;
                     let found = match answer.status {
                         200 => Listed::read(answer.body)?.instances(),
                         _ => Vec::new(),
@@ -354,7 +354,7 @@ async fn look_for(
             errors.lost += lost.len() as u64;
             errors.first.get_or_insert_with(|| {
                 let name = layout.service(service);
-                format!("{lost:?} of {name} were acknowledged and are not on {address}")
+                format!("{lost:?} of {name} were acknowledged but are missing on {address}")
             });
         }
     }
@@ -450,7 +450,7 @@ async fn for_all_http(
             let answer = timeout(PATIENCE, connection.exchange(&request)).await??;
             anyhow::ensure!(
                 answer.status == 200,
-                "outside the measured part: {} {}",
+                "request outside the measured phase failed: {} {}",
                 answer.status,
                 answer.text()
             );
