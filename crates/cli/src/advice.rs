@@ -33,24 +33,24 @@ pub(crate) fn advised(error: &ClientError) -> String {
         // Another login does not help: the change itself needs approvals.
         ClientError::NotAllowed(_) if has("others must approve") => "",
         ClientError::NotAllowed(_) if has("no administrator yet") => {
-            "; on the machine of a node, a command without --url needs no login"
+            "; on a node's host, commands without --url do not require a login"
         }
-        ClientError::NotAllowed(_) if has("authorization failed") => "; this login lacks the permission",
-        ClientError::NotAllowed(_) => "; name a user with --user and --password, or a token with --token",
+        ClientError::NotAllowed(_) if has("authorization failed") => "; the user or token does not have the required permission",
+        ClientError::NotAllowed(_) => "; specify a user with --user and --password, or a token with --token",
         ClientError::Unreachable(_) if has("CertificateRequired") => {
-            "; the server asks for a client certificate: name one with --cert-file and --key-file"
+            "; the server requires a client certificate: specify one with --cert-file and --key-file"
         }
         ClientError::Unreachable(_)
             if has("received fatal alert") && (has("ertificate") || has("UnknownCA")) =>
         {
-            "; the server does not accept the client certificate"
+            "; the server rejected the client certificate"
         }
         ClientError::Unreachable(_) if has("UnknownIssuer") => {
-            "; name the authority of the server's certificate with --ca-file"
+            "; specify the server's CA certificate with --ca-file"
         }
-        ClientError::Unreachable(_) if has("a key without its certificate") => ": name that with --cert-file",
-        ClientError::Unreachable(_) if has("trusts no authority") => "; name a file with --ca-file",
-        ClientError::Unreachable(_) if has("no server answers at") => "; name one with --url",
+        ClientError::Unreachable(_) if has("a key without its certificate") => "; specify the certificate with --cert-file",
+        ClientError::Unreachable(_) if has("trusts no authority") => "; specify a CA certificate with --ca-file",
+        ClientError::Unreachable(_) if has("no server answers at") => "; specify the server with --url",
         _ => "",
     };
     match advice {
@@ -68,7 +68,7 @@ fn without_codes(text: &str) -> String {
 pub(crate) fn instead_of_proposing(failure: Failure, advice: &str) -> Failure {
     match failure {
         Failure::Client(ClientError::NotAllowed(why)) if why.contains("others must approve") => {
-            ClientError::NotAllowed(format!("others must approve changes there: {advice}")).into()
+            ClientError::NotAllowed(format!("others must approve changes in this namespace: {advice}")).into()
         }
         failure => failure,
     }

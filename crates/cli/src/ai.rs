@@ -15,7 +15,7 @@ use serde_json::Value;
 use self::publishing::{Change, NewVersion, Published, sentence};
 use crate::arguments::ai::{Deleted, DocumentCommand, Place, PromptCommand, SkillCommand, Way};
 use crate::config::text_file::read_text;
-use crate::output::field;
+use crate::output::{counted, field};
 use crate::{CommandResult, Context, Failure, Output, release};
 use client::{ClientError, Route};
 use domain::ai::version::{self, Version};
@@ -148,7 +148,7 @@ async fn latest(
 
 /// The end of a sentence about a version that has not become the latest.
 fn served(latest: &str) -> String {
-    format!("; clients that name no version still get {latest}, which stays the latest")
+    format!("; clients that do not specify a version still get {latest}, which remains the latest version")
 }
 
 /// The server's message if it has no such entry or version.
@@ -196,7 +196,7 @@ async fn remove(
 ) -> CommandResult {
     let (mut context, route) = (place.open(settings).await?, way.route.route());
     let (whole, kept) = (
-        format!("the {} {name}", kind.noun()),
+        format!("{} {name}", kind.noun()),
         deleted.keep.map(|kept| kept.to_string()),
     );
     let (mut what, part) = match (&deleted.release, &kept) {
@@ -233,7 +233,7 @@ async fn remove(
     };
     let (count, released) = change.send(&mut context, &way.message, &route).await?;
     if kept.is_some() {
-        what = format!("{count} {what}");
+        what = format!("{} of {} {name}", counted(&count, "old version"), kind.noun());
     }
     Ok(release::output(
         &context,
@@ -329,7 +329,7 @@ async fn put_prompt(
 ) -> CommandResult {
     let template = read_text(file)?.text;
     if template.trim().is_empty() {
-        let why = format!("{}: it is empty, and a prompt cannot be", file.display());
+        let why = format!("{} is empty; a prompt must have content", file.display());
         return Err(Failure::NotDone(why));
     }
     let mut context = place.open(settings).await?;
@@ -337,7 +337,7 @@ async fn put_prompt(
         Ok(variables) => variables,
         Err(ClientError::NotFound(_)) => None,
         Err(ClientError::NotAllowed(_)) => {
-            complain("warning: without the permission to read the prompt, its variables cannot be kept");
+            complain("warning: cannot preserve the prompt's variables without permission to read the prompt");
             None
         }
         Err(error) => return Err(error.into()),
@@ -408,7 +408,7 @@ async fn publish(
     confirm(
         context,
         "publish",
-        &format!("a version of the {noun} {name}"),
+        &format!("a version of {noun} {name}"),
         &route,
     )?;
     let new = NewVersion {

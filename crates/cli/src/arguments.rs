@@ -210,7 +210,7 @@ line in the settings file. Flags take precedence over variables, and variables o
 
 Examples:
   rnacos                                     one node, HTTP on port 8848, data in ./nacos_db
-  rnacos dev --load configs                  a throw-away server with the configs in a folder
+  rnacos dev --load configs                  a temporary server with the configs from a directory
   rnacos -e env01                            a node with the settings in the file env01
   rnacos --http-port 8849 --raft-node-id 2 --data-dir db02 \\
          --raft-node-addr 127.0.0.1:9849 --raft-join-addr 127.0.0.1:9848
@@ -223,7 +223,7 @@ Examples:
   rnacos -e env01 user reset-password        a new password for the administrator nacos
   rnacos -e env01 cluster status             the state of each member of a cluster
   rnacos cluster remove 3 --at 10.0.0.1:9848 remove node 3 from its cluster
-  rnacos recover inspect --data-dir db01     what the data folder of a stopped node contains";
+  rnacos recover inspect --data-dir db01     inspect the data directory of a stopped node";
 
 /// The action that the command line selects.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -353,7 +353,7 @@ fn read_dev(command: DevCommand, flags: crate::dev::Flags, file: Option<&Path>) 
     };
     if file.is_some() {
         return Err(conflict(
-            "`rnacos dev` reads no settings file: give the settings as flags",
+            "`rnacos dev` does not read a settings file; pass the settings as flags",
         ));
     }
     let flags = crate::dev::completed(&command, flags).map_err(|why| conflict(&why))?;
@@ -386,7 +386,7 @@ pub(crate) fn grammar() -> clap::Command {
                         .map(|setting| flag(setting).hide(is_hidden(setting))),
                 )
                 .after_help(
-                    "This command also accepts the settings of the server as flags: see `rnacos --help`.",
+                    "This command also accepts the server settings as flags; see `rnacos --help`.",
                 )
         })
     })

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::arguments::backup::{BackupCommand, BackupQuery, RestoreCommand};
 use crate::config::plan::{Desired, How, publish};
+use crate::output::counted;
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Client, Streamed};
@@ -17,12 +18,12 @@ use engine::terminal::complain;
 const ROUTE: &str = "/v3/console/rnacos/backup";
 
 /// Warnings about what a backup gives away.
-const SECRETS: &str = "It has the hashes of passwords and the secret that signs login tokens: keep it safe. It also has \
-                       any webhooks, and the password for a followed registry.";
-const SOME_SECRETS: &str = "It has hashes of passwords or API tokens, webhooks, or the password for a followed registry: \
-                            keep it safe.";
+const SECRETS: &str = "The backup contains password hashes and the token signing key; store it securely. It also contains any webhooks \
+     and the password of the remote registry used for sync.";
+const SOME_SECRETS: &str = "The backup contains password hashes, API token hashes, webhooks or the password of the remote registry used for \
+     sync; store it securely.";
 const NO_SECRETS: &str =
-    "Passwords that stand in configs, in their history or in settings of services are in it.";
+    "The backup includes any passwords stored in configs, config history or service settings.";
 
 pub(super) async fn run(command: &BackupCommand, settings: &Settings) -> CommandResult {
     match (&command.query, &command.file) {
@@ -39,7 +40,7 @@ pub(super) async fn run(command: &BackupCommand, settings: &Settings) -> Command
             })?;
             let none = || {
                 Failure::NotDone(format!(
-                    "the backup has no config {}",
+                    "config {} not found in the backup",
                     crate::config::full_name(name)
                 ))
             };
@@ -50,7 +51,7 @@ pub(super) async fn run(command: &BackupCommand, settings: &Settings) -> Command
             })
         }
         (None, Some(file)) => make(command, file, settings).await,
-        (None, None) => Err(Failure::NotDone("a file is expected".to_owned())),
+        (None, None) => Err(Failure::NotDone("a backup file is required".to_owned())),
     }
 }
 
@@ -108,7 +109,7 @@ fn check_room(streamed: &Streamed, folder: &Path) -> Result<(), Failure> {
         .free_bytes;
     if free < needed {
         return Err(Failure::NotDone(format!(
-            "{}: {} MiB are free, and the backup may need {} MiB",
+            "not enough disk space in {}: {} MiB free, but the backup may need {} MiB",
             folder.display(),
             free >> 20,
             needed >> 20
@@ -150,19 +151,18 @@ fn summary(json: bool, manifest: &Manifest, counts: Counts) -> Output {
         );
     }
     let mut text = format!(
-        "whole: {} UTC, node {} of cluster {}, entry {}, version {}\n{} configs, {} variants, {} older versions, {} \
-         namespaces, {} persistent instances, {} users\n",
+        "valid backup: created {} UTC, node {} of cluster {}, log index {}, version {}\n{}, {}, {}, {}, {}, {}\n",
         date_time(manifest.made_ms),
         manifest.node,
         manifest.cluster,
         manifest.index,
         manifest.version,
-        counts.configs,
-        counts.variants,
-        counts.history,
-        counts.namespaces,
-        counts.instances,
-        counts.users,
+        counted(counts.configs, "config"),
+        counted(counts.variants, "gray version"),
+        counted(counts.history, "historical version"),
+        counted(counts.namespaces, "namespace"),
+        counted(counts.instances, "persistent instance"),
+        counted(counts.users, "user"),
     );
     text.push_str(match (counts.secrets, manifest.with_secrets) {
         (0, _) => NO_SECRETS,
@@ -171,7 +171,7 @@ fn summary(json: bool, manifest: &Manifest, counts: Counts) -> Output {
     });
     text.push('\n');
     if !manifest.is_current {
-        text.push_str("The node had no majority: others may have had newer data.\n");
+        text.push_str("The node had no quorum when the backup was created; other nodes may have had newer data.\n");
     }
     Output::text(text)
 }
@@ -209,7 +209,7 @@ pub(super) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
     }
     if command.approval.route(false).needs_login() {
         return Err(Failure::NotDone(
-            "nothing was changed: --propose, --at and --emergency need --configs-of".to_owned(),
+            "nothing was changed: --propose, --at and --emergency require --configs-of".to_owned(),
         ));
     }
     let dir = &settings.storage.dir;
@@ -223,10 +223,10 @@ pub(super) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
         backup.restore(dir, cluster.node_id, &cluster.node_address)
     })?;
     let mut report = format!(
-        "{} holds {} configs and all else of the backup, as node {} of the new cluster {id}. Start the node with the \
-         same settings; others join on empty folders",
+        "restored the backup to {} ({} and all other data) as node {} of new cluster {id}. Start the node with the \
+         same settings; other nodes must join with empty data directories",
         dir.display(),
-        counts.configs,
+        counted(counts.configs, "config"),
         cluster.node_id
     );
     let manifest = &backup.manifest;
@@ -242,13 +242,13 @@ fn about_logins(with_secrets: Option<bool>, has_own_secret: bool) -> &'static st
     match (with_secrets, has_own_secret) {
         (Some(true), _) | (None, true) => "",
         (None, false) => {
-            ".\nThe backup lacks the secret that signs login tokens. Running applications that use a login must log in \
-             again: restart them. They go on without that if the lost cluster had a RNACOS_TOKEN_SECRET_KEY in its \
-             settings and all nodes get the same one"
+            ".\nThe backup does not contain the token signing key. Restart running applications that use \
+             authentication so that they log in again. This is not necessary if the original cluster had \
+             RNACOS_TOKEN_SECRET_KEY set and all nodes use the same value"
         }
         (Some(false), _) => {
-            ".\nThe backup was made without secrets, so nobody can log in. Start the node, and give each user a new \
-             password on its machine: rnacos user reset-password NAME"
+            ".\nThe backup was created without secrets, so no user can log in. Start the node, then reset each \
+             user's password on its host: rnacos user reset-password NAME"
         }
     }
 }
@@ -282,21 +282,21 @@ async fn restore_configs(
                 attributes: (&*config.entry.attributes).into(),
                 file_md5: None,
             }),
-            Err(_) => broken = Some(format!("{}/{} is not UTF-8", key.group(), key.data_id())),
+            Err(_) => broken = Some(format!("{}/{} is not valid UTF-8", key.group(), key.data_id())),
         }
     })?;
     if let Some(broken) = broken {
         return Err(Failure::NotDone(broken));
     }
     if wanted.is_empty() {
-        return Err(Failure::NotDone("the backup has no such config".to_owned()));
+        return Err(Failure::NotDone("no matching config found in the backup".to_owned()));
     }
     let target = command.into.as_deref().unwrap_or(namespace);
     let context = Context::open(&command.server, settings)?
         .in_namespaces(&[target])
         .await?;
     complain(
-        "variants, prompts and skills are not restored; only a restore of the whole backup brings them back",
+        "gray versions, prompts and skills are not restored; only a full restore includes them",
     );
     let message = format!("from the backup of {} UTC", date_time(backup.manifest.made_ms));
     let how = How {

@@ -84,7 +84,7 @@ pub(super) async fn lost(mut context: Context) -> CommandResult {
                 .unwrap_or_default();
             let end = time(one, "endMs").map_or_else(
                 || "still lost".to_owned(),
-                |at| format!("{} {at}", if is_dismissed { "dismissed" } else { "back" }),
+                |at| format!("{} {at}", if is_dismissed { "dismissed" } else { "recovered" }),
             );
             let lost = time(one, "atMs").unwrap_or_default();
             [

@@ -52,7 +52,7 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
     if items.len() > command.limit {
         items.truncate(command.limit);
         warn(format_args!(
-            "only the newest {} are shown; raise --limit, or filter with --since, --of or --by",
+            "showing only the latest {}; increase --limit, or filter with --since, --of or --by",
             counted(command.limit, "change")
         ));
     }

@@ -27,7 +27,7 @@ pub(super) async fn run(command: &ClientsCommand, settings: &Settings) -> Comman
     };
     let silent = found.get("silent").and_then(Value::as_array);
     for node in silent.into_iter().flatten() {
-        let line = format!("Node {node} did not answer: its clients are missing.\n");
+        let line = format!("Node {node} did not respond; its clients are not listed.\n");
         shown.text.extend(line.into_bytes());
     }
     Ok(shown)
@@ -72,7 +72,7 @@ fn refusals(found: &Value) -> Output {
             let is_refused = row.get("refused").and_then(Value::as_bool).unwrap_or_default();
             [
                 date_time(number("lastMs")),
-                (if is_refused { "refused" } else { "served" }).to_owned(),
+                (if is_refused { "rejected" } else { "served" }).to_owned(),
                 number("count").to_string(),
                 text(row, "address"),
                 text(row, "client"),

@@ -184,10 +184,10 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
     let ai = Promotion::plan(&mut context, from, &command.to, pattern).await?;
     if listed.is_empty() && !ai.has_found() {
         if !is_known(&mut context, from).await? {
-            return Err(Failure::NotDone(format!("there is no namespace {from}")));
+            return Err(Failure::NotDone(format!("namespace {from} not found")));
         }
         if !pattern.is_empty() {
-            return Err(Failure::NotDone(format!("{from} has no config like {pattern}")));
+            return Err(Failure::NotDone(format!("no config in namespace {from} matches {pattern}")));
         }
     }
     let mut wanted = Vec::new();
@@ -369,7 +369,7 @@ async fn history(
                 "D" => "delete",
                 other => other,
             };
-            let variant = if version.is_variant { " of a variant" } else { "" };
+            let variant = if version.is_variant { " (gray version)" } else { "" };
             [
                 version.id.clone(),
                 at,

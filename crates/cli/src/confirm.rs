@@ -19,13 +19,13 @@ pub(crate) fn confirm(shown: &str, by: Confirmer) -> Result<(), Failure> {
     complain(shown.trim_end());
     if by == Confirmer::Terminal && !io::stdin().is_terminal() {
         return Err(Failure::NotDone(
-            "nothing was changed: there is no terminal to confirm it; run the command on one or, unless \
-             RNACOS_PROTECTED is set, say --yes"
+            "nothing was changed: confirmation requires a terminal; run the command interactively, or pass --yes \
+             (not accepted if RNACOS_PROTECTED is set)"
                 .to_owned(),
         ));
     }
     // An answer only counts if the question could be printed.
-    let is_asked = writeln!(io::stderr().lock(), "Type yes to do it:").is_ok();
+    let is_asked = writeln!(io::stderr().lock(), "Type yes to continue:").is_ok();
     let mut answer = String::new();
     let is_read = is_asked && io::stdin().read_line(&mut answer).is_ok();
     match answer.trim() {

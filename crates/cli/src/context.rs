@@ -51,7 +51,7 @@ impl Context {
             .get("RNACOS_URL")
             .is_some_and(|own| Some(own) != url.as_ref())
         {
-            warn("the server of the profile is not used, because --url or RNACOS_URL names another");
+            warn("the profile's server is overridden by --url or RNACOS_URL");
         }
         let grpc_port = url.is_none().then_some(settings.network.grpc_port);
         let login = match login {
@@ -134,7 +134,7 @@ fn login(server: &Server, profile: &BTreeMap<String, String>) -> Result<Login, F
             ))
         }
         (None, Some(user), None) => Err(Failure::NotDone(format!(
-            "the password of {user} is missing: set RNACOS_PASSWORD"
+            "no password for user {user}; set RNACOS_PASSWORD"
         ))),
         (None, None, _) => Ok(Login::None),
     }

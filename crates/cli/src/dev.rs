@@ -68,13 +68,14 @@ pub(crate) fn completed(command: &DevCommand, mut flags: Flags) -> Result<Flags,
         let is_loopback = || value.parse().is_ok_and(|host: IpAddr| host.is_loopback());
         if name.ends_with("_HOST") && !is_loopback() {
             return Err(format!(
-                "`rnacos dev` has no logins, so --{flag} must be a loopback address, such as 127.0.0.1. For other \
-                 machines, run `rnacos` without `dev`"
+                "`rnacos dev` has no authentication, so --{flag} must be a loopback address, such as 127.0.0.1. To \
+                 accept remote connections, run `rnacos` without `dev`"
             ));
         }
         if LASTING.contains(&name.as_str()) {
             return Err(format!(
-                "`rnacos dev` is a single node that keeps no data, so it takes no --{flag}. Run `rnacos` without `dev`"
+                "`rnacos dev` runs a single node without persistent data and does not support --{flag}. Run `rnacos` \
+                 without `dev`"
             ));
         }
         if command.free_ports && ["RNACOS_HTTP_PORT", "RNACOS_GRPC_PORT"].contains(&name.as_str()) {
@@ -99,7 +100,7 @@ pub struct Dev {
 impl Dev {
     pub(crate) fn new(command: DevCommand, flags: Flags) -> Result<Dev, String> {
         let folder = tempfile::Builder::new().prefix("rnacos-dev-").tempdir();
-        let folder = folder.map_err(|error| format!("no temporary folder can be made: {error}"))?;
+        let folder = folder.map_err(|error| format!("failed to create a temporary directory: {error}"))?;
         Ok(Dev {
             command,
             flags,
@@ -129,7 +130,7 @@ impl Dev {
                 (true, true) if attempts < ATTEMPTS_MAX => {}
                 (true, false) => {
                     return Err(format!(
-                        "{why}. `rnacos dev` reads no variables: give it --http-port or --free-ports"
+                        "{why}. `rnacos dev` ignores environment variables; use --http-port or --free-ports"
                     ));
                 }
                 _ => return Err(why),
@@ -163,10 +164,10 @@ impl Dev {
         let line = if self.command.json {
             format!("{}\n", serde_json::json!({"serverAddr": http.to_string()}))
         } else {
-            format!("Server and console: http://{http}. Ctrl-C stops it and deletes its data.\n")
+            format!("Server and console: http://{http}. Press Ctrl-C to stop the server and delete its data.\n")
         };
         let printed = print(line).map(drop);
-        printed.map_err(|error| format!("the output cannot be written: {error}"))
+        printed.map_err(|error| format!("failed to write output: {error}"))
     }
 
     async fn load(&self, settings: &Settings) -> Result<(), Failure> {
@@ -209,7 +210,7 @@ impl Dev {
                 Ok(()) => return Ok(()),
                 Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
                 Err(error) if clock::now() >= until => {
-                    return Err(format!("{} cannot be deleted: {error}", folder.display()));
+                    return Err(format!("failed to delete {}: {error}", folder.display()));
                 }
                 Err(_) => std::thread::sleep(DELETED_WITHIN / 100),
             }
@@ -247,8 +248,7 @@ impl Endings {
             () = self.signals.next() => Ok(()),
             Some(()) = optional(self.hangups.as_mut().map(Hangups::next)) => Ok(()),
             Some(_) = optional(self.input.as_mut()) => match is_starting {
-                true => Err("with --json, the server ends when its standard input is closed: give it a pipe, and keep \
-                             that open".to_owned()),
+                true => Err("with --json, the server exits when stdin is closed; connect stdin to a pipe and keep it open".to_owned()),
                 false => Ok(()),
             },
         }
@@ -264,7 +264,7 @@ fn end_of_input() -> io::Result<oneshot::Receiver<()>> {
     let (open, closed) = oneshot::channel();
     let read = move || {
         if let Err(error) = io::copy(&mut io::stdin().lock(), &mut io::sink()) {
-            complain(format_args!("rnacos: the standard input cannot be read: {error}"));
+            complain(format_args!("rnacos: failed to read stdin: {error}"));
         }
         drop(open);
     };

@@ -22,16 +22,16 @@ pub enum Exit {
 }
 
 const MEANINGS: &[(Exit, &str)] = &[
-    (Exit::Done, "done"),
+    (Exit::Done, "success"),
     (
         Exit::NotDone,
-        "not done, or the answer is no (for example, `config diff` found a difference); the message says what to do",
+        "failure or negative result (for example, `config diff` found differences); the message says what to do",
     ),
-    (Exit::WrongArguments, "wrong arguments"),
+    (Exit::WrongArguments, "invalid arguments"),
     (
         Exit::Unknown,
-        "`cluster`: outcome unknown, and repeating the command is safe; `user`, `role`, `permission`: the node has not \
-         answered, and carries out the command when it can",
+        "`cluster`: outcome unknown, and it is safe to run the command again; `user`, `role`, `permission`: the node \
+         has not responded, and executes the command as soon as it can",
     ),
     (
         Exit::NeedsAttention,

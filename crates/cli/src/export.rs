@@ -53,7 +53,7 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
                 .stream("/v3/admin/cs/config/export", &params)
                 .await?;
             save(streamed, &file).await?;
-            let mut sentence = format!("the configs of {namespace} are in {}", file.display());
+            let mut sentence = format!("exported the configs of namespace {namespace} to {}", file.display());
             for left in not_in_zip(&mut context.client, &namespace).await? {
                 sentence.push_str(&format!("\n- {left}"));
             }
@@ -118,7 +118,7 @@ async fn not_in_zip(client: &mut Client, namespace: &str) -> Result<Vec<Left>, F
         kind.is_in_namespace() && !is_config && kind.copying(Copier::Export) == Copying::Copied
     };
     let lost = StoredKind::ALL.iter().copied().filter(is_lost);
-    let lost: Vec<_> = lost.map(|kind| (kind, "a zip file has only configs")).collect();
+    let lost: Vec<_> = lost.map(|kind| (kind, "a zip file can contain only configs")).collect();
     Ok(left_behind::of_namespace(client, namespace, Copier::Export, &lost).await?)
 }
 
@@ -137,7 +137,8 @@ async fn into_running(
     let base = ExportBase::open(&mut context.client, &mut client, &remote.at, how.ignore_base).await?;
     if !base.exists() && !how.ignore_base && how.policy == Policy::Overwrite {
         complain(
-            "warning: there is no sync base with that registry, so everything that differs there is replaced, even if it is newer",
+            "warning: there is no sync base for the remote registry, so all remote items that differ are \
+             overwritten, even if they are newer",
         );
     }
     let mut target = Target::open(client, context.client.clone(), kind, base).await?;

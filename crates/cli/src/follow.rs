@@ -60,25 +60,25 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
         }
         FollowCommand::Pause { server } => {
             let mut context = Context::open(server, settings)?;
-            context.confirm_write("copy nothing from now on")?;
+            context.confirm_write("pause sync")?;
             turn(&mut context, "pause").await?;
             Ok(Output::done(
                 context.json,
-                "paused: copying stops within a second, and existing copies stay",
+                "sync paused: copying stops within a second, and existing copies are kept",
             ))
         }
         FollowCommand::Resume { remove, server } => {
             let mut context = Context::open(server, settings)?;
-            context.confirm_write("copy changes between both registries again")?;
+            context.confirm_write("resume sync between the registries")?;
             if *remove {
                 turn(&mut context, "confirm").await?;
             }
             turn(&mut context, "resume").await?;
-            Ok(Output::done(context.json, "following again"))
+            Ok(Output::done(context.json, "sync resumed"))
         }
         FollowCommand::Finish { force, server } => {
             let mut context = Context::open(server, settings)?;
-            context.confirm_write("end following and withdraw the copies")?;
+            context.confirm_write("finish sync and remove the copies")?;
             finish(&mut context, *force).await
         }
     }
@@ -87,7 +87,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
 async fn begin(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) -> CommandResult {
     let registry = address_to_store(&remote.registry).map_err(|error| Failure::NotDone(error.to_string()))?;
     if remote.registry.contains('@') && remote.remote_user.is_empty() {
-        complain("the login in the address is not used: give --remote-user and RNACOS_REMOTE_PASSWORD");
+        complain("credentials in the URL are ignored; use --remote-user and RNACOS_REMOTE_PASSWORD");
     }
     let login = [
         ("url", registry.as_str()),
@@ -102,7 +102,7 @@ async fn begin(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) ->
     {
         Err(error) if error.is_unsupported() && !remote.dry_run => {
             complain(
-                "warning: the server is older than 0.5, and cannot list what it will write to the other registry",
+                "warning: the server is older than 0.5 and cannot preview its writes to the remote registry",
             );
             Value::Null
         }
@@ -129,9 +129,9 @@ async fn begin(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) ->
         true => complain(listed.trim_end()),
         false => drop(print(&listed).map_err(|error| Failure::NotDone(error.to_string()))?),
     }
-    context.confirm_write(&format!("follow {registry}"))?;
+    context.confirm_write(&format!("start sync with {registry}"))?;
     context.client.own(Method::POST, ROUTE, &params).await?;
-    let sentence = format!("following {registry}; `rnacos follow status` shows the progress");
+    let sentence = format!("started sync with {registry}; check the progress with `rnacos follow status`");
     Ok(match context.json {
         true => document(&sentence),
         false => Output::done(false, sentence),
@@ -148,9 +148,9 @@ async fn finish(context: &mut Context, force: bool) -> CommandResult {
     let remaining = done.get("remaining").and_then(Value::as_array);
     let remaining = remaining.map(Vec::as_slice).unwrap_or_default();
     if remaining.is_empty() {
-        return Ok(Output::done(context.json, "ending: the copies are withdrawn"));
+        return Ok(Output::done(context.json, "finishing sync: the copies are being removed"));
     }
-    complain("following goes on: move or mend what is named here, or end it anyway with --force");
+    complain("sync is still active; migrate or fix the listed items, or use --force to finish anyway");
     let rows: Vec<_> = remaining
         .iter()
         .map(|user| ["service", "kind", "who"].map(|name| text(user, name)))
@@ -181,42 +181,42 @@ fn text(value: &Value, name: &str) -> String {
 /// The status as lines: a name and a value.
 fn status_text(status: &Value) -> String {
     if status.is_null() {
-        return "no other registry is followed\n".to_owned();
+        return "not syncing with any remote registry\n".to_owned();
     }
     let number = |path: &str| status.pointer(path).and_then(Value::as_u64).unwrap_or_default();
     let compared = match status.get("lagMs").and_then(Value::as_u64) {
         Some(lag_ms) => format!("{} s ago", lag_ms / 1_000),
-        None => "not yet".to_owned(),
+        None => "never".to_owned(),
     };
     let mut lines = vec![
         ("registry", text(status, "url")),
         ("state", text(status, "phase")),
-        ("both sides compared", compared),
-        ("equal configs", number("/configs").to_string()),
+        ("last comparison", compared),
+        ("configs in sync", number("/configs").to_string()),
     ];
     if status.get("isReadOnly").and_then(Value::as_bool) == Some(true) {
         let namespaces = status.get("namespaces").and_then(Value::as_array);
         let namespaces = namespaces.into_iter().flatten().filter_map(Value::as_str);
         let namespaces: Vec<_> = namespaces.map(one_line).collect();
-        lines.push(("read-only copies of the namespaces", namespaces.join(", ")));
-        lines.push(("instances copied from there", number("/copiesHere").to_string()));
+        lines.push(("read-only replicated namespaces", namespaces.join(", ")));
+        lines.push(("instances copied from remote", number("/copiesHere").to_string()));
         lines.extend(problems(status));
         lines.extend(named(status));
         return rendered(&lines);
     }
     lines.extend([
         (
-            "instances registered here",
+            "instances registered locally",
             format!(
-                "{}, copied there {}",
+                "{} ({} copied to remote)",
                 number("/registeredHere"),
                 number("/copiesThere")
             ),
         ),
         (
-            "instances registered there",
+            "instances registered remotely",
             format!(
-                "{}, copied here {}",
+                "{} ({} copied to local)",
                 number("/registeredThere"),
                 number("/copiesHere")
             ),
@@ -239,42 +239,43 @@ fn problems(status: &Value) -> Vec<(&'static str, String)> {
     let waiting = number("/configRemovals/waiting") + number("/instanceRemovals/waiting");
     let unconfirmed = number("/configRemovals/unconfirmed") + number("/instanceRemovals/unconfirmed");
     if waiting > 0 {
-        lines.push(("removals that wait for another list", waiting.to_string()));
+        lines.push(("deletions pending until the next sync", waiting.to_string()));
     }
     if unconfirmed > 0 {
-        let what = format!("{unconfirmed}; carry them out with `rnacos follow resume --remove`");
-        lines.push(("removals to confirm", what));
+        let what = format!("{unconfirmed}; confirm with `rnacos follow resume --remove`");
+        lines.push(("deletions awaiting confirmation", what));
     }
     let error = text(status, "error");
     if !error.is_empty() {
         let is_passing = status.get("needsOperator").and_then(Value::as_bool) != Some(true);
         let what = if is_passing {
-            "it is tried again"
+            "retrying automatically"
         } else {
-            "an operator must act"
+            "operator action required"
         };
         lines.push(("problem", format!("{error}; {what}")));
     }
     if number("/standstillMs") > 0 {
         lines.push((
-            "stands still",
+            "sync stalled",
             format!("for {} s", number("/standstillMs") / 1_000),
         ));
     }
     if status.get("isRestored").and_then(Value::as_bool) == Some(true) {
-        let why = "the other site is another cluster now, probably one from a backup. This site may have the only newer \
-                   data: save it with `rnacos export`. `rnacos follow resume` then replaces it with the data from there";
+        let why = "the remote site is now a different cluster, probably restored from a backup. This site may have the \
+             only copy of newer data; save it with `rnacos export`. `rnacos follow resume` then overwrites it with \
+             the remote data";
         lines.push(("paused because", why.to_owned()));
     }
     let other = text(status, "displacedBy");
     if !other.is_empty() {
         lines.push((
             "paused because",
-            format!("the cluster {other} follows that registry now"),
+            format!("cluster {other} now syncs with the remote registry"),
         ));
     }
     if status.get("isStale").and_then(Value::as_bool) == Some(true) {
-        let what = "the other registry does not answer, so copies here may be outdated";
+        let what = "the remote registry is not responding, so local copies may be outdated";
         lines.push(("stale", what.to_owned()));
     }
     lines
@@ -302,15 +303,15 @@ fn named(status: &Value) -> Vec<(&'static str, String)> {
         lines.push(("differs", format!("{more} more")));
     }
     for failure in list("failures") {
-        lines.push(("not copied", one_line(failure.as_str().unwrap_or_default())));
+        lines.push(("failed to copy", one_line(failure.as_str().unwrap_or_default())));
     }
     for left in list("leftOut") {
-        lines.push(("never copied", one_line(left.as_str().unwrap_or_default())));
+        lines.push(("excluded from sync", one_line(left.as_str().unwrap_or_default())));
     }
     // Without a base, a difference at the start is all that is known.
     let conflict = match status["hasBase"] == false {
-        true => "conflict, different at the start or changed on both sides",
-        false => "conflict, changed on both sides",
+        true => "conflict (initially different, or changed on both sides)",
+        false => "conflict (changed on both sides)",
     };
     for instance in list("instanceConflicts") {
         lines.push((

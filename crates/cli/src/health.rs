@@ -30,10 +30,12 @@ pub(super) async fn run(
         };
         match health {
             Ok(()) => {
-                return Ok(Output::done(
-                    command.server.json,
-                    if command.ready { "ready" } else { "well" },
-                ));
+                let state = match (command.ready, command.server.json) {
+                    (true, _) => "ready",
+                    (false, true) => "well",
+                    (false, false) => "healthy",
+                };
+                return Ok(Output::done(command.server.json, state));
             }
             Err(error) if clock::now() >= until => return Err(error),
             Err(_) => tokio::time::sleep(POLL_EVERY).await,

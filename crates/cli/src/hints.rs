@@ -57,7 +57,7 @@ async fn has_data(client: &mut Client, id: &str) -> bool {
 pub(crate) async fn missing_config(client: &mut Client, (namespace, group, data_id): Key<'_>) -> String {
     let groups = groups_of_config(client, namespace, data_id).await;
     format!(
-        "there is no config {namespace}/{group}/{data_id}{}",
+        "config {namespace}/{group}/{data_id} not found{}",
         elsewhere(groups, group)
     )
 }
@@ -68,7 +68,7 @@ pub(crate) async fn missing_service(client: &mut Client, (namespace, group, name
     match groups.contains(group) {
         true => format!("service {namespace}/{group}/{name} has no instances"),
         false => format!(
-            "there is no service {namespace}/{group}/{name}{}",
+            "service {namespace}/{group}/{name} not found{}",
             elsewhere(groups, group)
         ),
     }
@@ -153,7 +153,7 @@ fn elsewhere(mut groups: BTreeSet<String>, group: &str) -> String {
         [] => String::new(),
         [only] => format!("; it exists in group {only}: use -g {only}"),
         several => format!(
-            "; it exists in the groups {}: select one with -g",
+            "; it exists in groups {}: select one with -g",
             several.join(", ")
         ),
     }

@@ -155,7 +155,8 @@ impl Import {
         }
         if !self.stores_base {
             complain(
-                "warning: the cluster is below feature level 5 and stores no sync base; repeat the import after the upgrade, or `follow` cannot tell which side has changed",
+                "warning: the cluster is below feature level 5 and does not store a sync base; repeat the import \
+                 after the upgrade, or `follow` cannot detect which side has changed",
             );
         }
         Ok(report)
@@ -168,7 +169,7 @@ impl Import {
         let taking = self.take(receiver, how.policy, dry_run);
         let (read, taken) = tokio::join!(Box::pin(origin.read(&wanted, sender)), Box::pin(taking));
         // If the server refuses, the source is only told that nobody listens any more.
-        let advice = "import before a rule for approvals is set, or lower the rule first";
+        let advice = "import before adding an approval rule, or relax the rule first";
         with_end_of(
             read,
             taken.map_err(|failure| crate::advice::instead_of_proposing(failure, advice))?,
@@ -263,7 +264,7 @@ impl Import {
             attempt += 1;
         };
         let answer: Results = serde_json::from_value(answer)
-            .map_err(|error| Failure::NotDone(format!("the answer cannot be read: {error}")))?;
+            .map_err(|error| Failure::NotDone(format!("failed to parse the response: {error}")))?;
         self.stores_base = answer.stores_base;
         let met = answer.met.into_iter();
         self.met = met

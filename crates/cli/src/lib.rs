@@ -161,7 +161,7 @@ fn select(command: &mut Command, settings: &mut Settings, selection: &Selection)
         Command::Cluster(cluster) if cluster.at.is_none() => {
             cluster.at = selection.select_member(settings)?;
             let member = cluster.at.as_ref().unwrap_or(&settings.cluster.node_address);
-            selection.warn_of_unused_url(&format!("the gRPC address {member}; --at selects another"));
+            selection.warn_of_unused_url(&format!("the gRPC address {member}; use --at to select a different one"));
         }
         Command::Backup(backup) if backup.query.is_some() => {}
         // `health` selects its server for each attempt.
@@ -197,7 +197,7 @@ async fn carry_out(command: Command, settings: &Settings, selection: &Selection)
         Command::Cluster(command) => cluster::run(&command, &settings.cluster).await,
         Command::Recover(local) => recover::run(local.command, &settings.storage.dir, local.json),
         Command::Completions { shell } => Ok(manual::completions(shell)),
-        Command::Dev(_) => unreachable!("it is an action of its own"),
+        Command::Dev(_) => unreachable!("`dev` is handled as a separate action"),
         Command::Man => manual::page(),
     }
 }
@@ -221,7 +221,7 @@ fn end(result: CommandResult, without_output: Exit, json: bool) -> ExitCode {
     output.note.into_iter().for_each(complain);
     match printed {
         Ok(_) => output.exit.into(),
-        Err(error) => fail(without_output, format!("the output cannot be written: {error}")),
+        Err(error) => fail(without_output, format!("failed to write output: {error}")),
     }
 }
 

@@ -17,7 +17,7 @@ pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> Comman
             let head = ["SERVICE", "ADDRESS", "STATE", "OTHERS"];
             let note = found
                 .is_empty()
-                .then(|| format!("no instance has the address {address}"));
+                .then(|| format!("no instances found at {address}"));
             Ok(Output::table(context.json, &found, head, &rows)
                 .noting(note)
                 .no_if(found.is_empty()))
@@ -32,17 +32,17 @@ pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> Comman
             let found = context.client.instances_at(address).await?;
             let alone = found.iter().filter(|it| it.is_enabled && it.others == 0);
             let alone: Vec<_> = alone
-                .map(|it| format!("{} has nobody else\n", it.service))
+                .map(|it| format!("service {} has no other available instance\n", it.service))
                 .collect();
             if !alone.is_empty() || context.is_protected {
-                let shown = format!("{}take {address} out", alone.concat());
+                let shown = format!("{}take {address} offline", alone.concat());
                 context.confirm_changes(&shown, *yes)?;
             }
             set(context, address, found, false, *time).await
         }
         MachineCommand::PutBack { address, server } => {
             let mut context = Context::open(server, settings)?;
-            context.confirm_write(&format!("put {address} back"))?;
+            context.confirm_write(&format!("bring {address} online"))?;
             let found = context.client.instances_at(address).await?;
             set(context, address, found, true, None).await
         }
@@ -51,7 +51,7 @@ pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> Comman
 
 fn row(it: &Placed) -> [String; 4] {
     let state = match (it.is_enabled, it.is_healthy) {
-        (false, _) => "out",
+        (false, _) => "offline",
         (true, false) => "unhealthy",
         (true, true) => "healthy",
     };
@@ -67,7 +67,7 @@ async fn set(
     time: Option<Duration>,
 ) -> CommandResult {
     if found.is_empty() {
-        let why = format!("{address}: no instance has this address");
+        let why = format!("no instances found at {address}");
         return Ok(Output::done(context.json, &why)
             .noting(Some(format!("rnacos: {why}")))
             .no_if(true));
@@ -97,7 +97,7 @@ async fn set(
                 .any(|one| one.service == it.service && one.address == it.address);
             count = count.saturating_sub(is_chosen.into());
             others.push_str(&format!(
-                "\n{} of {} stays out: it is registered as disabled",
+                "\ninstance {} of {} remains offline because it was registered as disabled",
                 it.address, it.service
             ));
         }
@@ -107,7 +107,7 @@ async fn set(
         if is_enabled { "online" } else { "offline" },
     );
     let done = match (is_enabled, time) {
-        _ if chosen.is_empty() && others.is_empty() => format!("all instances are {state} already"),
+        _ if chosen.is_empty() && others.is_empty() => format!("all instances are already {state}"),
         (true, _) => format!("brought {instances} online"),
         (false, None) => format!("took {instances} offline"),
         (false, Some(time)) if time.as_secs() % 60 == 0 => format!(

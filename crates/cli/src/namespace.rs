@@ -26,14 +26,14 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
             let all = context.client.namespaces().await.unwrap_or_default();
             if let Some(other) = all.iter().find(|it| it.name == *id && it.id != *id) {
                 warn(format_args!(
-                    "{id} is also the display name of the namespace {}",
+                    "{id} is also the display name of namespace {}",
                     other.id
                 ));
             }
-            context.confirm_write(&format!("make the namespace {id}"))?;
+            context.confirm_write(&format!("create namespace {id}"))?;
             let name = name.as_deref().unwrap_or(id);
             context.client.add_namespace(id, name, description).await?;
-            Ok(Output::done(context.json, format!("made the namespace {id}")))
+            Ok(Output::done(context.json, format!("created namespace {id}")))
         }
         NamespaceCommand::Syntax {
             id,
@@ -82,7 +82,7 @@ pub(crate) async fn must_exist(context: &mut Context, id: &str) -> Result<(), Fa
         return Ok(());
     }
     Err(Failure::NotDone(format!(
-        "there is no namespace {id}; `rnacos namespace ls` lists them"
+        "namespace {id} not found; list namespaces with `rnacos namespace ls`"
     )))
 }
 
@@ -90,16 +90,16 @@ async fn remove(mut context: Context, id: &str) -> CommandResult {
     let all = context.client.namespaces().await?;
     // Some servers delete a namespace that does not exist, and are content.
     let Some(there) = all.into_iter().find(|it| it.id == *id) else {
-        return Err(Failure::NotDone(format!("there is no namespace {id}")));
+        return Err(Failure::NotDone(format!("namespace {id} not found")));
     };
-    context.confirm_write(&format!("delete the namespace {id}"))?;
-    let advice = format!("remove its rules first; `rnacos namespace approvals {id}` lists them");
+    context.confirm_write(&format!("delete namespace {id}"))?;
+    let advice = format!("remove its approval rules first; list them with `rnacos namespace approvals {id}`");
     let deleted = context.client.delete_namespace(id).await;
     deleted.map_err(|error| instead_of_proposing(error.into(), &advice))?;
-    let mut done = format!("deleted the namespace {id}");
+    let mut done = format!("deleted namespace {id}");
     if !matches!(there.configs.as_str(), "" | "0") {
         done.push_str(&format!(
-            "; its {} configs are still stored, and are shown again once you add it",
+            "; its configs ({}) are still stored and reappear if you create the namespace again",
             there.configs
         ));
     }
@@ -160,7 +160,8 @@ async fn set_approvals(
     }
     if count == 0 && rules.len() == before.len() && !rules.is_empty() {
         return Err(Failure::NotDone(format!(
-            "nothing was changed: no rule has exactly this group and data ID; {}. Select a rule with --of-group and --of-name",
+            "nothing was changed: no rule has exactly this group and Data ID; {}. Select a rule with --of-group and \
+             --of-name",
             requirements(id, &rules)
         )));
     }
@@ -172,7 +173,7 @@ async fn set_approvals(
         _ => outlook(&meant, rules.len() - 1 - with_ai.len(), &format!("{id} {count}")),
     };
     context.confirm_write(&format!(
-        "set the rules so that {}{outlook}",
+        "set the approval rules so that {}{outlook}",
         requirements(id, &rules)
     ))?;
     if let Some(reason) = &more.propose {
@@ -182,7 +183,7 @@ async fn set_approvals(
             .own_json("/v3/console/rnacos/proposals", &[], body.to_string())
             .await?;
         let done = format!(
-            "proposed the rules of {id} with number {}{}",
+            "proposed new approval rules for namespace {id} (proposal {}){}",
             made["id"],
             warnings(&made)
         );
@@ -208,13 +209,13 @@ fn requirements(id: &str, rules: &[Value]) -> String {
         let scope = match (&*field(rule, "groupName"), &*field(rule, "dataId")) {
             ("", "") => String::new(),
             (group, "") => format!(" for group {group}"),
-            ("", data_id) => format!(" for data ID {data_id}"),
+            ("", data_id) => format!(" for Data ID {data_id}"),
             (group, data_id) => format!(" for {group}/{data_id}"),
         };
         counted(&rule["approvals"], "approval") + &scope
     };
     match rules {
-        [] => format!("changes in {id} need no approval"),
+        [] => format!("changes in {id} require no approval"),
         rules => format!(
             "changes in {id} require {}",
             Vec::from_iter(rules.iter().map(describe)).join(", ")
@@ -227,17 +228,18 @@ fn outlook(meant: &Value, at: usize, arguments: &str) -> String {
     let mut text = String::new();
     let (approvers, left_open) = (texts(&meant["approvers"][at]), texts(&meant["leftOpen"]));
     if !approvers.is_empty() {
-        text.push_str(&format!("\nthese users could approve: {}", approvers.join(", ")));
+        text.push_str(&format!("\neligible approvers: {}", approvers.join(", ")));
     }
     if !left_open.is_empty() {
         text.push_str(&format!(
-            "\nno rule covers these groups: {}",
+            "\nno approval rule applies to these groups: {}",
             left_open.join(", ")
         ));
     }
     if left_open.iter().any(|group| AI_GROUPS.contains(group)) {
         text.push_str(&format!(
-            "\nto cover MCP servers, agents, prompts and skills: rnacos namespace approvals {arguments} --with-ai"
+            "\nto require approval for MCP servers, agents, prompts and skills: rnacos namespace approvals \
+             {arguments} --with-ai"
         ));
     }
     text + &warnings(meant)
@@ -271,7 +273,7 @@ async fn set_syntax(mut context: Context, id: &str, mode: &str, except: &[String
     let patterns = except.iter().map(|one| {
         let (pattern, mode) = one
             .rsplit_once('=')
-            .ok_or_else(|| Failure::NotDone(format!("{one} is not of the form PATTERN=MODE")))?;
+            .ok_or_else(|| Failure::NotDone(format!("invalid argument {one}: expected PATTERN=MODE")))?;
         Ok(json!({"dataId": pattern, "mode": mode}))
     });
     let patterns = patterns.collect::<Result<Vec<_>, Failure>>()?;

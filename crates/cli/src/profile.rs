@@ -40,23 +40,23 @@ pub(crate) fn url_variable() -> Option<String> {
 /// # Errors
 /// There is none of that name, others can read it, or a line makes no sense.
 pub(crate) fn read(name: &str) -> Result<BTreeMap<String, String>, String> {
-    let folder = folder().ok_or_else(|| format!("no folder for profiles: {HOME_VARIABLE} is not set"))?;
+    let folder = folder().ok_or_else(|| format!("cannot locate the profile directory: {HOME_VARIABLE} is not set"))?;
     if !platform::can_name_file(name) {
-        return Err(format!("{name} is not a valid name for a profile"));
+        return Err(format!("invalid profile name {name}"));
     }
     let path = folder.join(format!("{name}.env"));
     let at = path.display();
     let bytes = std::fs::read(&path).map_err(|error| match error.kind() {
         ErrorKind::NotFound => format!(
-            "there is no profile {name}: make {at} with lines such as RNACOS_URL=http://10.0.0.1:8848, RNACOS_USER=…, \
-             RNACOS_PASSWORD=…"
+            "profile {name} not found; create {at} with lines such as RNACOS_URL=http://10.0.0.1:8848, \
+             RNACOS_USER=…, RNACOS_PASSWORD=…"
         ),
         _ => format!("{at}: {error}"),
     })?;
     let about = std::fs::metadata(&path).map_err(|error| format!("{at}: {error}"))?;
     if platform::is_open_to_others(&about) {
         return Err(format!(
-            "{at} can be read by others, and may hold a password: chmod 600 {at}"
+            "{at} is readable by other users and may contain a password; run chmod 600 {at}"
         ));
     }
     let read = parse_env_file(&bytes).map_err(|mistakes| {

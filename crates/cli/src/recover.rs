@@ -51,7 +51,7 @@ pub(crate) fn run(command: RecoverCommand, dir: &Path, json: bool) -> CommandRes
     {
         return Ok(Output::done(
             json,
-            "nothing is missing: there is no loss to accept. Start the node as it is",
+            "no data is missing, so there is no loss to accept; start the node normally",
         ));
     }
     show("\n")?;
@@ -62,10 +62,11 @@ pub(crate) fn run(command: RecoverCommand, dir: &Path, json: bool) -> CommandRes
     }
     show(&format!("{}\n", repair(command, dir).map_err(failed)?))?;
     match trial_start(dir) {
-        Ok(Index(0)) => Err(Failure::NotDone(format!("no data could be kept: {EMPTY}"))),
-        Ok(_) => Ok(Output::done(json, "done: start the node again")),
+        Ok(Index(0)) => Err(Failure::NotDone(format!("no data could be recovered: {EMPTY}"))),
+        Ok(_) => Ok(Output::done(json, "recovery complete; restart the node")),
         Err(error) => Err(Failure::NotDone(format!(
-            "the changes above were made, but the node still cannot start ({error}): run `rnacos recover inspect`, then `rnacos recover accept-loss`, or restore a backup"
+            "the changes above were applied, but the node still cannot start ({error}); run `rnacos recover \
+             inspect`, then `rnacos recover accept-loss`, or restore a backup"
         ))),
     }
 }
@@ -78,7 +79,7 @@ fn repair(command: RecoverCommand, dir: &Path) -> Result<String, OpenError> {
             if let Some(log) = with_log {
                 let last = recover::append_log(dir, &log, LAYOUT)?.index;
                 report = format!(
-                    "with {}, the log of this node reaches entry {last}\n",
+                    "with {}, this node's last log index is {last}\n",
                     log.display()
                 );
             }
@@ -128,17 +129,19 @@ fn failed(error: OpenError) -> Failure {
     Failure::NotDone(error.to_string())
 }
 
-const EMPTY: &str = "this node is EMPTY, without configs, users and permissions. Its former files are in aside/ of the data directory. \
-Recover a node that has data instead, or restore a backup (docs/operations.md, \"Most members are damaged\")";
+const EMPTY: &str = "this node is EMPTY: it has no configs, users or permissions. Its previous files are quarantined in aside/ in \
+     the data directory. Recover a node that has data instead, or restore a backup (docs/operations.md, \"Most \
+     members are damaged\")";
 
-const ACCEPT_LOSS: &str = "The node will go on with what is readable. Writes that it had acknowledged and that no other member has \
-are lost for good. If its state cannot be opened at all, nothing can be kept; the files are kept in aside/.";
+const ACCEPT_LOSS: &str = "The node will continue with the data that is still readable. Acknowledged writes that no other member has will \
+     be permanently lost. If the node's state cannot be opened, no data can be recovered; the files are quarantined \
+     in aside/.";
 
-const PUT_BACK: &str = "The node will go on with the log and the state from aside/. Those that it has now are moved there, with \
-all writes that only they hold.";
+const PUT_BACK: &str = "The node will continue with the quarantined log and state from aside/. Its current log and state will be moved \
+     to aside/, including any writes that exist only in them.";
 
-const FORCE_SINGLE: &str = "This node will become the only member of a cluster of its own, with the data it has. Writes that only the \
-other members have are lost for good; those members must be wiped before they join again.";
+const FORCE_SINGLE: &str = "This node will become the only member of a new cluster, with its current data. Writes that exist only on the \
+     other members will be permanently lost; those members must be wiped before they rejoin.";
 
 fn new_cluster_id() -> storage::ClusterId {
     use rand::RngExt as _;

@@ -13,10 +13,10 @@ pub(crate) fn about_proposal(released: &Released, route: &Route) -> String {
         .iter()
         .map(|id| format!(", {id}"))
         .collect();
-    let number = released.proposal.map(|id| format!(" with number {id}{more}"));
+    let number = released.proposal.map(|id| format!(" (proposal {id}{more})"));
     let when = route
         .at_ms
-        .map(|at_ms| format!("; it is scheduled for {} UTC", date_time(at_ms)));
+        .map(|at_ms| format!("; scheduled for {} UTC", date_time(at_ms)));
     number.unwrap_or_default() + &when.unwrap_or_default()
 }
 
@@ -42,14 +42,14 @@ pub(crate) fn output(context: &Context, sentence: String, released: &Released) -
 pub(crate) fn summary(context: &Context, mut shown: String, released: &Released, route: &Route) -> Output {
     if released.proposal.is_some() || (released.is_dry_run && route.is_later()) {
         let verb = if released.is_dry_run {
-            "would propose it"
+            "would propose the changes"
         } else {
-            "proposed"
+            "proposed the changes"
         };
         shown.push_str(&format!("\n{verb}{}", about_proposal(released, route)));
     }
     if let Some(id) = released.release.filter(|_| context.offers_undo && !context.json) {
-        complain(format!("`rnacos config undo --release {id}` takes it back"));
+        complain(format!("to revert, run `rnacos config undo --release {id}`"));
     }
     Output {
         release: released.release,
@@ -65,7 +65,7 @@ pub(crate) fn unchecked(route: &Route) -> Result<Released, Failure> {
     Ok(Released {
         is_dry_run: true,
         warnings: vec![
-            "that server has no dry runs, so its rules and its syntax check were not asked".to_owned(),
+            "the server does not support dry runs, so its approval rules and syntax check were not evaluated".to_owned(),
         ],
         ..Released::default()
     })
@@ -74,6 +74,6 @@ pub(crate) fn unchecked(route: &Route) -> Result<Released, Failure> {
 /// The failure for a route that the server does not have.
 pub(crate) fn lacks_route() -> Failure {
     Failure::NotDone(
-        "nothing was changed: that server cannot do this. It needs rnacos with feature level 4".to_owned(),
+        "nothing was changed: the server cannot do this; it requires rnacos with feature level 4".to_owned(),
     )
 }

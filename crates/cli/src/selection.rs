@@ -44,7 +44,7 @@ impl Selection {
                 let port = node.http.port();
                 if url.is_none() && self.is_given(&HTTP_PORT) && ![0, port].contains(&network.http_port) {
                     let why = format!(
-                        "the node with the data directory {directory} has HTTP port {port}, not {}",
+                        "the node with data directory {directory} uses HTTP port {port}, not {}",
                         network.http_port
                     );
                     // Without a flag for the directory, the port is the more specific choice.
@@ -52,7 +52,7 @@ impl Selection {
                         warn(why);
                         return Ok(());
                     }
-                    self.reject(&HTTP_PORT, &why, "remove one of --data-dir and --http-port")?;
+                    self.reject(&HTTP_PORT, &why, "remove either --data-dir or --http-port")?;
                 }
                 if !self.is_flag(&HTTP_PORT) || network.http_port == 0 || url.is_none() {
                     (network.host, network.http_port, network.grpc_port) =
@@ -60,12 +60,12 @@ impl Selection {
                 }
             }
             Some(LocalNode::Stopped) if url.is_none() || self.is_flag(&DATA_DIR) => {
-                let why = format!("no node is running with the data directory {directory}");
-                self.reject(&DATA_DIR, &why, "start it, or select a server with --url alone")?;
+                let why = format!("no node is running with data directory {directory}");
+                self.reject(&DATA_DIR, &why, "start the node, or select a server with --url only")?;
             }
             Some(LocalNode::Unknown) if self.is_flag(&DATA_DIR) && !self.is_given(&HTTP_PORT) => {
                 warn(format_args!(
-                    "cannot read the port of the node from {directory}; set --http-port, unless it is {}",
+                    "cannot read the node's port from {directory}; set --http-port if the port is not {}",
                     network.http_port
                 ));
             }
@@ -76,7 +76,7 @@ impl Selection {
         match url.filter(|url| is_local && !is_at(url, local)) {
             Some(url) => {
                 let why = format!(
-                    "the URL {} is not that of the local node at {local}, which the settings select",
+                    "URL {} does not match the local node at {local}, which the settings select",
                     domain::model::without_login(&url)
                 );
                 self.reject(
@@ -104,14 +104,14 @@ impl Selection {
     /// `--http-port` selects another node.
     pub(crate) fn select_directory(&self, settings: &Settings) -> Result<(), Failure> {
         let directory = settings.storage.dir.display();
-        self.warn_of_unused_url(&format!("the node with the data directory {directory}"));
+        self.warn_of_unused_url(&format!("the node with data directory {directory}"));
         match LocalNode::of(&settings.storage.dir) {
             LocalNode::Running(node)
                 if self.is_given(&HTTP_PORT)
                     && ![0, node.http.port()].contains(&settings.network.http_port) =>
             {
                 let why = format!(
-                    "the node with the data directory {directory} has HTTP port {}, not {}",
+                    "the node with data directory {directory} uses HTTP port {}, not {}",
                     node.http.port(),
                     settings.network.http_port
                 );
@@ -136,7 +136,7 @@ impl Selection {
             )),
             LocalNode::Stopped => {
                 let why = format!(
-                    "no node is running with the data directory {}",
+                    "no node is running with data directory {}",
                     directory.display()
                 );
                 self.reject(&DATA_DIR, &why, "select a member with --at")
@@ -195,7 +195,7 @@ impl Selection {
             let is_ours = name.to_ascii_uppercase().starts_with("RNACOS_");
             if let Some(meant) = nearest(name, COMMAND_LINE, 2).filter(|_| is_ours) {
                 warn(format_args!(
-                    "the variable {name} is ignored; did you mean {meant}?"
+                    "unknown environment variable {name} is ignored; did you mean {meant}?"
                 ));
             }
         }

@@ -69,12 +69,12 @@ pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> Comman
 }
 
 async fn drop_kept(mut context: Context) -> CommandResult {
-    context.confirm_write("remove the instances that are kept behind failed proxies")?;
+    context.confirm_write("remove the instances that were retained after a proxy failure")?;
     let path = "/v3/console/rnacos/services/kept";
     let count = context.client.own(http::Method::DELETE, path, &[]).await?;
     Ok(Output::done(
         context.json,
-        format!("removed kept instances: {count}"),
+        format!("retained instances removed: {count}"),
     ))
 }
 
@@ -95,19 +95,19 @@ async fn deregister(
             there.retain(|it| address::same(&address::join(&it.ip, &it.port), address));
             if there.is_empty() {
                 let why = format!(
-                    "the service {service} has no instance {address}: `rnacos service get` lists its instances"
+                    "instance {address} not found in service {service}; list instances with `rnacos service get`"
                 );
                 return Output::already_gone(context.json, must_exist, why);
             }
             if there.iter().all(|it| it.ephemeral == "true") {
                 return Err(Failure::NotDone(format!(
-                    "an application has registered {address}, and only it can deregister it: `rnacos machine take-out \
-                     {address}` stops the calls to it"
+                    "instance {address} was registered by an application, and only that application can deregister \
+                     it; to stop traffic to it, run `rnacos machine offline {address}`"
                 )));
             }
         }
         Err(ClientError::NotAllowed(_)) => {
-            warn("without the permission to read the service, it is unknown whether it has this instance");
+            warn("cannot check whether the instance exists without permission to read the service");
         }
         Err(error) => return Err(error.into()),
     }
@@ -179,7 +179,7 @@ fn object(pairs: &[String]) -> Result<String, Failure> {
     let pairs = pairs.iter().map(|pair| {
         let (key, value) = pair
             .split_once('=')
-            .ok_or_else(|| Failure::NotDone(format!("metadata {pair}: KEY=VALUE is expected")))?;
+            .ok_or_else(|| Failure::NotDone(format!("invalid metadata {pair}: expected KEY=VALUE")))?;
         Ok((key.to_owned(), Value::from(value)))
     });
     let object: Map<_, _> = pairs.collect::<Result<_, Failure>>()?;

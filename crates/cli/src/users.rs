@@ -134,8 +134,8 @@ fn run(
         None => {
             let made = made.map(|password| format!(" The password will be: {password}"));
             Err(Failure::Unknown(format!(
-                "the node with the data folder {} has not answered within {} s. It carries out the command once it runs \
-                 and the cluster has a leader.{}",
+                "the node with data directory {} did not respond within {} s. It will execute the command once it is \
+                 running and the cluster has a leader.{}",
                 folder.display(),
                 WITHIN.as_secs(),
                 made.unwrap_or_default()
@@ -149,7 +149,7 @@ pub(crate) fn ticket(folder: &Path) -> Option<String> {
     let why = match ask(&LocalCommand::Ticket, folder) {
         Ok(Some(LocalAnswer::Done(lines))) => return lines.into_iter().next(),
         Ok(None) => format!(
-            "the data folder {}: no node answers there (--data-dir names another)",
+            "data directory {}: no node is responding (use --data-dir to select a different directory)",
             folder.display()
         ),
         Err(why) if folder.is_dir() => why,
@@ -157,7 +157,7 @@ pub(crate) fn ticket(folder: &Path) -> Option<String> {
         _ => return None,
     };
     engine::terminal::complain(format!(
-        "rnacos: no login through {why}; give --user and --password, or --token"
+        "rnacos: local login failed: {why}; specify --user and --password, or --token"
     ));
     None
 }
@@ -166,18 +166,19 @@ pub(crate) fn ticket(folder: &Path) -> Option<String> {
 fn ask(request: &LocalCommand, folder: &Path) -> Result<Option<LocalAnswer>, String> {
     if !folder.is_dir() {
         return Err(format!(
-            "there is no data folder {}: run this on the machine of a node, with its settings (-e FILE or --data-dir DIR)",
+            "data directory {} not found; run this command on a node's host, with the node's settings (-e FILE or \
+             --data-dir DIR)",
             folder.display()
         ));
     }
-    let failed = |error: std::io::Error| format!("the data folder {}: {error}", folder.display());
+    let failed = |error: std::io::Error| format!("data directory {}: {error}", folder.display());
     let begun = clock::now();
     // Held until the answer is read: a second command waits for the first.
     let _reserved = loop {
         match local_command::reserve(folder).map_err(failed)? {
             Some(reserved) => break reserved,
             None if begun.elapsed() >= WITHIN => {
-                return Err("other commands wait for this node, too; try again later".to_owned());
+                return Err("other commands are already waiting for this node; try again later".to_owned());
             }
             None => std::thread::sleep(POLL_EVERY),
         }

@@ -55,7 +55,7 @@ where
         match follow(&mut context.client, &mut watched, count, &mut has_begun).await {
             Ok(()) => return Ok(Output::default()),
             Err(Failure::Client(ClientError::Unreachable(why))) if has_begun => {
-                terminal::complain(format_args!("rnacos: {why}; trying again"));
+                terminal::complain(format_args!("rnacos: {why}; retrying"));
                 was_away = true;
             }
             // A node that has just started may have accepted the connection before it could issue a token for it.

@@ -45,7 +45,7 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
         WebhookCommand::Test { number, server } => test(open(server)?, *number).await,
         WebhookCommand::Resume { number, skip, server } => {
             let mut context = open(server)?;
-            context.confirm_write(&format!("send to webhook {number} again"))?;
+            context.confirm_write(&format!("resume deliveries to webhook {number}"))?;
             let params = [("number", &*number.to_string()), ("skip", &skip.to_string())];
             let path = format!("{PATH}/resume");
             context.client.own(Method::POST, &path, &params).await?;
@@ -53,12 +53,12 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
             let mut all = all.as_array().into_iter().flatten();
             if all.any(|hook| hook["number"] == *number && hook["isOn"] == false) {
                 return Err(Failure::NotDone(format!(
-                    "webhook {number} is off: `rnacos webhook set {number} --on true` switches it on"
+                    "webhook {number} is disabled; enable it with `rnacos webhook set {number} --on true`"
                 )));
             }
             Ok(Output::done(
                 context.json,
-                format!("webhook {number} gets messages again"),
+                format!("resumed deliveries to webhook {number}"),
             ))
         }
         WebhookCommand::Rm { number, server } => {
@@ -113,7 +113,7 @@ async fn list(mut context: Context) -> CommandResult {
         let is = |name: &str| one[name].as_bool().unwrap_or_default();
         let state = match (is("isOn"), is("isStopped"), &*field(one, "error")) {
             (false, ..) => "off".to_owned(),
-            (true, true, error) => format!("given up: {error}"),
+            (true, true, error) => format!("stopped: {error}"),
             (true, false, "") => "on".to_owned(),
             (true, false, error) => format!("failing: {error}"),
         };
@@ -139,7 +139,7 @@ async fn add(mut context: Context, url: &str, change: &HookArguments) -> Command
     }
     let mut done = format!("added webhook {}\n", made["number"]);
     if let Some(secret) = made["secret"].as_str().filter(|secret| !secret.is_empty()) {
-        done.push_str(&format!("secret for signatures, not shown again: {secret}\n"));
+        done.push_str(&format!("signing secret (shown only once): {secret}\n"));
     }
     Ok(Output::text(done))
 }
@@ -171,7 +171,7 @@ async fn test(mut context: Context, number: u32) -> CommandResult {
         .await?;
     if answered["isAccepted"].as_bool() != Some(true) {
         let why = answered["error"].as_str().unwrap_or_default();
-        return Err(Failure::NotDone(format!("the message was not accepted: {why}")));
+        return Err(Failure::NotDone(format!("failed to deliver the test message: {why}")));
     }
-    Ok(Output::done(context.json, "the message was accepted"))
+    Ok(Output::done(context.json, "delivered the test message"))
 }

@@ -150,7 +150,7 @@ impl Client {
             })
             .await?;
         if let Some(done) = done {
-            return is_done(&done, "it was not published");
+            return is_done(&done, "failed to publish the config");
         }
         // r-nacos and Nacos before 2.3 do not support conditions. Checking here leaves only a short time in which another
         // change could be overwritten.
@@ -169,7 +169,7 @@ impl Client {
             .await;
         let refused = match published {
             Ok(answer) if answer.text() == "true" => return Ok(()),
-            Ok(answer) => ClientError::Refused(format!("it was not published: {}", answer.text())),
+            Ok(answer) => ClientError::Refused(format!("failed to publish the config: {}", answer.text())),
             Err(error @ ClientError::Refused(_)) => error,
             Err(error) => return Err(error),
         };
@@ -195,7 +195,7 @@ impl Client {
         if condition == Condition::Any || condition.allows(self.config(key).await?.as_ref()) {
             return Ok(());
         }
-        Err(ClientError::Conflict("it was changed meanwhile".to_owned()))
+        Err(ClientError::Conflict("the config was modified concurrently".to_owned()))
     }
 
     /// Deletes a config.
@@ -210,7 +210,7 @@ impl Client {
             Some(done) => done,
             None => self.old_json(Method::DELETE, "/v1/cs/configs", &old(key)).await?,
         };
-        is_done(&done, "it was not deleted")
+        is_done(&done, "failed to delete the config")
     }
 }
 

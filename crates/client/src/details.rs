@@ -74,7 +74,7 @@ impl Client {
                 Err(ClientError::Refused(text))
                     if path.ends_with("/gray") || text.contains("cannot do this") =>
                 {
-                    tracing::debug!(%path, %text, "no variants");
+                    tracing::debug!(%path, %text, "gray versions are not available");
                 }
                 Err(error) => return Err(error),
             }

@@ -45,7 +45,7 @@ impl Client {
             return Ok(config);
         }
         let withheld = |why: &dyn std::fmt::Display| {
-            ClientError::Refused(format!("Nacos gives it only decrypted ({why})"))
+            ClientError::Refused(format!("Nacos returns this config only in decrypted form ({why})"))
         };
         for _ in 0..ATTEMPTS {
             let served = match self.served(key).await {
@@ -61,11 +61,11 @@ impl Client {
                 return Ok(config);
             }
             if served.is_beta {
-                return Err(withheld(&"SDKs on this machine get its beta variant"));
+                return Err(withheld(&"SDKs on this host receive its beta version"));
             }
             tokio::time::sleep(PAUSE).await;
         }
-        Err(ClientError::Conflict("it was changed meanwhile".to_owned()))
+        Err(ClientError::Conflict("the config was modified concurrently".to_owned()))
     }
 
     async fn served(&mut self, key: Key<'_>) -> Result<Served> {
@@ -113,7 +113,7 @@ impl Client {
         };
         let connection = self.connect().await.map_err(|error| {
             ClientError::Refused(format!(
-                "a client encrypted it, and this version of Nacos takes the key only over gRPC ({error})"
+                "the config is encrypted by a client, and this Nacos version accepts the key only over gRPC ({error})"
             ))
         })?;
         match connection.asker().ask(&request).await {
@@ -125,7 +125,7 @@ impl Client {
     /// A connection for one request. It has the name of a follower, so that `follow finish` does not count it as an application.
     async fn connect(&mut self) -> Result<Listening> {
         if self.transport.http.route().proxy.is_some() {
-            let why = "its gRPC port cannot be reached through a proxy";
+            let why = "the server's gRPC port cannot be reached through a proxy";
             return Err(ClientError::Unreachable(why.to_owned()));
         }
         if let Some((at, error)) = &self.grpc_failure

@@ -44,7 +44,7 @@ impl Transport {
         }
         let mut route = self.http.route().clone();
         let port = self.grpc_port.or(route.url.port.checked_add(PORT_OFFSET));
-        route.url.port = port.ok_or_else(|| unreachable("there is no port"))?;
+        route.url.port = port.ok_or_else(|| unreachable("no valid gRPC port"))?;
         let calls = Grpc::new(connect(route).await?).max_decoding_message_size(MESSAGE_BYTES_MAX);
         Ok((Calls(calls), self.token.clone().unwrap_or_default()))
     }
@@ -68,7 +68,7 @@ async fn connect(route: Route) -> Result<Channel> {
 }
 
 fn unreachable(why: impl Display) -> ClientError {
-    ClientError::Unreachable(format!("no connection over gRPC: {why}"))
+    ClientError::Unreachable(format!("failed to connect over gRPC: {why}"))
 }
 
 /// A connection. Its clones share it.
@@ -103,7 +103,7 @@ impl Calls {
         while let Some(push) = received.message().await.map_err(|error| broken(&error))? {
             pushes.send(Ok(push)).await.map_err(|error| broken(&error))?;
         }
-        Err(broken(&"the server has ended it"))
+        Err(broken(&"closed by the server"))
     }
 }
 

@@ -78,7 +78,7 @@ impl Client {
     pub async fn version(&mut self, key: Key<'_>, number: u64) -> Result<(String, Attributes)> {
         let row = self.history_row(key, number).await?;
         if text(&row, &["publishType"]) == "gray" {
-            let why = format!("version {number} is of a variant; the console shows it");
+            let why = format!("version {number} belongs to a gray release; view it in the console");
             return Err(ClientError::Refused(why));
         }
         if text(&row, &["opType"]).trim() != "U" {
@@ -90,7 +90,7 @@ impl Client {
             return Ok(stored(&self.history_row(key, next).await?));
         }
         let current = current.map(|config| (config.content, config.attributes));
-        current.ok_or_else(|| ClientError::NotFound("the config was deleted meanwhile".to_owned()))
+        current.ok_or_else(|| ClientError::NotFound("the config was deleted concurrently".to_owned()))
     }
 
     /// Text and attributes that a change has replaced; `None` if there was no config before it.
@@ -102,7 +102,7 @@ impl Client {
             return Ok(None);
         }
         let number = change.id.parse();
-        let number = number.map_err(|_| ClientError::NotFound(format!("{} is not a version", change.id)))?;
+        let number = number.map_err(|_| ClientError::NotFound(format!("invalid version {}", change.id)))?;
         Ok(Some(stored(&self.history_row(key, number).await?)))
     }
 
@@ -130,7 +130,7 @@ impl Client {
     async fn history_row(&mut self, key: Key<'_>, number: u64) -> Result<Value> {
         let number = number.to_string();
         let params = [modern(key), vec![("nid", number.as_str())]].concat();
-        let none = || ClientError::NotFound(format!("the config has no version {number}"));
+        let none = || ClientError::NotFound(format!("config version {number} not found"));
         let found = match self.modern(Method::GET, "/v3/admin/cs/history", &params).await {
             // Nacos gives these answers for a version of another config and for one that does not exist.
             Err(ClientError::NotAllowed(text)) if text.starts_with("access denied") => return Err(none()),

@@ -46,10 +46,10 @@ pub enum HttpError {
         why: String,
     },
     /// There is no authority that could have signed the server's certificate.
-    #[error("this machine trusts no authority")]
+    #[error("no CA certificates found: this host trusts no authority")]
     NoAuthority,
     /// The caller's rule does not allow the address. Nothing was sent.
-    #[error("{server} is at {address}, which must not be contacted")]
+    #[error("{server} resolves to {address}, which must not be contacted")]
     Forbidden {
         /// The server as it was named.
         server: String,
@@ -239,7 +239,7 @@ impl HttpClient {
         let mut literal = HttpClient::new(route)?;
         let answer = Box::pin(literal.send(request)).await?;
         if answer.status() != LOGIN_REFUSED {
-            let warning = "the proxy accepts its login only without decoding; write each % in it as %25";
+            let warning = "the proxy accepts its credentials only without percent-decoding; write each % in them as %25";
             match tracing::dispatcher::has_been_set() {
                 true => tracing::warn!("{warning}"),
                 false => engine::terminal::complain(format_args!("warning: {warning}")),

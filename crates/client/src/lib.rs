@@ -97,7 +97,7 @@ impl From<HttpError> for ClientError {
 
 /// The error for a failure on a gRPC connection.
 fn broken(why: &dyn std::fmt::Display) -> ClientError {
-    ClientError::Unreachable(format!("the connection over gRPC is broken: {why}"))
+    ClientError::Unreachable(format!("gRPC connection failed: {why}"))
 }
 
 /// Result of a request.
@@ -168,7 +168,7 @@ impl Client {
         }
         let answer = self.answer(asked).await?;
         if answer.is_none() && self.is_modern {
-            let why = format!("that server cannot do this: it has no {}", asked.path);
+            let why = format!("that server cannot do this: it has no endpoint {}", asked.path);
             return Err(ClientError::Refused(why));
         }
         self.is_old = answer.is_none();
@@ -261,7 +261,7 @@ impl Client {
     async fn old_json(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<Value> {
         let answer = self.old(verb, path, params).await?;
         serde_json::from_slice(&answer.body)
-            .map_err(|error| ClientError::Refused(format!("the answer of {path} is not JSON: {error}")))
+            .map_err(|error| ClientError::Refused(format!("the response from {path} is not valid JSON: {error}")))
     }
 
     /// Checks whether the server needs no attention or, with `only_ready`, whether new clients should come to it.

@@ -8,7 +8,7 @@ use domain::model::validate::{self, AttributeLimits};
 
 /// Why an encrypted config is not copied to a server without a place for its key.
 pub const NO_PLACE_FOR_KEYS: &str =
-    "a client encrypted it, and that server has no place for the key: nobody could read it there";
+    "the config is encrypted by a client and the target server cannot store its key, so no client could decrypt it";
 
 /// The first version of Nacos whose API v1 takes the key of an encrypted config.
 const NACOS_WITH_KEYS: (u32, u32) = (2, 3);
@@ -68,7 +68,7 @@ impl Limits {
     pub fn check(&self, content: &str, attributes: &Attributes) -> std::result::Result<(), String> {
         if let Some(max) = self.content_bytes.filter(|max| content.len() > *max) {
             return Err(format!(
-                "it has {} bytes, and the server accepts {max}",
+                "the content is {} bytes, which exceeds the server's limit of {max}",
                 content.len()
             ));
         }
@@ -103,7 +103,7 @@ impl Limits {
         let length = message.chars().count();
         match self.message {
             Some(max) if length > max => Err(format!(
-                "the message has {length} characters, and the server accepts {max}"
+                "the message is {length} characters long, which exceeds the server's limit of {max}"
             )),
             _ => Ok(()),
         }

@@ -175,7 +175,7 @@ impl Listening {
             }
         };
         let known = tokio::time::timeout(KNOWN_WITHIN, known).await;
-        known.map_err(|_| broken(&format_args!("the server did not take it within 5 s{cause}")))
+        known.map_err(|_| broken(&format_args!("the server did not accept the connection within 5 s{cause}")))
     }
 
     /// Listens to a config. `md5` is the known version; empty if there is none. Returns whether the config already
@@ -208,7 +208,7 @@ impl Listening {
     pub async fn next(&mut self) -> Result<News> {
         loop {
             let push = self.pushes.recv().await;
-            let push = push.ok_or_else(|| broken(&"it has ended"))??;
+            let push = push.ok_or_else(|| broken(&"the stream was closed"))??;
             let news = match push.type_name() {
                 ClientDetectionRequest::TYPE => {
                     self.acknowledge::<ClientDetectionResponse<'_>>(&push).await?;
@@ -234,7 +234,7 @@ impl Listening {
                         instances: instances(info),
                     })
                 }
-                ConnectResetRequest::TYPE => return Err(broken(&"the server sends its clients away")),
+                ConnectResetRequest::TYPE => return Err(broken(&"the server asked its clients to reconnect")),
                 _ => None,
             };
             if let Some(news) = news {

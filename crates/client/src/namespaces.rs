@@ -96,7 +96,7 @@ impl Client {
             Some(done) => done,
             None => self.old_json(Method::PUT, "/v1/console/namespaces", &old).await?,
         };
-        is_done(&done, "the namespace was not changed")
+        is_done(&done, "failed to update the namespace")
     }
 
     /// Creates a namespace.
@@ -120,7 +120,7 @@ impl Client {
                     .await?
             }
         };
-        is_done(&done, "the namespace was not made; perhaps it is there already")
+        is_done(&done, "failed to create the namespace; it may already exist")
     }
 
     /// Deletes a namespace.
@@ -139,6 +139,6 @@ impl Client {
                     .await?
             }
         };
-        is_done(&done, "the namespace was not deleted")
+        is_done(&done, "failed to delete the namespace")
     }
 }

@@ -17,7 +17,7 @@ impl Transport {
 
     pub(super) async fn connect_grpc(&mut self) -> Result<(Calls, String)> {
         Err(ClientError::Unreachable(
-            "no connection over gRPC: this program was built without the feature `notifications`".to_owned(),
+            "cannot connect over gRPC: this binary was built without the `notifications` feature".to_owned(),
         ))
     }
 }

@@ -24,7 +24,8 @@ pub(super) fn of_form(error: ClientError, params: &[(&str, &str)]) -> ClientErro
     match error {
         // Escaping triples the size at most.
         ClientError::Refused(why) if why.ends_with("is not present") && bytes > FORM_BYTES_OF_NACOS / 3 => {
-            let why = "it is too large for Nacos, which reads forms of up to 2 MiB: raise server.tomcat.max-http-form-post-size there";
+            let why = "the request exceeds the Nacos form size limit of 2 MiB; increase \
+                 server.tomcat.max-http-form-post-size in Nacos";
             ClientError::Refused(why.to_owned())
         }
         error => error,
@@ -36,7 +37,7 @@ pub(super) fn of_login(answer: &HttpAnswer) -> String {
     match of_answer(answer).to_string() {
         // Nacos says this for a wrong password too.
         why if why == "user not found!" || why == "unknown user!" => {
-            "the name or the password is wrong".to_owned()
+            "wrong user name or password".to_owned()
         }
         why => why,
     }
@@ -71,7 +72,7 @@ fn of_text(answer: &HttpAnswer, code: Option<i64>, told: &str) -> ClientError {
     let why = match plain(told) {
         why if !why.is_empty() => why,
         // Nacos 3 refuses roles and permissions in this way.
-        _ if answer.status.is_success() => "the server has refused it without a reason".to_owned(),
+        _ if answer.status.is_success() => "the server rejected the request without giving a reason".to_owned(),
         // A route that exists says what is missing.
         _ if matches!(status, 404 | 405) => {
             format!("that server cannot do this: it answered {}", answer.status)
@@ -83,7 +84,7 @@ fn of_text(answer: &HttpAnswer, code: Option<i64>, told: &str) -> ClientError {
         (_, Some(NOT_FOUND | NO_SERVICE)) | (404, _) => ClientError::NotFound(why),
         (_, Some(CONFLICT)) | (409, _) => ClientError::Conflict(why),
         _ if why.starts_with("service not found") => ClientError::NotFound(why),
-        _ if why.starts_with("Cas publish") => ClientError::Conflict("it was changed meanwhile".to_owned()),
+        _ if why.starts_with("Cas publish") => ClientError::Conflict("the config was modified concurrently".to_owned()),
         _ => ClientError::Refused(why),
     }
 }
@@ -92,12 +93,12 @@ fn of_text(answer: &HttpAnswer, code: Option<i64>, told: &str) -> ClientError {
 pub(super) fn plain(told: &str) -> String {
     let told = unescaped(told.trim());
     if told.contains("Incorrect string value") {
-        let why = "the database of Nacos cannot store one of its characters, such as an emoji: convert its tables to utf8mb4";
+        let why = "the Nacos database cannot store one of the characters, such as an emoji; convert its tables to utf8mb4";
         return why.to_owned();
     }
     if let Some((_, rest)) = told.rsplit_once("Data too long for column '") {
         let column = rest.split('\'').next().unwrap_or_default();
-        return format!("the column {column} in the database of Nacos is too short for it");
+        return format!("the value is too long for column {column} in the Nacos database");
     }
     // The innermost cause is the last one.
     let cause = match told.rsplit_once("caused: ") {

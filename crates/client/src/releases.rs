@@ -196,5 +196,5 @@ fn body(name: &'static str, what: Value, reason: &str, route: &Route) -> bytes::
 
 fn read<Answer: serde::de::DeserializeOwned>(answer: Value) -> Result<Answer> {
     serde_json::from_value(answer)
-        .map_err(|error| ClientError::Refused(format!("the answer of the server cannot be read: {error}")))
+        .map_err(|error| ClientError::Refused(format!("failed to parse the server's response: {error}")))
 }

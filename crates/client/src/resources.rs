@@ -216,5 +216,5 @@ impl Client {
 }
 
 fn unreadable(error: serde_json::Error) -> ClientError {
-    ClientError::Refused(format!("a prompt cannot be read: {error}"))
+    ClientError::Refused(format!("failed to parse a prompt: {error}"))
 }

@@ -34,7 +34,7 @@ impl Ids {
     fn add(&mut self, id: &str) -> Result<()> {
         if self.0.len() >= IDS_MAX {
             return Err(ClientError::Refused(format!(
-                "it has more than {IDS_MAX} namespaces"
+                "the server has more than {IDS_MAX} namespaces"
             )));
         }
         self.0
@@ -131,7 +131,7 @@ impl Client {
         }
         if clients.len() > CLIENTS_MAX {
             return Err(ClientError::Refused(format!(
-                "it has more than {CLIENTS_MAX} clients"
+                "the server has more than {CLIENTS_MAX} clients"
             )));
         }
         Ok(())

@@ -47,7 +47,7 @@ impl Client {
             headers: &headers,
         };
         if let Some(done) = self.modern_with(asked).await? {
-            return is_done(&done, "it was not published");
+            return is_done(&done, "failed to publish the gray version");
         }
         if self.needs_grpc(attributes).await? {
             let mut fields = attributes.fields("config_tags");
@@ -80,6 +80,6 @@ impl Client {
                 self.old_json(Method::DELETE, "/v1/cs/configs", &params).await?["data"].take()
             }
         };
-        is_done(&done, "it was not deleted")
+        is_done(&done, "failed to delete the gray version")
     }
 }

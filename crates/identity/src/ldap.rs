@@ -181,7 +181,7 @@ impl LdapLogins {
 
     fn has_answered(&self) {
         if self.silence().take().is_some() {
-            tracing::info!("the LDAP directory answers again");
+            tracing::info!("LDAP server is available again");
         }
     }
 
@@ -189,15 +189,15 @@ impl LdapLogins {
         let mut silence = self.silence();
         if silence.as_ref().is_none_or(|(_, before)| *before != why) {
             tracing::warn!(
-                "the LDAP directory does not answer: {why}. Users with a password here, and those whom it has proven within \
-                 the last 12 hours, can log in"
+                "LDAP server is unavailable: {why}. Local users, and users that LDAP authenticated within the last \
+                 12 hours, can still log in"
             );
         }
         *silence = Some((clock::now(), why));
     }
 
     fn has_failed_for(&self, user: &str, why: &str) {
-        tracing::warn!("the LDAP directory does not answer for the user {user}: {why}");
+        tracing::warn!("LDAP request for user {user} failed: {why}");
         let (now, mut failed) = (clock::now(), self.failed_users());
         failed.retain(|_, since| now < *since + BACKOFF);
         if failed.len() < FAILED_USERS_MAX {

@@ -119,16 +119,16 @@ pub struct Arrival {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OidcError {
     /// The provider does not answer.
-    #[error("the identity provider does not answer")]
+    #[error("the identity provider is unavailable")]
     Silent,
     /// The login took too long, or was begun in another browser.
-    #[error("the login has taken too long")]
+    #[error("the login timed out")]
     Late,
     /// The provider has refused it.
-    #[error("the identity provider has refused the login")]
+    #[error("the identity provider rejected the login")]
     Refused,
     /// What the provider has sent cannot be used. The log says why.
-    #[error("the identity provider has sent something that cannot be used")]
+    #[error("the identity provider sent an invalid response")]
     Invalid,
 }
 
@@ -185,10 +185,10 @@ impl OidcLogins {
         if let settings::Provider::Issuer(issuer) = &self.settings.provider
             && back.issuer.is_some_and(|other| other != issuer)
         {
-            return Err(invalid("the browser comes back from another provider"));
+            return Err(invalid("the callback came from a different issuer"));
         }
         if let Some(error) = back.error {
-            tracing::info!("the identity provider has refused a login: {}", plain(error));
+            tracing::info!("identity provider rejected a login: {}", plain(error));
             return Err(OidcError::Refused);
         }
         let code = back.code.ok_or(OidcError::Refused)?;
@@ -234,12 +234,12 @@ impl OidcLogins {
     ) -> Result<CompanyLogin, OidcError> {
         let text = tokens["id_token"]
             .as_str()
-            .ok_or_else(|| invalid("there is no ID token"))?;
-        let token = Unchecked::parse(text).ok_or_else(|| invalid("the ID token cannot be read"))?;
+            .ok_or_else(|| invalid("the response contains no ID token"))?;
+        let token = Unchecked::parse(text).ok_or_else(|| invalid("malformed ID token"))?;
         let checked = self.checked(&token, issuer).await?;
         let checked = checked.and_then(|claims| claims.of_login(&self.settings.client_id, nonce));
         let Claims(claims) =
-            checked.map_err(|why| invalid(&format!("the ID token cannot be used: {why}")))?;
+            checked.map_err(|why| invalid(&format!("invalid ID token: {why}")))?;
         let has = |name: &String| claim(&claims, name).is_some();
         let has_groups = !self.needs_groups() || has(&self.settings.groups_claim);
         let is_whole = has_groups && self.settings.user_claims.first().is_some_and(has);
@@ -254,7 +254,7 @@ impl OidcLogins {
             .unwrap_or_default();
         let id = claims["sub"]
             .as_str()
-            .ok_or_else(|| invalid("the ID token names nobody"))?;
+            .ok_or_else(|| invalid("the ID token has no `sub` claim"))?;
         self.login(id, &[&claims, &info])
     }
 
@@ -262,16 +262,16 @@ impl OidcLogins {
     async fn with_access_token(&self, tokens: &Value) -> Result<CompanyLogin, OidcError> {
         let token = tokens["access_token"]
             .as_str()
-            .ok_or_else(|| invalid("there is no access token"))?;
+            .ok_or_else(|| invalid("the response contains no access token"))?;
         let info = self.noted(self.provider.user_info(token).await)?;
-        let info = info.ok_or_else(|| invalid("the user info was refused, or is not a JSON object"))?;
+        let info = info.ok_or_else(|| invalid("the UserInfo request was rejected, or its response is not a JSON object"))?;
         let id = ["sub", "id"].iter().find_map(|name| match &info[*name] {
             Value::String(text) => Some(text.clone()),
             Value::Number(number) => Some(number.to_string()),
             _ => None,
         });
         // A name can be given to somebody else later.
-        let id = id.ok_or_else(|| invalid("the user info has neither `id` nor `sub`"))?;
+        let id = id.ok_or_else(|| invalid("the UserInfo response has neither `id` nor `sub`"))?;
         self.login(&id, &[&info])
     }
 
@@ -284,15 +284,15 @@ impl OidcLogins {
         };
         let user = self.settings.user_claims.iter().find_map(|name| text(name));
         let user =
-            user.ok_or_else(|| invalid(&format!("the claim {} is missing", self.settings.user_claims[0])))?;
+            user.ok_or_else(|| invalid(&format!("claim {} is missing", self.settings.user_claims[0])))?;
         if id.is_empty() || id.len() > TEXT_BYTES_MAX || user.len() > TEXT_BYTES_MAX {
-            return Err(invalid("the id or the name of the account is empty or too long"));
+            return Err(invalid("the account ID or name is empty or too long"));
         }
         let groups = find(&self.settings.groups_claim);
         let is_missing = groups.is_none() && self.needs_groups();
         if is_missing {
             tracing::warn!(
-                "the identity provider has sent no claim {} for {}: groups give no roles (docs/logins.md)",
+                "identity provider sent no {} claim for {}; no roles are granted from groups (docs/logins.md)",
                 self.settings.groups_claim,
                 plain(user)
             );
@@ -358,7 +358,7 @@ impl OidcLogins {
                 }
                 Err(token::Invalid::Expired) => Err(ProgramError::Expired),
                 Err(why) => {
-                    tracing::warn!(target: "rnacos::audit", "a token of the identity provider was refused: {why}");
+                    tracing::warn!(target: "rnacos::audit", "rejected a token from the identity provider: {why}");
                     Err(ProgramError::Refused)
                 }
             },
@@ -457,10 +457,10 @@ impl OidcLogins {
         match &failure {
             Some(why) if *known != failure => {
                 tracing::warn!(
-                    "the identity provider does not answer: {why}. Users with a password here can log in"
+                    "identity provider is unavailable: {why}. Local users can still log in"
                 );
             }
-            None if known.is_some() => tracing::info!("the identity provider answers again"),
+            None if known.is_some() => tracing::info!("identity provider is available again"),
             _ => {}
         }
         *known = failure;
@@ -501,7 +501,7 @@ fn with_query(url: &str, parameters: &[(&str, &str)]) -> String {
 }
 
 fn invalid(why: &str) -> OidcError {
-    tracing::warn!("a login at the identity provider has failed: {why}");
+    tracing::warn!("SSO login failed: {why}");
     OidcError::Invalid
 }
 

@@ -28,7 +28,7 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: Each<'_>
     let no_config = |name: &str| {
         Left::because(
             format!("file {name}"),
-            "it is not a config of the list in the archive",
+            "not listed as a config in the archive's metadata",
         )
     };
     let mut archive = match Archive::open(Box::new(file)) {
@@ -36,7 +36,7 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: Each<'_>
         // An export without a hit, which is not a mistake.
         Err(Unreadable::Empty { unrecognized }) => {
             // A file that has only something else is one.
-            let why = "it is not in the folder of a group, or not in the list of the archive";
+            let why = "not in a group directory, or not listed in the archive's metadata";
             let failed = |name| each(Left::failed(format!("file {name}"), why));
             return unrecognized.iter().try_for_each(failed);
         }
@@ -48,7 +48,7 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: Each<'_>
         let name = |about: &About| Name::new(namespace, &about.group, &about.data_id);
         let read = archive.config(position, CONTENT_BYTES_MAX);
         let read = read.and_then(|(about, content)| match is_utf16(&content) {
-            true => Err("the content is UTF-16: save it as UTF-8".to_owned()),
+            true => Err("the content is UTF-16; save it as UTF-8".to_owned()),
             false => Ok((about, content)),
         });
         if let Ok((about, _)) = &read
@@ -62,7 +62,8 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: Each<'_>
             };
             each(Found::Notice(topic, Some(name(about).to_string())))?;
             if !decrypts {
-                let why = "the file has no key for it, so it is in plain text or unreadable";
+                let why = "the archive has no encryption key for this config, so its content is either plain text or \
+                     cannot be decrypted";
                 each(Left::failed(format!("config {}", name(about)), why))?;
                 continue;
             }
@@ -87,7 +88,7 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: Each<'_>
     let lost = |name| {
         Left::failed(
             format!("file {name}"),
-            "the archive lists it, but does not have it",
+            "listed in the metadata but missing from the archive",
         )
     };
     missing.iter().try_for_each(|name| each(lost(name)))

@@ -92,11 +92,11 @@ impl Drift {
     pub fn kept(self, overwrites: bool) -> Option<Imported> {
         let (why, is_newer) = match self {
             Drift::Changed => (
-                "changed only in the target since the last sync; --ignore-base --policy overwrite replaces it",
+                "changed only in the target since the last sync; use --ignore-base --policy overwrite to replace it",
                 overwrites,
             ),
             Drift::Deleted => (
-                "deleted in the target since the last sync; --ignore-base creates it again",
+                "deleted in the target since the last sync; use --ignore-base to recreate it",
                 true,
             ),
             Drift::None | Drift::Conflict | Drift::DeletionConflict => return None,
@@ -111,11 +111,11 @@ impl Drift {
     pub fn annotate(self, done: Imported) -> Imported {
         let conflict = match (self, done.outcome) {
             (Drift::Conflict, Outcome::Changed) => {
-                "conflict: changed on both sides; the version of the target is replaced"
+                "conflict: changed on both sides; the target's version is overwritten"
             }
             (Drift::Conflict, Outcome::Kept) => "conflict: changed on both sides",
             (Drift::DeletionConflict, Outcome::Created) => {
-                "conflict: deleted in the target and changed in the source; it is created again"
+                "conflict: deleted in the target and changed in the source; recreated in the target"
             }
             _ => return done,
         };

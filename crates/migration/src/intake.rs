@@ -117,7 +117,7 @@ impl Intake {
     pub fn take(&mut self, found: Found) -> Option<Batch> {
         let mut item = match found {
             Found::Item(Item::User(it)) if it.password.is_empty() && self.wanted.has_users() => {
-                let why = "the source does not tell the hash of the password";
+                let why = "the source does not provide the password hash";
                 return self.take(Left::because(format!("user {}", it.user), why));
             }
             Found::Item(item) if self.wanted.has(&item) => item,
@@ -160,7 +160,7 @@ impl Intake {
         for id in missing {
             self.report.leave(Left {
                 what: format!("namespace {id}"),
-                why: "the source has nothing in it".to_owned(),
+                why: "the namespace has no data in the source".to_owned(),
                 is_failure: true,
             });
         }
@@ -192,8 +192,8 @@ impl Intake {
         let dropped = config.limit_history(HISTORY_MAX);
         if dropped > 0 {
             self.report.leave(Left {
-                what: format!("{dropped} oldest versions of {}", config.name),
-                why: "its history is too large".to_owned(),
+                what: format!("oldest versions of {} ({dropped})", config.name),
+                why: "the config's history is too large".to_owned(),
                 is_failure: false,
             });
         }

@@ -31,15 +31,15 @@ pub async fn of_namespace(
         .filter(|(kind, _)| *kind != StoredKind::Namespace);
     let Some(counts) = counts else {
         let names: Vec<_> = named.map(|(kind, _)| kind.name()).collect();
-        let why = "the source does not say whether it has any".to_owned();
-        return Ok(vec![left(format!("{} of {namespace}", names.join(", ")), why)]);
+        let why = "the source does not report whether any exist".to_owned();
+        return Ok(vec![left(format!("{} in {namespace}", names.join(", ")), why)]);
     };
     let found = named.filter_map(|(kind, why)| {
         let count = counts
             .get(serde_json::to_value(kind).ok()?.as_str()?)
             .filter(|count| **count > 0)?;
         Some(left(
-            format!("{} of {namespace} ({count})", kind.name()),
+            format!("{} in {namespace} ({count})", kind.name()),
             why.to_owned(),
         ))
     });
@@ -66,7 +66,7 @@ pub fn of_cluster(copier: Copier) -> Left {
     let names: Vec<_> = copier.left_with_cluster().map(StoredKind::name).collect();
     left(
         names.join(", "),
-        "each cluster has its own; set them up again".to_owned(),
+        "these are specific to each cluster; configure them again in the target".to_owned(),
     )
 }
 

@@ -76,7 +76,7 @@ pub async fn read(
     reader
         .hand(Left::because(
             "services",
-            "Nacos does not keep them there: import them from its URL",
+            "Nacos does not store them in its database; import them from the Nacos URL",
         ))
         .await?;
     // The answer to the end changes nothing any more.
@@ -145,10 +145,10 @@ impl Reader<'_> {
                             ..Config::default()
                         },
                     }))),
-                    Err(why) => Left::failed(format!("variant {variant} of {name}"), why),
+                    Err(why) => Left::failed(format!("gray version {variant} of {name}"), why),
                 },
                 Ok(_) => continue,
-                Err(why) => Left::because(format!("a variant of {name}"), why),
+                Err(why) => Left::because(format!("a gray version of {name}"), why),
             };
             self.hand(found).await?;
         }
@@ -161,8 +161,8 @@ impl Reader<'_> {
             let [kind, namespace, name] = ["type", "namespace_id", "name"].map(|column| text(&row, column));
             let what = format!("{kind} {}/{name}", default_as_public(&namespace));
             let why = match domain::ai::resource::Kind::parse(&kind) {
-                Some(_) => "its table has no contents: import it from the URL of Nacos",
-                None => "rnacos does not read this kind from the table ai_resource",
+                Some(_) => "the database table does not contain the content; import it from the Nacos URL",
+                None => "rnacos does not import this resource type from table ai_resource",
             };
             self.hand(Left::because(what, why)).await?;
         }

@@ -46,44 +46,58 @@ impl Topic {
     pub fn text(self) -> &'static str {
         match self {
             Topic::Logins => {
-                "Applications must log in there, but not here: set RNACOS_ENABLE_OPEN_API_AUTH=true on all nodes, or anybody can read and change configs"
+                "Client authentication is enabled in the source but not in this cluster: set \
+                 RNACOS_ENABLE_OPEN_API_AUTH=true on all nodes, or anyone can read and modify configs"
             }
             Topic::HealthChecks => {
-                "Health checks of persistent instances are off here: set RNACOS_NAMING_HEALTH_CHECKS=all on all nodes, or dead instances of these services stay healthy"
+                "Health checks of persistent instances are disabled in this cluster: set \
+                 RNACOS_NAMING_HEALTH_CHECKS=all on all nodes, or failed instances of these services remain marked \
+                 as healthy"
             }
             Topic::HttpChecks => {
-                "Health checks over HTTP are off here: set RNACOS_NAMING_HEALTH_CHECKS=all on all nodes for these services"
+                "HTTP health checks are disabled in this cluster: set RNACOS_NAMING_HEALTH_CHECKS=all on all nodes \
+                 for these services"
             }
             Topic::MysqlChecks => {
-                "Health checks of the type MYSQL are never executed here: choose TCP for these services"
+                "rnacos does not run health checks of type MYSQL: use TCP for these services"
             }
             Topic::Selectors => {
-                "Selectors are stored but have no effect here: consumers get all instances of these services"
+                "rnacos stores selectors but does not apply them: consumers receive all instances of these services"
             }
             Topic::MixedServices => {
-                "These services have ephemeral and persistent instances, and a service has one kind here: their applications cannot register until the persistent ones are removed"
+                "These services have both ephemeral and persistent instances, but rnacos allows only one type per \
+                 service: their applications cannot register until the persistent instances are removed"
             }
             Topic::StaysEncrypted => {
-                "These configs stay encrypted, and this server never decrypts: only applications whose SDK has the encryption plugin can read them"
+                "These configs remain encrypted, and rnacos never decrypts them: only applications whose SDK has the \
+                 encryption plugin can read them"
             }
             Topic::LeftEncrypted => {
-                "These encrypted configs are left out, because the source has no cipher text with its key: use `rnacos import mysql`, or store them in plain text with --decrypt"
+                "These encrypted configs are skipped because the source does not provide the ciphertext and its key: \
+                 use `rnacos import mysql`, or store them in plain text with --decrypt"
             }
-            Topic::Decrypted => "These configs are encrypted there, and are stored in plain text here",
+            Topic::Decrypted => "These configs are encrypted in the source but are stored in plain text in this cluster",
             Topic::Uncreated => {
-                "Applications use these namespaces, although nobody has created them there: the import takes them over and creates them here"
+                "Applications use these namespaces, but they were never created in the source: they are imported and \
+                 created in this cluster"
             }
             Topic::UntoldNamespaces => {
-                "The source has not told all namespaces that are used without having been created: import those with --namespace"
+                "The source did not report all namespaces that are in use but were never created: import them with \
+                 --namespace"
             }
             Topic::Database => {
-                "The history, variants by tag, and betas without a formal config are only in the database of Nacos: if it is MySQL or MariaDB, import them with `rnacos import mysql`, unless you have already done so"
+                "Config history, tag gray versions and beta versions without a stable version exist only in the \
+                 Nacos database: if it is MySQL or MariaDB, import them with `rnacos import mysql`, unless you have \
+                 already done so"
             }
             Topic::OtherDatabase => {
-                "The history, variants by tag, and betas without a formal config cannot come along, because Nacos does not use MySQL: publish such variants again here"
+                "Config history, tag gray versions and beta versions without a stable version cannot be imported \
+                 because Nacos does not use MySQL: publish these gray versions again in this cluster"
             }
             Topic::TimeZone => {
-                "The history of these configs has times in the future, so Nacos writes its database in another time zone: set --timezone to the serverTimezone in its JDBC URL, such as Asia/Shanghai. Only the first import of a config stores its history"
+                "The history of these configs has timestamps in the future, so the Nacos database uses a different \
+                 time zone: set --timezone to the serverTimezone in the Nacos JDBC URL, such as Asia/Shanghai. \
+                 History is stored only on the first import of a config"
             }
         }
     }

@@ -143,7 +143,7 @@ impl Report {
         for name in of_target {
             let what = format!("config {name}");
             if !self.md5s.contains_key(&name) && !unread.contains(&what) {
-                self.add_surplus(what, "only this server has it");
+                self.add_surplus(what, "exists only on this server");
             }
         }
     }

@@ -15,7 +15,7 @@ use client::{About, AccessList, Client, ClientError};
 use domain::ai::resource;
 use domain::kinds::Copier;
 
-const UNLISTED_VARIANTS: &str = "variants by tag, and betas without a formal config";
+const UNLISTED_VARIANTS: &str = "tag gray versions, and beta versions without a stable version";
 
 /// Which server it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -118,7 +118,7 @@ impl Reader<'_> {
             .filter(|_| wanted.named_namespaces().next().is_none())
         {
             self.hand(Found::Notice(Topic::UntoldNamespaces, None)).await?;
-            self.hand(Left::because("namespaces that nobody has created", why))
+            self.hand(Left::because("namespaces that are in use but were never created", why))
                 .await?;
         }
         let counts = created.iter().map(|one| one.configs.parse().unwrap_or(0));
@@ -156,7 +156,7 @@ impl Reader<'_> {
                 Ok(names) => names.unwrap_or_default(),
                 Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
                 Err(error) => {
-                    self.hand(Left::because(format!("{noun}s of {id}"), error.to_string()))
+                    self.hand(Left::because(format!("{noun}s in {id}"), error.to_string()))
                         .await?;
                     continue;
                 }
@@ -196,7 +196,7 @@ impl Reader<'_> {
                 Ok(rows) => rows,
                 Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
                 Err(ClientError::NotAllowed(_)) => {
-                    let why = "only administrators there may read them: log in as one";
+                    let why = "only administrators of the source can read them; log in as an administrator";
                     return self
                         .hand(Left::because("users, roles and permissions", why))
                         .await;
@@ -204,7 +204,7 @@ impl Reader<'_> {
                 Err(error) => {
                     let why = match self.kind {
                         Kind::Nacos => error.to_string(),
-                        Kind::RNacos => "its API does not tell them: use a transfer file".to_owned(),
+                        Kind::RNacos => "not available through the source's API; use a transfer file".to_owned(),
                     };
                     self.hand(Left::because(what, why)).await?;
                     continue;
@@ -250,36 +250,36 @@ impl Reader<'_> {
                 .await?;
         }
         let left = match self.kind {
-            Kind::Nacos if self.is_rnacos => &[("earlier versions of configs", "no API takes them over")][..],
+            Kind::Nacos if self.is_rnacos => &[("config history", "cannot be imported through the API")][..],
             Kind::Nacos if may_have_mysql(about) => &[
                 (
-                    "earlier versions of configs",
-                    "the Nacos API cannot list these; `rnacos import mysql` imports them, unless you have already run it",
+                    "config history",
+                    "not listed by the Nacos API; use `rnacos import mysql`, unless you have already run it",
                 ),
                 (
                     UNLISTED_VARIANTS,
-                    "the Nacos API cannot list these; `rnacos import mysql` imports them, unless you have already run it",
+                    "not listed by the Nacos API; use `rnacos import mysql`, unless you have already run it",
                 ),
             ][..],
             Kind::Nacos => &[
                 (
-                    "earlier versions of configs",
-                    "its API tells them only one by one",
+                    "config history",
+                    "the source's API returns only one version per request",
                 ),
-                (UNLISTED_VARIANTS, "its API lists them nowhere"),
+                (UNLISTED_VARIANTS, "not listed by the source's API"),
             ][..],
             Kind::RNacos => &[
                 (
-                    "earlier versions of configs",
-                    "its API does not tell them: use a transfer file",
+                    "config history",
+                    "not available through the source's API; use a transfer file",
                 ),
                 (
-                    "descriptions of configs",
-                    "its API does not tell them: use a transfer file",
+                    "config descriptions",
+                    "not available through the source's API; use a transfer file",
                 ),
                 (
                     "disabled instances",
-                    "its API does not list them: use a transfer file",
+                    "not listed by the source's API; use a transfer file",
                 ),
             ],
         };
@@ -287,8 +287,8 @@ impl Reader<'_> {
             self.hand(Left::because(*what, *why)).await?;
         }
         if about.release() >= (3, 0) {
-            let what = "use, effect and schema of configs";
-            self.hand(Left::because(what, "its API does not tell them"))
+            let what = "config attributes use, effect and schema";
+            self.hand(Left::because(what, "not available through the source's API"))
                 .await?;
         }
         Ok(())

@@ -18,7 +18,7 @@ pub enum SourceError {
     #[error(transparent)]
     Client(#[from] ClientError),
     /// The receiver wants no more.
-    #[error("it was stopped")]
+    #[error("the operation was canceled")]
     Stopped,
 }
 

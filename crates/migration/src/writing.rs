@@ -40,7 +40,8 @@ pub async fn set_service(client: &mut Client, service: &Service, is_new: bool) -
         match client.old(verb.clone(), "/v2/ns/service", &params).await {
             Err(ClientError::NotFound(_)) if client.server_version().await?.starts_with("2.") => {
                 let why =
-                    "Nacos before 2.2 cannot set this before an application has registered: repeat it then";
+                    "Nacos before 2.2 cannot store these service settings until an application has registered; retry \
+                     after one has registered";
                 return Err(ClientError::Refused(why.to_owned()));
             }
             // Nacos 1 has one kind of services.

@@ -31,7 +31,7 @@ fn check_url(card: &Object) -> Result<(), Mistake> {
     let interfaces = domain::ai::list(card, "supportedInterfaces");
     match text(card, "url") {
         Some(url) if !interfaces.is_empty() && interfaces.iter().all(|one| one["url"] != url) => {
-            let why = "this url is not in supportedInterfaces, which decides: change it there too, or remove that list";
+            let why = "url is not listed in supportedInterfaces, which takes precedence; update that list too, or remove it";
             Err(mistake(url, why))
         }
         _ => Ok(()),
@@ -42,7 +42,7 @@ impl Document {
     fn read(kind: Kind, file: &Path, namespace: &str) -> Result<Document, Failure> {
         let (json, shown) = (read_text(file)?.text, file.display());
         let given: Object = serde_json::from_str(&json)
-            .map_err(|error| Failure::NotDone(format!("{shown}: no JSON object: {error}")))?;
+            .map_err(|error| Failure::NotDone(format!("{shown} is not a valid JSON object: {error}")))?;
         Document::of(kind, given, namespace).map_err(|Mistake { near, why }| {
             let near = Value::from(near).to_string();
             let line = json.lines().position(|line| line.contains(&near));
@@ -65,7 +65,7 @@ impl Document {
             .unwrap_or_default();
         let lacks = |field, example| {
             let why = format!(
-                "the {} has no {field}: add one such as \"{field}\": \"{example}\"",
+                "the {} is missing the field {field}; add it, for example \"{field}\": \"{example}\"",
                 kind.noun()
             );
             mistake(field, why)
@@ -74,7 +74,7 @@ impl Document {
         let version = mcp::version_of(&document).ok_or_else(|| lacks("version", "1.0.0"))?;
         if version.len() > LENGTH_MAX || validate::data_id(version).is_err() {
             let why = format!(
-                "the version {version} can have only letters, digits and - _ . : write one such as 1.0.0"
+                "invalid version {version}: only letters, digits and - _ . : are allowed, for example 1.0.0"
             );
             return Err(mistake(version, why));
         }
@@ -85,7 +85,7 @@ impl Document {
         {
             return Err(mistake(
                 "url",
-                "this is no card of an agent: it needs a url, or supportedInterfaces",
+                "invalid agent card: url or supportedInterfaces is required",
             ));
         }
         if kind == Kind::Agent {
@@ -127,7 +127,7 @@ pub(super) async fn put(
     let mut document = Document::read(kind, file, &place.namespace)?;
     let (mut context, route) = (place.open(settings).await?, way.route.route());
     let what = format!(
-        "version {} of the {} {}",
+        "version {} of {} {}",
         document.version,
         kind.noun(),
         document.name
@@ -199,7 +199,7 @@ fn latest_note(document: &Document, previous: Option<&str>, is_latest: bool) -> 
 fn with_cure(failure: Failure) -> Failure {
     match failure.to_string() {
         why if why.contains("version") && why.ends_with(" already") => {
-            Failure::NotDone(format!("{why}: write a new version into the file"))
+            Failure::NotDone(format!("{why}; set a new version in the file"))
         }
         _ => failure,
     }

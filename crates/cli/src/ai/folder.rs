@@ -37,7 +37,7 @@ fn walk(dir: &Path, skips: impl Fn(&Path) -> bool) -> Result<Found, Failure> {
             let entry = entry.map_err(Failure::file(&place))?;
             count += 1;
             if count > ENTRIES_MAX {
-                let why = format!("{}: it has more than {ENTRIES_MAX} files", dir.display());
+                let why = format!("{} contains more than {ENTRIES_MAX} files", dir.display());
                 return Err(Failure::NotDone(why));
             }
             let path = folder.join(entry.file_name());
@@ -77,7 +77,8 @@ pub(super) fn skills_in(dir: &Path) -> Result<(Vec<PathBuf>, Vec<String>), Failu
     let (skills, others): (Vec<_>, Vec<_>) = found.skipped.iter().partition(|path| is_skill(&dir.join(path)));
     if skills.is_empty() {
         let why = format!(
-            "{}: there is no {MAIN} in it or below it; a hidden folder such as .claude must be named itself",
+            "no {MAIN} found in {} or its subdirectories; hidden directories such as .claude must be specified \
+             explicitly",
             dir.display()
         );
         return Err(Failure::NotDone(why));
@@ -104,15 +105,15 @@ pub(super) fn read(dir: &Path, takes_all: bool) -> Result<(Files, Vec<String>), 
         let refused = |why: &str| Failure::NotDone(format!("{}: {why}", path.display()));
         let about = fs::symlink_metadata(&path).map_err(Failure::file(&path))?;
         if !about.is_file() {
-            return Err(refused("a skill can have no links: put a copy in its place"));
+            return Err(refused("a skill cannot contain symbolic links; replace the link with a copy"));
         }
         let name = name.to_str().map(with_slashes).filter(|name| is_inside(name));
         let name =
-            name.ok_or_else(|| refused("its name is not UTF-8, or not allowed on Windows: rename it"))?;
+            name.ok_or_else(|| refused("the file name is not valid UTF-8 or is not allowed on Windows; rename the file"))?;
         bytes += about.len();
         if files.len() == FILES_MAX || bytes > UNPACKED_MAX as u64 {
             return Err(Failure::NotDone(format!(
-                "{}: a skill can have {FILES_MAX} files and {} MiB",
+                "{} exceeds the limit for a skill ({FILES_MAX} files, {} MiB)",
                 dir.display(),
                 UNPACKED_MAX >> 20
             )));
@@ -136,7 +137,7 @@ fn with_slashes(path: &str) -> String {
 pub(super) fn write(dir: &Path, files: &Files) -> Result<Vec<String>, Failure> {
     let is_possible = |path: &&String| path.split('/').all(platform::can_name_file);
     if let Some(path) = files.keys().find(|path| !is_possible(path)) {
-        let why = format!("nothing was written: {path} cannot be the name of a file on this system");
+        let why = format!("nothing was written: {path} is not a valid file name on this system");
         return Err(Failure::NotDone(why));
     }
     for (path, file) in files {

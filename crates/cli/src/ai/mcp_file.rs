@@ -60,13 +60,13 @@ pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object,
     {
         return Err(mistake(
             "remotes",
-            "remotes must be a list: put [ and ] around it",
+            "remotes must be a JSON array; enclose it in [ and ]",
         ));
     }
     if server.contains_key("remote") {
         return Err(mistake(
             "remote",
-            "the field remote would have no effect: write remotes",
+            "unknown field remote; did you mean remotes?",
         ));
     }
     check_fronts(&server)?;
@@ -84,7 +84,7 @@ pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object,
     {
         if !PROTOCOLS.contains(&protocol) && !protocol.eq_ignore_ascii_case("stdio") {
             let why = format!(
-                "clients know no protocol {protocol}: write one of {}",
+                "unsupported protocol {protocol}; expected one of {}",
                 PROTOCOLS.join(", ")
             );
             return Err(mistake(protocol, why));
@@ -105,8 +105,7 @@ fn take_parts(from: &mut Object) -> Object {
 
 fn unknown(name: &str) -> Mistake {
     let why = format!(
-        "the field {name} is unknown, and would have no effect: the fields are {SERVER}, toolSpecification, \
-         resourceSpecification and {ENDPOINT}"
+        "unknown field {name}; expected {SERVER}, toolSpecification, resourceSpecification or {ENDPOINT}"
     );
     mistake(name, why)
 }
@@ -126,7 +125,7 @@ fn bare(mut server: Object, namespace: &NamespaceId) -> Result<Object, Mistake> 
         .into_iter()
         .find(|name| has(name) && !has("name"))
     {
-        let why = "this file lists the servers of an MCP client: give a server.json, or a file with serverSpecification";
+        let why = "this file is the server list of an MCP client; specify a server.json or a file with serverSpecification";
         return Err(mistake(name, why));
     }
     if !["protocol", "remotes", "packages"].into_iter().any(has) {
@@ -136,7 +135,7 @@ fn bare(mut server: Object, namespace: &NamespaceId) -> Result<Object, Mistake> 
         {
             return Err(mistake(
                 name,
-                "this is the card of an agent: use `rnacos agent put`",
+                "this file is an agent card; use `rnacos agent put`",
             ));
         }
         if has("url") {
@@ -165,17 +164,17 @@ fn add_remotes(server: &mut Object) -> Result<Option<Value>, Mistake> {
             Some("streamable-http") => "mcp-streamable",
             Some("sse") => "mcp-sse",
             other => {
-                let why = "each of remotes needs the type streamable-http or sse";
+                let why = "each entry in remotes must have the type streamable-http or sse";
                 return Err(mistake(other.unwrap_or("remotes"), why));
             }
         };
         let url = remote["url"].as_str();
-        let url = url.ok_or_else(|| mistake("remotes", "each of remotes needs a url"))?;
+        let url = url.ok_or_else(|| mistake("remotes", "each entry in remotes must have a url"))?;
         let known = Remote::of(url, remote);
         if known.is_none() && !url.contains('{') {
             return Err(mistake(
                 url,
-                "this is no URL such as https://example.com:8443/mcp",
+                "invalid URL; expected a URL such as https://example.com:8443/mcp",
             ));
         }
         remotes.push((protocol, known));
@@ -212,8 +211,8 @@ fn check_fronts(server: &Object) -> Result<(), Mistake> {
     let Some(given) = given.filter(|_| matches!(add_remotes(&mut derived), Ok(Some(_)))) else {
         return Ok(());
     };
-    let why = "remotes has other addresses than remoteServerConfig, which clients of Nacos get: remove the field \
-               protocol, so that remotes decides";
+    let why = "the addresses in remotes differ from those in remoteServerConfig, which Nacos clients receive; remove the \
+         field protocol so that remotes takes precedence";
     match addresses(&derived).is_some_and(|all| all.iter().any(|one| !given.contains(one))) {
         true => Err(mistake("remotes", why)),
         false => Ok(()),

@@ -60,7 +60,7 @@ impl Promotion {
                 Ok(names) => names.unwrap_or_default(),
                 // Permissions for configs and for the AI registry are given apart.
                 Err(ClientError::NotAllowed(why)) => {
-                    plan.left.push(format!("{}s of {from}: {why}", kind.as_str()));
+                    plan.left.push(format!("{}s in {from}: {why}", kind.as_str()));
                     continue;
                 }
                 Err(error) => return Err(error.into()),
@@ -110,7 +110,7 @@ impl Promotion {
         let Some(mut copy) = versions.rfind(|copy| copy.state == State::Online && !copy.settings.is_disabled)
         else {
             self.left.push(format!(
-                "{} {name}: clients of {from} get no version of it",
+                "{} {name}: no version is available to clients in {from}",
                 kind.as_str()
             ));
             return Ok(());
@@ -158,7 +158,8 @@ impl Promotion {
             .map(|left| format!("not copied: {}\n", crate::output::one_line(left)));
         let keys = (!self.replaced_keys.is_empty()).then(|| {
             let keys = crate::output::one_line(&self.replaced_keys.join(", "));
-            format!("whole texts are replaced; only the console keeps the values of {keys}\n")
+            format!("the entire content is replaced; only the console preserves the values of these environment-specific \
+                 keys: {keys}\n")
         });
         steps.chain(left).chain(keys).collect()
     }

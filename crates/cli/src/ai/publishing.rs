@@ -115,14 +115,14 @@ impl NewVersion<'_> {
                     .await?
             }
         };
-        let what = format!("version {version} of the {noun} {}", self.name);
+        let what = format!("version {version} of {noun} {}", self.name);
         let is_new = made["isNew"] != false;
         let mut said = match is_new {
             true => sentence(["publish", "published"], &what, &released, route),
-            false => format!("the server has this content already, as {what}"),
+            false => format!("this content already exists on the server as {what}"),
         };
         if made["status"] == "offline" {
-            said.push_str(", which stays offline");
+            said.push_str(", which remains offline");
         }
         if !is_new && released.proposal.is_some() {
             said.push_str(&format!(

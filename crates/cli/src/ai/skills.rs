@@ -40,12 +40,15 @@ pub(super) async fn push(pushed: &Pushed, settings: &Settings) -> CommandResult 
     let failed = folders.len() - lines.len();
     if !others.is_empty() {
         lines.push(format!(
-            "left out, because it belongs to no skill: {}",
+            "skipped (not part of any skill): {}",
             skill::listed(others)
         ));
     }
     if failed > 0 {
-        lines.push(format!("{failed} of {} skills were not published", folders.len()));
+        lines.push(format!(
+            "failed to publish {failed} of {}",
+            counted(folders.len(), "skill")
+        ));
         return Err(Failure::NotDone(lines.join("\n")));
     }
     Ok(release::output(&context, lines.join("\n"), &all))
@@ -86,12 +89,12 @@ async fn push_one(
     .await?;
     if let Some(named) = named.filter(|named| made.is_new && named.to_string() != made.version) {
         made.said.push_str(&format!(
-            "; its version {named} is not above those that were published"
+            "; the declared version {named} was not used because it is not higher than the published versions"
         ));
     }
     if !left_out.is_empty() {
         made.said
-            .push_str(&format!("; left out without --all: {}", skill::listed(left_out)));
+            .push_str(&format!("; skipped (use --all to include): {}", skill::listed(left_out)));
     }
     Ok((made.said, made.released))
 }
@@ -111,7 +114,7 @@ pub(super) async fn get(
     .concat();
     let packed = context.client.skill_file("/v3/client/ai/skills", &params).await?;
     let files =
-        skill::unpack(&packed).map_err(|error| Failure::NotDone(format!("the skill {name}: {error}")))?;
+        skill::unpack(&packed).map_err(|error| Failure::NotDone(format!("skill {name}: {error}")))?;
     let (dir, folder) = (dir.join(name), format!("{name}/"));
     let inside = |path: String| path.strip_prefix(&folder).unwrap_or(&path).to_owned();
     let files: Files = files
@@ -122,7 +125,7 @@ pub(super) async fn get(
     let mut said = format!("wrote {} to {}", counted(files.len(), "file"), dir.display());
     if !others.is_empty() {
         said.push_str(&format!(
-            "; these files there are no part of this version: {}",
+            "; existing files that are not part of this version: {}",
             skill::listed(others)
         ));
     }

@@ -37,7 +37,7 @@ fn load(text: &str) -> Result<Load, String> {
         _ => ("public", text),
     };
     if folder.is_empty() {
-        return Err("the folder is missing".to_owned());
+        return Err("a directory is required".to_owned());
     }
     Ok(Load {
         namespace: namespace.to_owned(),

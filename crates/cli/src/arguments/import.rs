@@ -131,7 +131,7 @@ pub(crate) struct Remote {
         long,
         env = "RNACOS_REMOTE_USER",
         value_name = "NAME",
-        help_heading = "Other registry"
+        help_heading = "Remote registry"
     )]
     pub(crate) remote_user: Option<String>,
     /// Password of that user. The process list shows flags to others, so prefer the variable.
@@ -140,7 +140,7 @@ pub(crate) struct Remote {
         env = "RNACOS_REMOTE_PASSWORD",
         value_name = "PASSWORD",
         hide_env_values = true,
-        help_heading = "Other registry"
+        help_heading = "Remote registry"
     )]
     pub(crate) remote_password: Option<String>,
     /// Access token there, instead of a user and a password.
@@ -149,14 +149,14 @@ pub(crate) struct Remote {
         env = "RNACOS_REMOTE_TOKEN",
         value_name = "TOKEN",
         hide_env_values = true,
-        help_heading = "Other registry"
+        help_heading = "Remote registry"
     )]
     pub(crate) remote_token: Option<String>,
     /// PEM file with the authorities of its certificate [default: those that this machine trusts].
-    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Other registry")]
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath, help_heading = "Remote registry")]
     pub(crate) remote_ca_file: Option<PathBuf>,
     /// HTTP proxy through which it is reached.
-    #[arg(long, value_name = "URL", value_hint = ValueHint::Url, help_heading = "Other registry")]
+    #[arg(long, value_name = "URL", value_hint = ValueHint::Url, help_heading = "Remote registry")]
     pub(crate) remote_proxy: Option<String>,
 }
 

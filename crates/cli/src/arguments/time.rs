@@ -30,7 +30,7 @@ fn parse_local(text: &str) -> Result<DateTime, String> {
         Some(&[month, day, hour, minute, second]) => DateTime::new(year, month, day, hour, minute, second, 0),
         _ => return Err(expected()),
     };
-    time.map_err(|error| format!("this date or time does not exist: {error}"))
+    time.map_err(|error| format!("invalid date or time: {error}"))
 }
 
 /// Parses an offset from UTC, which begins with its sign.
@@ -42,7 +42,7 @@ fn parse_offset(text: &str) -> Result<SignedDuration, String> {
     // The range of RFC 3339.
     if hours > 23 || minutes > 59 {
         return Err(format!(
-            "the offset {text} does not exist: it has at most 23 hours and 59 minutes"
+            "invalid UTC offset {text}: the maximum is 23 hours and 59 minutes"
         ));
     }
     let offset = SignedDuration::from_mins(hours * 60 + minutes);
@@ -50,7 +50,7 @@ fn parse_offset(text: &str) -> Result<SignedDuration, String> {
 }
 
 fn expected() -> String {
-    "a time such as 2027-01-01T02:00+08:00 is expected".to_owned()
+    "expected a time such as 2027-01-01T02:00+08:00".to_owned()
 }
 
 #[cfg(test)]

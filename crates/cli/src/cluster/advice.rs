@@ -10,16 +10,16 @@ use engine::cluster::{ReplicaState, StatusReport};
 /// Tells whose membership the table shows, if no leader has answered.
 pub(super) fn of_table(base: &StatusReport, is_explained: bool) -> String {
     let id = base.identity.node_id;
-    let shown = format!("the table shows the membership as node {id} knows it");
+    let shown = format!("the table shows the membership as seen by node {id}");
     if let Some(leader) = base.status.leader {
-        return format!("node {leader} leads, but does not answer this command; {shown}");
+        return format!("node {leader} is the leader but did not respond to this command; {shown}");
     }
     if is_explained {
-        return format!("no leader answers, and node {id} refuses writes; {shown}");
+        return format!("no leader is responding, and node {id} rejects writes; {shown}");
     }
     format!(
-        "no leader answers, and node {id} refuses writes; {shown}. Enough nodes run to elect one: look again in some \
-         seconds, then check the network between them"
+        "no leader is responding, and node {id} rejects writes; {shown}. Enough nodes are running to elect a leader: \
+         retry in a few seconds, then check the network between them"
     )
 }
 
@@ -33,7 +33,7 @@ pub(super) fn without_leader(base: &StatusReport, reports: &Reports) -> Vec<Stri
     };
     let heard = || reports.iter().filter_map(|(_, report)| report.as_ref().ok());
     if let Some(reason) = heard().find_map(|report| report.left_behind.as_ref()) {
-        return vec![format!("this cluster was given up: {reason}")];
+        return vec![format!("this cluster was abandoned: {reason}")];
     }
     if let Some(follower) = heard().find(|report| report.status.leader.is_some()) {
         return vec![follows(follower, reports)];
@@ -68,16 +68,17 @@ pub(super) fn without_leader(base: &StatusReport, reports: &Reports) -> Vec<Stri
     let (id, address) = (best.node_id, &best.address);
     vec![
         format!(
-            "a majority of the voters does not answer (missing: node {}): nothing can be written and no member removed. \
-             Start them again with the data they had. If they run, mend the network between them and node {}",
+            "quorum lost: a majority of the voters is not responding (missing: node {}), so writes and member \
+             removals are not possible. Restart these nodes with their existing data. If they are running, fix the \
+             network between them and node {}",
             list(silent),
             base.identity.node_id
         ),
         format!(
-            "only if their data is lost for good: 1. stop every node; 2. on node {id}, which has the most, run `rnacos \
-             recover inspect`, then `rnacos recover force-single`; 3. start node {id}; 4. empty the data folder of every \
-             other node and start it with RNACOS_RAFT_JOIN_ADDR={address}. Never start an old data folder again \
-             (docs/operations.md, \"A majority is lost for good\")"
+            "only if their data is permanently lost: 1. stop all nodes; 2. on node {id}, which has the most recent \
+             data, run `rnacos recover inspect`, then `rnacos recover force-single`; 3. start node {id}; 4. empty \
+             the data directory of every other node and start it with RNACOS_RAFT_JOIN_ADDR={address}. Never start a \
+             node from an old data directory again (docs/operations.md, \"A majority is lost for good\")"
         ),
     ]
 }
@@ -96,13 +97,14 @@ fn of_damaged(reports: &Reports, silent: &[NodeId]) -> Vec<String> {
             .map(|report| report.identity.node_id),
     );
     let mut sentences = vec![format!(
-        "node {emptied} had damaged data, moved it to aside/ and is empty now; the other nodes are no majority"
+        "node {emptied} quarantined its corrupted data in aside/ and is now empty; the remaining nodes do not form a \
+         quorum"
     )];
     for report in heard() {
         let id = report.identity.node_id;
         if !is_emptied(report) {
             sentences.push(format!(
-                "node {id} has its state, and its log reaches entry {}",
+                "node {id} still has its state, and its last log index is {}",
                 report.status.last
             ));
         }
@@ -115,8 +117,9 @@ fn of_damaged(reports: &Reports, silent: &[NodeId]) -> Vec<String> {
     }
     let runbook = "follow \"Most members are damaged\" in docs/operations.md";
     sentences.push(match silent {
-        [] => format!("this does not heal by itself, and a log in aside/ may have writes that no running node has: {runbook}"),
-        _ => format!("start node {} with the data it had. If this is not possible or does not help, {runbook}", list(silent.iter().copied())),
+        [] => format!("the cluster cannot recover automatically, and a quarantined log in aside/ may contain writes that no \
+             running node has; {runbook}"),
+        _ => format!("start node {} with its existing data. If that is not possible or does not help, {runbook}", list(silent.iter().copied())),
     });
     sentences
 }
@@ -129,7 +132,8 @@ fn follows(follower: &StatusReport, reports: &Reports) -> String {
         Some(format!("node {}: {obstacle}", member.id))
     });
     format!(
-        "node {id} hears its leader, so the cluster works: run this command where all members can be reached ({})",
+        "node {id} is in contact with the leader, so the cluster is working; run this command from a host that can \
+         reach all members ({})",
         missing.collect::<Vec<_>>().join("; ")
     )
 }
@@ -144,15 +148,15 @@ fn of_doubtful(doubtful: &[NodeId], silent: &[NodeId]) -> String {
     let runbook = "follow \"All machines were rolled back\" in docs/operations.md";
     let doubtful = list(doubtful.iter().copied());
     let cause = format!(
-        "node {doubtful} may lack acknowledged writes, for example after a return to an older copy of the data folder, and \
-         without it no majority is left to elect a leader"
+        "node {doubtful} may be missing acknowledged writes, for example after its data directory was rolled back to \
+         an older copy, and without it there is no quorum to elect a leader"
     );
     if silent.is_empty() {
-        return format!("{cause}. This does not heal by itself: {runbook}");
+        return format!("{cause}. The cluster cannot recover automatically; {runbook}");
     }
     let silent = list(silent.iter().copied());
     format!(
-        "{cause}. Start node {silent} with the data it had. If this is not possible or does not help, {runbook}"
+        "{cause}. Start node {silent} with its existing data. If that is not possible or does not help, {runbook}"
     )
 }
 
@@ -175,32 +179,32 @@ fn refused(base: &StatusReport, reports: &Reports, are_majority: bool) -> Vec<St
         let ids = list(of_kind.iter().map(|(member, _)| member.id));
         let details = of_kind.first().map_or("", |(_, why)| &why.sentence);
         sentences.push(match kind {
-            ObstacleKind::Silent => format!("node {ids} does not answer ({details}): start it with the data it had"),
-            ObstacleKind::Busy => format!("node {ids} is starting or stopping: look again in some seconds"),
+            ObstacleKind::Silent => format!("node {ids} is not responding ({details}); start it with its existing data"),
+            ObstacleKind::Busy => format!("node {ids} is starting or stopping; retry in a few seconds"),
             ObstacleKind::Token if are_majority => format!(
-                "node {ids} runs, but refuses node {own}, whose cluster token is another one: set RNACOS_CLUSTER_TOKEN on \
-                 node {own} to the secret of the others, and restart it"
+                "node {ids} is running but rejects node {own}, which has a different cluster token; set \
+                 RNACOS_CLUSTER_TOKEN on node {own} to the token of the other nodes, and restart it"
             ),
             ObstacleKind::Token => format!(
-                "node {ids} runs, but refuses node {own}, because their cluster tokens differ: set RNACOS_CLUSTER_TOKEN to \
-                 the same secret on every node, and restart those that had another one"
+                "node {ids} is running but rejects node {own} because their cluster tokens differ; set \
+                 RNACOS_CLUSTER_TOKEN to the same value on all nodes, and restart the nodes whose token changed"
             ),
             ObstacleKind::Tls => format!(
-                "node {ids} runs, but no TLS connection from node {own} succeeds ({details}): check the certificate files \
-                 and RNACOS_PEER_TLS of both"
+                "node {ids} is running, but TLS connections from node {own} fail ({details}); check the certificate \
+                 files and RNACOS_PEER_TLS on both sides"
             ),
             ObstacleKind::Version => {
-                format!("node {ids} runs a version that node {own} does not understand ({details})")
+                format!("node {ids} runs a version that is incompatible with node {own} ({details})")
             }
             ObstacleKind::OtherCluster | ObstacleKind::OtherNode => {
-                format!("another node answers at the address of node {ids} ({details})")
+                format!("a different node responds at the address of node {ids} ({details})")
             }
         });
     }
     if are_majority && let Some((member, _)) = missing.iter().find(|(_, why)| why.kind.is_refusal()) {
         sentences.push(format!(
-            "the other nodes are a majority, so the cluster probably works without node {own}: ask one of them, with its \
-             token (`rnacos cluster status --at {}`)",
+            "the other nodes form a quorum, so the cluster is probably working without node {own}; query one of \
+             them, using its cluster token (`rnacos cluster status --at {}`)",
             member.address
         ));
     }
@@ -224,61 +228,62 @@ pub(super) fn for_member(
     };
     if let Some(failure) = &report.failure {
         return Some(format!(
-            "node {id} has failed ({failure}): see its log, mend the disk, start it again"
+            "node {id} has failed ({failure}); check its log, fix the disk and restart the node"
         ));
     }
     if member.suspect_since_boot.is_some() {
         return (!is_explained).then(|| {
             format!(
-                "node {id} may have lost what it acknowledged and counts for nothing until a leader has refilled it; if \
-                 that does not happen, `rnacos recover inspect` on it"
+                "node {id} may have lost acknowledged writes and does not count toward the quorum until a leader has \
+                 resynchronized it; if that does not happen, run `rnacos recover inspect` on that node"
             )
         });
     }
     if report.replica_state == Some(ReplicaState::Lagging) {
         let step = match report.space {
             Space::Ample => {
-                "its log names the cause; check its disk, and the network between it and the leader"
+                "see its log for the cause, and check its disk and its network connection to the leader"
             }
-            Space::Low | Space::Critical => "it is low on disk space; free some on its data volume",
+            Space::Low | Space::Critical => "it is low on disk space; free up space on its data volume",
         };
         return Some(format!(
-            "node {id} is lagging, and sends its clients to other nodes: {step}"
+            "node {id} is lagging and redirects its clients to other nodes: {step}"
         ));
     }
     if report.space != Space::Ample {
         return Some(format!(
-            "node {id} is low on disk space: free some on its data volume"
+            "node {id} is low on disk space; free up space on its data volume"
         ));
     }
     (report.status.leader.is_none() && !is_explained)
-        .then(|| format!("node {id} hears no leader: check the network between it and the others"))
+        .then(|| format!("node {id} has no contact with a leader; check the network between it and the other nodes"))
 }
 
 fn for_missing(id: u64, obstacle: &Obstacle, leads: bool) -> String {
     match obstacle.kind {
         ObstacleKind::Silent if leads => format!(
-            "node {id} does not answer ({obstacle}): start it; if its data is lost, `rnacos cluster remove {id}`, then start \
-             it on an empty folder with RNACOS_RAFT_JOIN_ADDR set to another member"
+            "node {id} is not responding ({obstacle}); start it. If its data is lost, run `rnacos cluster remove \
+             {id}`, then start it with an empty data directory and RNACOS_RAFT_JOIN_ADDR set to another member"
         ),
-        ObstacleKind::Silent => format!("node {id} does not answer ({obstacle}): start it"),
-        ObstacleKind::Busy => format!("node {id} is starting or stopping: look again in some seconds"),
+        ObstacleKind::Silent => format!("node {id} is not responding ({obstacle}); start it"),
+        ObstacleKind::Busy => format!("node {id} is starting or stopping; retry in a few seconds"),
         ObstacleKind::Token => format!(
-            "node {id} runs, but has another cluster token than the others: set RNACOS_CLUSTER_TOKEN there to their secret, \
-             and restart it. Do not remove it, it has its data"
+            "node {id} is running but has a different cluster token; set its RNACOS_CLUSTER_TOKEN to the token of \
+             the other nodes, and restart it. Do not remove the node: it still has its data"
         ),
         ObstacleKind::Tls => format!(
-            "node {id} runs, but no TLS connection to it succeeds ({obstacle}): check its certificate files and \
-             RNACOS_PEER_TLS. Do not remove it, it has its data"
+            "node {id} is running, but TLS connections to it fail ({obstacle}); check its certificate files and \
+             RNACOS_PEER_TLS. Do not remove the node: it still has its data"
         ),
         ObstacleKind::Version => format!(
-            "node {id} runs a version that the others do not understand ({obstacle}). Do not remove it, it has its data"
+            "node {id} runs a version that is incompatible with the other nodes ({obstacle}). Do not remove the \
+             node: it still has its data"
         ),
         ObstacleKind::OtherNode if leads => {
-            format!("at the address of node {id} answers a node with other data ({obstacle})")
+            format!("a node with different data responds at the address of node {id} ({obstacle})")
         }
         ObstacleKind::OtherCluster | ObstacleKind::OtherNode => {
-            format!("another node answers at the address of node {id} ({obstacle})")
+            format!("a different node responds at the address of node {id} ({obstacle})")
         }
     }
 }

@@ -73,7 +73,7 @@ impl Operator {
             Ok(CallReply::Refused(refused)) => (ObstacleKind::Busy, refused.sentence),
             Ok(_) => (
                 ObstacleKind::Version,
-                "it gave an answer that does not fit: compare the versions".to_owned(),
+                "unexpected response; check that the versions are compatible".to_owned(),
             ),
             Err(error) => return Err(Obstacle::from(error)),
         };
@@ -93,14 +93,15 @@ impl Operator {
         let refusal = obstacles.iter().find(|(_, why)| why.kind.is_refusal());
         Err(Failure::NotDone(match refusal {
             Some((address, why)) if why.kind == ObstacleKind::Token => format!(
-                "the node at {address} does not accept the cluster token of this command; set RNACOS_CLUSTER_TOKEN to its \
-                 token, or use its settings file with -e FILE"
+                "the node at {address} rejected the cluster token; set RNACOS_CLUSTER_TOKEN to the node's token, or \
+                 use its settings file with -e FILE"
             ),
-            Some((address, why)) => format!("the node at {address} runs, but gives no status: {why}"),
+            Some((address, why)) => format!("the node at {address} is running but did not return its status: {why}"),
             None => {
                 let details: Vec<String> = obstacles.iter().map(|(_, why)| why.to_string()).collect();
                 format!(
-                    "no member answers: {}. Name a running member with --at HOST:PORT, its gRPC port (HTTP port + 1000)",
+                    "no member is responding: {}. Specify a running member with --at HOST:PORT, using its gRPC port \
+                     (HTTP port + 1000)",
                     details.join("; ")
                 )
             }
@@ -129,7 +130,7 @@ impl Operator {
                         return Ok(Led::Refused { refused, maybe_done });
                     }
                 },
-                Ok(_) => search.obstacle(format!("{address} gave an answer that does not fit")),
+                Ok(_) => search.obstacle(format!("unexpected response from {address}")),
                 Err(error) => {
                     maybe_done |= matches!(error, CallError::Unanswered { .. });
                     search.obstacle(with_causes(&error));
@@ -168,7 +169,7 @@ impl Operator {
             }
             if clock::now() >= deadline {
                 return Err(Failure::Unknown(format!(
-                    "{what} within {} s ({}): look with `rnacos cluster status` and give the command again",
+                    "{what} within {} s ({}); check `rnacos cluster status` and run the command again",
                     PATIENCE.as_secs(),
                     search.last_obstacle
                 )));
@@ -212,7 +213,7 @@ impl Search {
             turn: 0,
             hint: None,
             hops: 0,
-            last_obstacle: "nobody was asked".to_owned(),
+            last_obstacle: "no node was contacted".to_owned(),
             has_met: false,
         }
     }
@@ -235,7 +236,7 @@ impl Search {
     }
 
     fn sent_on_to(&mut self, leader: &Member) {
-        self.last_obstacle = format!("node {} at {} is said to lead", leader.id, leader.address);
+        self.last_obstacle = format!("node {} at {} is reported to be the leader", leader.id, leader.address);
         self.hint = Some(leader.address.clone());
     }
 
@@ -250,7 +251,7 @@ impl Search {
 
     /// Pauses and then tries the same address again.
     async fn stay(&mut self, address: String) {
-        self.last_obstacle = "it is under way".to_owned();
+        self.last_obstacle = "the operation is in progress".to_owned();
         sleep(PAUSE).await;
         self.hint = Some(address);
         self.hops = 0;
@@ -265,13 +266,13 @@ impl Search {
         let within = PATIENCE.as_secs();
         if maybe_done {
             return Failure::Unknown(format!(
-                "it is not known whether it was done: no leader said so within {within} s ({obstacle}). Look with \
-                 `rnacos cluster status`; the same command may be given again"
+                "outcome unknown: no leader confirmed the operation within {within} s ({obstacle}). Check `rnacos \
+                 cluster status`; it is safe to run the command again"
             ));
         }
         Failure::NotDone(format!(
-            "no leader was found within {within} s, asking {} ({obstacle}): nothing was changed. Start enough members \
-             for a majority, or name a running one with --at HOST:PORT, its gRPC port (HTTP port + 1000)",
+            "no leader found within {within} s at {} ({obstacle}); nothing was changed. Start enough members for a \
+             quorum, or specify a running member with --at HOST:PORT, using its gRPC port (HTTP port + 1000)",
             self.known.join(", ")
         ))
     }

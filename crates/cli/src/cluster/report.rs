@@ -162,8 +162,8 @@ async fn falls_behind(
         let (was, is) = (lag(leader, before), lag(&end, &report));
         return (is >= was).then(|| {
             format!(
-                "node {} falls behind: {is} entries, {was} some {} s ago. Look at its log, its disk (is it full, or slow?) \
-                 and the network between it and the leader",
+                "node {} is not catching up: its lag in log entries is {is}, and was {was} about {} s ago. Check its \
+                 log, its disk (full or slow) and its network connection to the leader",
                 member.id,
                 CATCH_UP_WITHIN.as_secs()
             )
@@ -245,8 +245,8 @@ pub(super) fn view(first: &StatusReport, base: &StatusReport, reports: &Reports)
     if !is_listed(&status.configuration, first) {
         let id = first.identity.node_id;
         attention.push(format!(
-            "node {id}, which was asked first, is not a member of this cluster (any more): stop it, or empty its data \
-             folder and let it join again with RNACOS_RAFT_JOIN_ADDR"
+            "node {id}, which was contacted first, is not (or no longer) a member of this cluster; stop it, or empty \
+             its data directory and rejoin it with RNACOS_RAFT_JOIN_ADDR"
         ));
     }
     attention.extend(divergences.values().map(ToString::to_string));
@@ -436,7 +436,7 @@ impl fmt::Display for View {
             .leader
             .map_or_else(|| "no leader".to_owned(), |id| format!("leader node {id}"));
         let changing = if self.changing {
-            ", a membership change is under way"
+            ", membership change in progress"
         } else {
             ""
         };
@@ -484,11 +484,11 @@ impl MemberView {
     fn uses(&self) -> Option<String> {
         let percent = |share: &Share| format!("{} {:.0} %", share.of, share.part() * 100.0);
         let shares: Vec<String> = self.shares.iter().map(percent).collect();
-        (!shares.is_empty()).then(|| format!("node {} uses: {}", self.id, shares.join(", ")))
+        (!shares.is_empty()).then(|| format!("node {} resource usage: {}", self.id, shares.join(", ")))
     }
 
     fn dns(&self) -> Option<String> {
-        Some(format!("node {} answers DNS: {}", self.id, self.dns.as_ref()?))
+        Some(format!("node {} serves DNS: {}", self.id, self.dns.as_ref()?))
     }
 
     fn row(&self) -> [String; HEAD.len()] {
@@ -502,7 +502,10 @@ impl MemberView {
             number(self.committed),
             number(self.applied),
             number(self.lag),
-            self.space.unwrap_or("-").to_owned(),
+            match self.space {
+                Some("ample") => "ok".to_owned(),
+                space => space.unwrap_or("-").to_owned(),
+            },
             self.state.clone(),
         ]
     }

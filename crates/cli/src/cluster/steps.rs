@@ -20,7 +20,7 @@ pub(super) async fn add(operator: &Operator, id: u64, address: &str) -> Result<S
         ));
     };
     if address::same(&known.address, address) {
-        return Ok(format!("node {id} is a member at {address} already"));
+        return Ok(format!("node {id} is already a member at {address}"));
     }
     let target = Target {
         cluster_id: leader.identity.cluster_id,
@@ -30,8 +30,8 @@ pub(super) async fn add(operator: &Operator, id: u64, address: &str) -> Result<S
     };
     if let Err(obstacle) = operator.status(address, target).await {
         return Err(Failure::NotDone(format!(
-            "node {id} is a member at {} and does not answer at {address} ({obstacle}): nothing was changed. Start it \
-             with RNACOS_RAFT_NODE_ADDR={address}: it tells the cluster by itself",
+            "node {id} is a member at {} and is not responding at {address} ({obstacle}); nothing was changed. Start \
+             it with RNACOS_RAFT_NODE_ADDR={address}, and it reports its new address to the cluster automatically",
             known.address
         )));
     }
@@ -41,7 +41,7 @@ pub(super) async fn add(operator: &Operator, id: u64, address: &str) -> Result<S
     };
     match operator.lead(&Call::Change(Change::Readdress(member))).await? {
         Led::Done => Ok(format!(
-            "node {id} is a member at {address} now (before: {})",
+            "changed the address of node {id} to {address} (was {})",
             known.address
         )),
         Led::Refused { refused, .. } => Err(not_done(&refused)),
@@ -51,21 +51,22 @@ pub(super) async fn add(operator: &Operator, id: u64, address: &str) -> Result<S
 async fn how_to_join(operator: &Operator, leader: &StatusReport, id: u64, address: &str) -> String {
     let there = match operator.status(address, Target::default()).await {
         Ok(there) if there.identity.cluster_id == leader.identity.cluster_id => format!(
-            "at {address} answers node {}, which is no longer a member: stop it and empty its data folder first. ",
+            "{address} is in use by node {}, which is no longer a member; stop it and empty its data directory \
+             first. ",
             there.identity.node_id
         ),
         Ok(there) => format!(
-            "at {address} answers node {} of another cluster: stop it and empty its data folder first. ",
+            "{address} is in use by node {} of another cluster; stop it and empty its data directory first. ",
             there.identity.node_id
         ),
         Err(_) => String::new(),
     };
     let join = leader_of(leader).map_or("", |leader| leader.address.as_str());
     format!(
-        "node {id} is not a member, and nodes join by themselves. {there}Start it on an empty data folder with\n  \
-         RNACOS_RAFT_NODE_ID={id}\n  RNACOS_RAFT_NODE_ADDR={address}\n  RNACOS_RAFT_JOIN_ADDR={join}\n  \
-         RNACOS_RAFT_AUTO_INIT=false\n  RNACOS_CLUSTER_TOKEN=(that of the cluster)\n\
-         and look with `rnacos cluster status`"
+        "node {id} is not a member; new nodes join automatically at startup. {there}Start the node with an empty \
+         data directory and\n  RNACOS_RAFT_NODE_ID={id}\n  RNACOS_RAFT_NODE_ADDR={address}\n  \
+         RNACOS_RAFT_JOIN_ADDR={join}\n  RNACOS_RAFT_AUTO_INIT=false\n  RNACOS_CLUSTER_TOKEN=(the cluster's \
+         token)\nthen check `rnacos cluster status`"
     )
 }
 
@@ -76,7 +77,7 @@ pub(super) async fn remove(operator: &Operator, id: u64) -> Result<String, Failu
     if !leader.status.configuration.members.contains_key(&id) {
         let members = ids(&leader);
         return Err(Failure::NotDone(format!(
-            "node {id} is not a member of this cluster (members: {members}): nothing was changed"
+            "node {id} is not a member of this cluster (members: {members}); nothing was changed"
         )));
     }
     if leader.identity.node_id == id && leader.status.configuration.voters.len() > 1 {
@@ -97,7 +98,7 @@ pub(super) async fn remove(operator: &Operator, id: u64) -> Result<String, Failu
         !configuration.members.contains_key(&id) && !configuration.is_joint()
     };
     let out = operator
-        .wait_for("the change was begun and was not seen to end", is_out)
+        .wait_for("the membership change started, but its completion could not be confirmed", is_out)
         .await?;
     // The leader already uses the new membership. It is committed when everything currently in the leader's log is
     // committed.
@@ -105,13 +106,13 @@ pub(super) async fn remove(operator: &Operator, id: u64) -> Result<String, Failu
     let is_committed = |report: &StatusReport| is_out(report) && report.status.committed >= end;
     let after = operator
         .wait_for(
-            "the change was made and was not seen to be committed",
+            "the membership change was accepted, but its commit could not be confirmed",
             is_committed,
         )
         .await?;
     Ok(format!(
-        "node {id} is no longer a member; members are {}, node {} leads. Stop node {id} if it still runs; it can join \
-         again on an empty data folder only",
+        "removed node {id} from the cluster (members: {}; leader: node {}). Stop node {id} if it is still running; \
+         it can rejoin only with an empty data directory",
         ids(&after),
         after.identity.node_id
     ))
@@ -123,24 +124,24 @@ pub(super) async fn transfer(operator: &Operator, id: Option<u64>) -> Result<Str
     let (from, term) = (before.identity.node_id, before.status.term);
     let to = id.map(NodeId);
     if to == Some(from) {
-        return Ok(format!("node {from} leads already"));
+        return Ok(format!("node {from} is already the leader"));
     }
     match operator.lead(&Call::Transfer(to)).await? {
         Led::Done => {}
         Led::Refused { refused, .. } => return Err(not_done(&refused)),
     }
     let after = operator
-        .wait_for("leadership was given up and no new leader was seen", |report| {
+        .wait_for("the leader stepped down, but no new leader was found", |report| {
             report.status.term > term
         })
         .await?;
     let now = after.identity.node_id;
     match to {
         Some(to) if to != now => Err(Failure::NotDone(format!(
-            "node {now} leads now, not node {to}: it was faster; ask again if it must be node {to}"
+            "node {now} won the election instead of node {to}; run the command again if node {to} must be the leader"
         ))),
         _ => Ok(format!(
-            "node {now} leads now, in term {} (before: node {from})",
+            "node {now} is now the leader in term {} (previous leader: node {from})",
             after.status.term
         )),
     }
@@ -163,8 +164,8 @@ async fn led(operator: &Operator) -> Result<StatusReport, Failure> {
         .await
     {
         Err(Failure::Unknown(_)) => Err(Failure::NotDone(format!(
-            "node {} answers and no leader is known: nothing was changed. Start enough members for a majority and look \
-             with `rnacos cluster status`",
+            "node {} is responding but has no leader; nothing was changed. Start enough members for a quorum and \
+             check `rnacos cluster status`",
             first.identity.node_id
         ))),
         other => other,

@@ -66,7 +66,7 @@ fn gone(before: &Listeners, now: &Listeners) -> Vec<String> {
     for client in same.into_iter().chain(other) {
         match there.get_mut(client.ip.as_str()) {
             Some(left) if *left > 0 => *left -= 1,
-            _ => gone.push(format!("{} (it no longer listens)", name(client))),
+            _ => gone.push(format!("{} (no longer listening)", name(client))),
         }
     }
     gone
@@ -83,12 +83,12 @@ fn name(client: &Listener) -> String {
 fn sentence(now: &Listeners, late: &[String]) -> String {
     let without = now.listening - now.current;
     let all = now.current + late.len().max(without);
-    let mut sentence = format!("{} of {all} clients that listen have it", now.current);
+    let mut sentence = format!("listeners with the new version: {} of {all}", now.current);
     if !late.is_empty() {
-        sentence.push_str(&format!("; not yet: {}", late.join(", ")));
+        sentence.push_str(&format!("; pending: {}", late.join(", ")));
     }
     for node in &now.silent {
-        sentence.push_str(&format!("; node {node} did not say who listens there"));
+        sentence.push_str(&format!("; node {node} did not report its listeners"));
     }
     sentence
 }

@@ -31,7 +31,7 @@ pub(super) async fn edit(mut context: Context, name: &ConfigName, how: Way<'_>) 
                 .any(|line| line.starts_with("<<<<<<<") || line.starts_with(">>>>>>>"))
         {
             return Err(file
-                .kept("both changes are still in it; publish it with `rnacos config put` once it is whole"));
+                .kept("the content still has conflict markers; resolve them, then publish it with `rnacos config put`"));
         }
         let merged = publish(&mut context, name, how, &mut there, &mut text).await;
         match merged {
@@ -66,7 +66,7 @@ async fn publish(
     loop {
         if text == content(there) {
             return Ok(Published::Done(
-                format!("{} is as it was", full_name(name)),
+                format!("{} is unchanged", full_name(name)),
                 Released::default(),
             ));
         }
@@ -79,7 +79,7 @@ async fn publish(
             Ok(released) => {
                 let mut sentence = how.sentence(name, Verb::Publish, &released);
                 if was_merged {
-                    sentence.push_str(", merged with what somebody else had changed meanwhile");
+                    sentence.push_str(", merged with a concurrent change");
                 }
                 return Ok(Published::Done(sentence, released));
             }
@@ -112,7 +112,7 @@ async fn publish_over(
 ) -> Result<Released, Failure> {
     let now = context.client.config(key(name)).await?;
     if there.map(|there| &there.md5) != now.as_ref().map(|now| &now.md5) {
-        return Err(ClientError::Conflict("it was changed meanwhile".to_owned()).into());
+        return Err(ClientError::Conflict("the config was modified concurrently".to_owned()).into());
     }
     let mut attributes = now.map(|now| now.attributes).unwrap_or_default();
     if attributes.kind.is_empty() {
@@ -170,7 +170,7 @@ impl TextFile {
 
     /// Keeps the file after a failure, and tells the user where it is, so that no work is lost.
     fn kept(&self, why: &str) -> Failure {
-        Failure::NotDone(format!("{why}. Your text is in {}", self.path.display()))
+        Failure::NotDone(format!("{why}. Your changes are saved in {}", self.path.display()))
     }
 
     fn remove(&self) {
@@ -185,7 +185,7 @@ fn open_editor(path: &Path) -> Result<(), Failure> {
     match platform::run_with_file(&editor, path) {
         Ok(status) if status.success() => Ok(()),
         Ok(status) => Err(io::Error::other(format!(
-            "the editor `{editor}` ended with {status}"
+            "editor `{editor}` failed ({status})"
         ))),
         Err(error) => Err(error),
     }

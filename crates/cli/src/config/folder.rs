@@ -34,7 +34,7 @@ pub(super) async fn push(
     if tree.configs.is_empty() && !tree.misplaced.is_empty() {
         let misplaced: Vec<_> = tree.misplaced.iter().map(String::as_str).collect();
         return Err(Failure::NotDone(format!(
-            "{} has no config at GROUP/DATA_ID, such as DEFAULT_GROUP/app.yaml:\n{}",
+            "no configs found in {}; expected files at GROUP/DATA_ID, such as DEFAULT_GROUP/app.yaml:\n{}",
             dir.display(),
             misplaced.join("\n")
         )));
@@ -54,7 +54,7 @@ pub(super) async fn push(
         };
         if !file.converted.is_empty() {
             notes.push(format!(
-                "! {group}/{data_id}: its text is taken {}\n",
+                "! {group}/{data_id}: the file is read {}\n",
                 file.converted
             ));
         }
@@ -130,15 +130,15 @@ fn may_prune_by(dir: &Path, tree: &Tree) -> Result<(), Failure> {
     if !tree.misplaced.is_empty() {
         let misplaced: Vec<_> = tree.misplaced.iter().map(String::as_str).collect();
         return Err(Failure::NotDone(format!(
-            "{nothing}: with --prune, {} must hold nothing but configs at GROUP/DATA_ID, such as DEFAULT_GROUP/app.yaml. \
-             Move these, or begin their names with a dot:\n{}",
+            "{nothing}: with --prune, {} must contain only configs at GROUP/DATA_ID, such as DEFAULT_GROUP/app.yaml. \
+             Move these files, or prefix their names with a dot:\n{}",
             dir.display(),
             misplaced.join("\n")
         )));
     }
     if tree.configs.is_empty() {
         return Err(Failure::NotDone(format!(
-            "{nothing}: {} holds no config, and --prune would delete the whole namespace",
+            "{nothing}: {} contains no configs, so --prune would delete all configs in the namespace",
             dir.display()
         )));
     }
@@ -164,9 +164,9 @@ impl Pulled {
     /// Whether the folder can hold this config. If not, the report says why.
     fn has_place_for(&mut self, (group, data_id): &Name) -> bool {
         let why = if !is_file_name(group) || !is_file_name(data_id) {
-            "this cannot be the name of a file; --exclude skips it".to_owned()
+            "not a valid file name; use --exclude to skip this config".to_owned()
         } else if let Some(other) = self.spellings.as_mut().and_then(|it| it.take(group, data_id)) {
-            format!("it is not written, because this system does not tell its name from {other}")
+            format!("not written: its file name collides with {other} on this file system")
         } else {
             return true;
         };
@@ -228,7 +228,7 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &FolderOptio
         }
     }
     pulled.report.push_str(&format!(
-        "{}: {} written, {} deleted, {} equal",
+        "{}: {} written, {} deleted, {} unchanged",
         options.namespace,
         pulled.written,
         gone.len(),
@@ -242,12 +242,12 @@ async fn check_empty(context: &mut Context, options: &FolderOptions) -> Result<(
     let namespace = &options.namespace;
     if !is_known(context, namespace).await? {
         return Err(Failure::NotDone(format!(
-            "there is no namespace {namespace}; `rnacos namespace ls` lists them"
+            "namespace {namespace} not found; list namespaces with `rnacos namespace ls`"
         )));
     }
     if options.prune {
         return Err(Failure::NotDone(format!(
-            "nothing was changed: {namespace} has no configs, and --prune would delete all files"
+            "nothing was changed: namespace {namespace} has no configs, so --prune would delete all files"
         )));
     }
     Ok(())
@@ -284,7 +284,7 @@ async fn pull_one(
                 return Ok(());
             };
             if config.is_decrypted {
-                let why = "it is encrypted there, and the file has it in plain text";
+                let why = "the config is encrypted on the server, but the file contains it in plain text";
                 pulled.report.push_str(&format!("! {shown}: {why}\n"));
             }
             (Some(config.content), config.attributes)
@@ -305,7 +305,7 @@ async fn pull_one(
     if fs::symlink_metadata(&path).is_ok_and(|about| about.is_symlink()) {
         pulled.is_partial = true;
         pulled.report.push_str(&format!(
-            "! {shown}: it differs, and is not written, because the file is a link to another one\n"
+            "! {shown}: the content differs, but was not written because the file is a link to another file\n"
         ));
         return Ok(());
     }

@@ -39,7 +39,8 @@ impl Desired {
     fn doubt(&self) -> Option<&'static str> {
         let lacks_key = self.attributes.encrypted_data_key.is_none() && self.data_id.starts_with("cipher-");
         lacks_key.then_some(
-            "by its name a client has encrypted it, and its key is not known: nobody may be able to read it",
+            "the Data ID indicates client-side encryption, but the key is unknown; clients may be unable to decrypt \
+             the content",
         )
     }
 
@@ -55,13 +56,13 @@ impl Desired {
         let is_there = |text: String| there == Some(Md5::of(text.as_bytes()).hex());
         let with_lf = self.content.replace("\r\n", "\n");
         if is_there(with_lf.clone()) || is_there(with_lf.replace('\n', "\r\n")) {
-            return Some("only the line ends differ");
+            return Some("only the line endings differ");
         }
         let trimmed = self.content.trim_end_matches(['\r', '\n']);
         let is_end = ["", "\n", "\r\n"]
             .iter()
             .any(|end| is_there(format!("{trimmed}{end}")));
-        is_end.then_some("only the end of the last line differs")
+        is_end.then_some("only the trailing newline differs")
     }
 }
 
@@ -176,7 +177,7 @@ impl PublishPlan {
         let note = if has_text {
             differences.join(", ")
         } else if is_encrypted && !has_own_key {
-            "a client encrypted it: clients will read the new text with the old key".to_owned()
+            "encrypted by a client; clients will decrypt the new content with the old key".to_owned()
         } else {
             let invisible = desired.invisible_difference(there.md5);
             invisible.unwrap_or_default().to_owned()
@@ -209,14 +210,14 @@ impl PublishPlan {
 
     fn counts(&self, namespace: &str) -> String {
         let mut counts = format!(
-            "{namespace}: {} new, {} changed, {} deleted, {} equal",
+            "{namespace}: {} new, {} changed, {} deleted, {} unchanged",
             self.new.len(),
             self.changed.len(),
             self.gone.len(),
             self.equal
         );
         if !self.left_out.is_empty() {
-            counts.push_str(&format!(", {} left out", self.left_out.len()));
+            counts.push_str(&format!(", {} skipped", self.left_out.len()));
         }
         counts
     }
@@ -252,7 +253,7 @@ impl PublishPlan {
         refused.extend(
             not_allowed
                 .iter()
-                .map(|(group, data_id)| format!("{group}/{data_id}: you may not write it")),
+                .map(|(group, data_id)| format!("{group}/{data_id}: no write permission")),
         );
         // Servers have different rules for names, so unusual ones are tried.
         for one in &self.new {
@@ -286,7 +287,7 @@ impl PublishPlan {
                 delete_one(context, namespace, &one).await
             } else {
                 Err(ClientError::Refused(
-                    "not deleted, because others were not published".to_owned(),
+                    "not deleted because other configs failed to publish".to_owned(),
                 ))
             };
             if let Err(error) = done {
@@ -343,7 +344,8 @@ pub(crate) async fn take_back(
     plan.gone = back.new;
     plan.left_out.extend(back.left_out);
     if plan.writes() == 0 && plan.left_out.is_empty() {
-        return Err(Failure::NotDone("nothing to revert: the last release with this message changed nothing; `rnacos config rollback` restores a version".to_owned()));
+        return Err(Failure::NotDone("nothing to revert: the last release with this message changed nothing; use `rnacos config rollback` to \
+             restore a version".to_owned()));
     }
     write(context, namespace, plan, how, "").await
 }
@@ -376,7 +378,7 @@ async fn write(
         )));
     }
     if plan.entries() > 1 {
-        counts.push_str(&format!("; clients get the changes in {} parts", plan.entries()));
+        counts.push_str(&format!("; clients receive the changes in {} batches", plan.entries()));
     }
     let (route, is_partial) = (how.route, !plan.left_out.is_empty());
     let done = |context: &Context, released: &Released| {
@@ -407,8 +409,9 @@ async fn write(
         return Ok(done(&context, &Released::default()));
     }
     Err(Failure::NotDone(format!(
-        "{} of {all} were not written; the same command may be given again:\n{}",
+        "failed to write {} of {}; it is safe to run the command again:\n{}",
         failed.len(),
+        crate::output::counted(all, "config"),
         failed.join("\n")
     )))
 }
@@ -432,7 +435,7 @@ async fn prepared(
     planned: Option<&Listed>,
 ) -> client::Result<(Option<Config>, Attributes)> {
     let key = (namespace, one.group.as_str(), one.data_id.as_str());
-    let changed = |what: &str| ClientError::Conflict(format!("it was {what} meanwhile"));
+    let changed = |what: &str| ClientError::Conflict(format!("the config was {what} concurrently"));
     // Read again, because the other attributes must be sent too, and others may have changed them.
     let known = match planned {
         None => None,
@@ -485,7 +488,7 @@ async fn delete_one(context: &mut Context, namespace: &str, one: &Listed) -> cli
     match context.client.config(key).await? {
         None => Ok(()),
         Some(there) if one.md5.is_some() && there.md5 != one.md5() => Err(ClientError::Conflict(
-            "it was changed meanwhile, and not deleted".to_owned(),
+            "not deleted because the config was modified concurrently".to_owned(),
         )),
         Some(_) => context.client.delete_config(key).await,
     }

@@ -40,7 +40,7 @@ async fn review(context: &mut Context, id: u64) -> Result<Review, Failure> {
 
 fn changed_meanwhile(id: u64) -> Failure {
     Failure::NotDone(format!(
-        "proposal {id} was changed meanwhile: read it again with `rnacos config proposals {id}`"
+        "proposal {id} was modified concurrently; review it again with `rnacos config proposals {id}`"
     ))
 }
 
@@ -50,7 +50,7 @@ async fn known(context: &mut Context, id: u64) -> Result<Value, Failure> {
     // Servers of version 0.3 answer with all proposals.
     let one = found.as_array().into_iter().flatten().find(|one| one["id"] == id);
     one.cloned()
-        .ok_or_else(|| Failure::NotDone(format!("there is no proposal {id}")))
+        .ok_or_else(|| Failure::NotDone(format!("proposal {id} not found")))
 }
 
 pub(super) async fn list(mut context: Context) -> CommandResult {
@@ -65,10 +65,10 @@ pub(super) async fn list(mut context: Context) -> CommandResult {
         let configs: Vec<_> = configs.map(|config| field(config, "dataId")).collect();
         let state = match one["isOutdated"].as_bool() {
             Some(true) => "outdated".to_owned(),
-            _ => format!("{} of {} approvals", one["given"], one["needed"]),
+            _ => format!("approvals: {} of {}", one["given"], one["needed"]),
         };
         let state = match one["schedule"]["atMs"].as_i64() {
-            Some(at_ms) => format!("{state}, at {} UTC", date_time(at_ms)),
+            Some(at_ms) => format!("{state}, scheduled for {} UTC", date_time(at_ms)),
             None => state,
         };
         [
@@ -135,8 +135,8 @@ fn revision_for_script(proposal: &Value) -> Result<u64, Failure> {
         return Ok(revision.as_u64().unwrap_or_default());
     }
     Err(Failure::NotDone(format!(
-        "nothing was published: somebody else has changed proposal {id} since it was opened. Read it with `rnacos config \
-         proposals {id}`, and give the revision that this shows with --revision"
+        "nothing was published: another user has modified proposal {id} since it was opened. Review it with `rnacos \
+         config proposals {id}`, and pass the revision shown there with --revision"
     )))
 }
 

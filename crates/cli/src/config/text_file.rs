@@ -37,7 +37,7 @@ pub(crate) fn read_text(path: &Path) -> Result<TextFile, Failure> {
     let wrong = |why: String| Failure::NotDone(format!("{}: {why}", path.display()));
     if bytes.len() as u64 > BYTES_MAX {
         return Err(wrong(format!(
-            "it has more than {} MiB, the most that a config may have",
+            "the file exceeds the maximum config size of {} MiB",
             BYTES_MAX >> 20
         )));
     }
@@ -48,7 +48,7 @@ pub(crate) fn read_text(path: &Path) -> Result<TextFile, Failure> {
 pub(super) fn read_config(path: &Path) -> Result<TextFile, Failure> {
     let file = read_text(path)?;
     if file.text.trim().is_empty() {
-        let why = format!("{}: it is empty, and a config cannot be", path.display());
+        let why = format!("{} is empty; a config must have content", path.display());
         return Err(Failure::NotDone(why));
     }
     Ok(file)
@@ -64,7 +64,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<TextFile, String> {
     let (text, converted) = if encoding == UTF_8 {
         let text = std::str::from_utf8(text).map_err(|error| {
             format!(
-                "it is not UTF-8 (byte {}): save it as UTF-8",
+                "invalid UTF-8 at byte {}; save the file as UTF-8",
                 mark + error.valid_up_to() + 1
             )
         })?;
@@ -77,12 +77,12 @@ pub(super) fn decode(bytes: &[u8]) -> Result<TextFile, String> {
     } else {
         let (text, is_broken) = encoding.decode_without_bom_handling(text);
         if is_broken {
-            return Err("it begins as UTF-16 and does not go on so: save it as UTF-8".to_owned());
+            return Err("the file has a UTF-16 byte order mark but is not valid UTF-16; save it as UTF-8".to_owned());
         }
         (text.into_owned(), "as UTF-8, converted from UTF-16")
     };
     if migration::archive::is_utf16(&text) {
-        return Err("it is UTF-16 without a byte order mark: save it as UTF-8".to_owned());
+        return Err("the file is UTF-16 without a byte order mark; save it as UTF-8".to_owned());
     }
     Ok(TextFile {
         text,

@@ -73,7 +73,7 @@ impl Tree {
         }
         let shown = path.strip_prefix(dir).unwrap_or(path).display();
         let Ok(about) = fs::symlink_metadata(path) else {
-            self.misplaced.insert(format!("{shown}: it cannot be read"));
+            self.misplaced.insert(format!("{shown}: cannot be read"));
             return;
         };
         // A link to a folder is not followed here, because it may lead back.
@@ -87,10 +87,10 @@ impl Tree {
         let why = if path.is_file() || path.is_dir() {
             "not at GROUP/DATA_ID"
         } else if about.is_symlink() {
-            self.broken_links.push(format!("{shown}: the link leads nowhere"));
-            "the link leads nowhere"
+            self.broken_links.push(format!("{shown}: broken symbolic link"));
+            "broken symbolic link"
         } else {
-            "neither a file nor a folder"
+            "not a regular file or directory"
         };
         self.misplaced.insert(format!("{shown}: {why}"));
     }
@@ -144,7 +144,7 @@ fn entries(dir: &Path) -> Result<Vec<(PathBuf, String)>, Failure> {
         let entry = entry.map_err(Failure::file(dir))?;
         let name = entry.file_name().into_string();
         let name = name.map_err(|name| {
-            Failure::NotDone(format!("{}: the name is not UTF-8", dir.join(name).display()))
+            Failure::NotDone(format!("{}: the file name is not valid UTF-8", dir.join(name).display()))
         })?;
         if is_file_name(&name) {
             found.push((entry.path(), name));

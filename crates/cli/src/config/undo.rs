@@ -31,7 +31,8 @@ pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> Command
         .unwrap_or_default();
     let unknown = || {
         Failure::NotDone(
-            "nothing to revert: the history has no change by this release; `rnacos config history` shows the release IDs"
+            "nothing to revert: the history has no changes from this release; list release IDs with `rnacos config \
+             history`"
                 .to_owned(),
         )
     };
@@ -74,7 +75,7 @@ fn describe(undone: &Undone) -> String {
             } else {
                 String::new()
             };
-            let variant = if one.gray_name.is_empty() { "" } else { " variant " };
+            let variant = if one.gray_name.is_empty() { "" } else { " gray version " };
             format!(
                 "{sign} {place}{}/{}{variant}{}{note}\n",
                 one.group_name, one.data_id, one.gray_name
@@ -89,21 +90,21 @@ fn describe(undone: &Undone) -> String {
         count("change", '~', ""),
         count("remove", '-', ""),
     );
-    let left_out = count("keep", '!', ": it was changed since, and stays as it is")
+    let left_out = count("keep", '!', ": skipped because it was modified after the release")
         + count(
             "final",
             '!',
-            ": only versions that went online or offline can be taken back",
+            ": cannot be reverted; only online and offline changes of a version are reversible",
         );
     let namespaces = Vec::from_iter(namespaces).join(", ");
     shown.push_str(&format!(
-        "{namespaces}: {new} new, {changed} changed, {deleted} deleted, 0 equal"
+        "{namespaces}: {new} new, {changed} changed, {deleted} deleted, 0 unchanged"
     ));
     if left_out > 0 {
-        shown.push_str(&format!(", {left_out} left out"));
+        shown.push_str(&format!(", {left_out} skipped"));
     }
     if undone.entries > 1 {
-        shown.push_str(&format!("; clients get the changes in {} parts", undone.entries));
+        shown.push_str(&format!("; clients receive the changes in {} batches", undone.entries));
     }
     shown
 }
@@ -117,7 +118,7 @@ async fn undo_by_message(
     let released = last_release(&mut context, namespace, message).await?;
     if released.is_empty() {
         return Err(Failure::NotDone(format!(
-            "no config of {namespace} was changed with the message {message:?}"
+            "no config in namespace {namespace} was changed with the message {message:?}"
         )));
     }
     let mut back = TakenBack::default();
@@ -125,7 +126,7 @@ async fn undo_by_message(
         let name = format!("{}/{}", one.listed.group, one.listed.data_id);
         if !one.is_newest {
             back.left_out
-                .push(format!("{name}: it was changed since, and stays as it is"));
+                .push(format!("{name}: skipped because it was modified after the release"));
             continue;
         }
         let key = (namespace, one.listed.group.as_str(), one.listed.data_id.as_str());

@@ -206,7 +206,7 @@ async fn put(context: &mut Context, name: &ConfigName, new: &NewText<'_>, how: W
             done => return done,
         }
     }
-    Err(ClientError::Conflict(format!("{} is changed all the time", full_name(name))).into())
+    Err(ClientError::Conflict(format!("failed to publish {}: too many concurrent modifications", full_name(name))).into())
 }
 
 async fn try_put(
@@ -231,7 +231,7 @@ async fn try_put(
     {
         return Ok(Output::done(
             context.json,
-            format!("{} is as it was", full_name(name)),
+            format!("{} is unchanged", full_name(name)),
         ));
     }
     check_md5(name, new, known, how.route.is_later())?;

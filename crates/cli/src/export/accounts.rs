@@ -50,7 +50,7 @@ impl Accounts {
         }
         // A Nacos that tells its users has at least the one who asks.
         if !self.users.is_empty() && !self.has_user(&it.user) {
-            let why = "its user is missing there: create the user, and export again";
+            let why = "the user does not exist in the target; create the user, then export again";
             return Ok(Imported::new(Outcome::Refused, why));
         }
         if !dry_run {
@@ -72,7 +72,7 @@ impl Accounts {
         let has_role = self.added_roles.contains(&it.role)
             || self.roles.iter().any(|row| row["role"] == it.role.as_str());
         if !self.users.is_empty() && !has_role {
-            let why = "no user has its role there: create the users, and export again";
+            let why = "no user in the target has this role; create the users, then export again";
             return Ok(Imported::new(Outcome::Refused, why));
         }
         let resources = self.spellings(&it.resource);

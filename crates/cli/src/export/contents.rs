@@ -163,7 +163,7 @@ fn name(key: &ConfigKey) -> Name {
 
 fn text(content: &[u8]) -> Result<&str> {
     std::str::from_utf8(content)
-        .map_err(|error| SourceError::Unreadable(format!("a content is damaged: {error}")))
+        .map_err(|error| SourceError::Unreadable(format!("corrupted content: {error}")))
 }
 
 fn broken(error: BackupError) -> SourceError {

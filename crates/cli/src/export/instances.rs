@@ -24,7 +24,7 @@ const LOOKS_AFTER_SETTING: u32 = 20;
 /// Pause between two of these.
 const PAUSE: Duration = Duration::from_millis(250);
 
-const DIFFERS: &str = "it has another cluster, weight, state or metadata there";
+const DIFFERS: &str = "the instance has a different cluster, weight, state or metadata in the target";
 
 /// Instances that were registered, each with the outcome that it has once the registry shows it.
 #[derive(Default)]
@@ -87,7 +87,7 @@ impl Registered {
         }
         self.wait(client, kind, LOOKS_AFTER_SETTING, report).await?;
         for (it, _) in self.0.drain(..) {
-            let why = "the registry has accepted it, but does not list it as written";
+            let why = "the target accepted the instance but does not list it with the exported values";
             report.add(label(it), Imported::new(Outcome::Refused, why));
         }
         Ok(())

@@ -28,7 +28,7 @@ pub(super) async fn put(
             return Ok(Outcome::Equal.into());
         }
         if !overwrites {
-            let why = format!("it differs there: {}", differences.join(", "));
+            let why = format!("differs in the target: {}", differences.join(", "));
             return Ok(Imported::new(Outcome::Kept, why));
         }
     }
@@ -64,14 +64,15 @@ fn obstacle(
 ) -> Option<String> {
     if there.is_some_and(|there| there.state != State::Draft) {
         let is_possible = has_content && it.state != State::Draft;
-        return (!is_possible).then(|| "another one is published there, and never changes".to_owned());
+        return (!is_possible).then(|| "this version is already published in the target with different data, and published versions are \
+             immutable".to_owned());
     }
     let mut others = all.iter().filter(|other| other.version != it.version);
     others.find_map(|other| match other.state {
-        State::Draft => Some(format!("version {} is still a draft there", other.version)),
+        State::Draft => Some(format!("version {} is still a draft in the target", other.version)),
         // The upload would get the next number.
         _ if it.kind == Kind::Skill && version::compare(&other.version, &it.version).is_gt() => {
-            Some(format!("the later version {} is published there", other.version))
+            Some(format!("the newer version {} is already published in the target", other.version))
         }
         _ => None,
     })

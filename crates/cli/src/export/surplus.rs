@@ -98,7 +98,7 @@ impl Search<'_> {
         }
         if let Err(error) = read {
             report.leave(Left {
-                what: "the search for what only the other registry has".to_owned(),
+                what: "scan for items that exist only in the target".to_owned(),
                 why: error.to_string(),
                 is_failure: self.prunes,
             });
@@ -111,9 +111,9 @@ impl Search<'_> {
 
     async fn handle(&mut self, item: &Item, report: &mut Report) -> Result<(), ClientError> {
         let why = match self.deletion(item).await? {
-            Deletion::None => "only the other registry has it",
-            Deletion::Conflict => "conflict: deleted here and changed there; it stays there",
-            Deletion::Here if !self.prunes => "it was deleted here; --prune deletes it there",
+            Deletion::None => "exists only in the target",
+            Deletion::Conflict => "conflict: deleted in the source and changed in the target; kept in the target",
+            Deletion::Here if !self.prunes => "deleted in the source; use --prune to delete it in the target",
             Deletion::Here => return self.delete(item, report).await,
         };
         report.add_surplus(item.label(), why);
@@ -171,7 +171,7 @@ impl Search<'_> {
                 if let Some((about, _)) = subject(item).filter(|_| !self.dry_run) {
                     self.base.update(about, None);
                 }
-                Imported::new(Outcome::Changed, "deleted, as here")
+                Imported::new(Outcome::Changed, "deleted to match the source")
             }
             Err(error @ ClientError::Unreachable(_)) => return Err(error),
             Err(error) => Imported::new(Outcome::Refused, error.to_string()),

@@ -44,7 +44,7 @@ const ATTEMPTS: u32 = 5;
 /// Time that Nacos 1 usually needs to apply a change of a service.
 const APPLIED_WITHIN: Duration = Duration::from_millis(500);
 
-const ANOTHER: &str = "another one is there; --policy overwrite replaces it";
+const ANOTHER: &str = "a different version exists in the target; use --policy overwrite to replace it";
 
 /// The MD5s of this cluster and of the other registry when they last agreed.
 pub(super) type Base = Option<(Md5, Md5)>;
@@ -106,14 +106,15 @@ impl Target {
     pub(super) fn cannot_hold(&self, item: &Item) -> Option<&'static str> {
         match item {
             Item::User(it) if !self.accounts.has_user(&it.user) => {
-                Some("it is missing there, and no API takes the hash of a password: create the user there")
+                Some("the user does not exist in the target, and its API does not accept password hashes; create the \
+                     user in the target")
             }
             Item::Role(_) | Item::Permission(_) if self.kind == Kind::RNacos => {
-                Some("r-nacos has three fixed roles")
+                Some("r-nacos supports only three built-in roles")
             }
-            Item::Variant(_) if self.kind == Kind::RNacos => Some("r-nacos has no variants"),
+            Item::Variant(_) if self.kind == Kind::RNacos => Some("r-nacos does not support gray releases"),
             Item::Resource(_) if self.kind == Kind::RNacos => Some(migration::r_nacos::NO_RESOURCES),
-            Item::Resource(_) if !self.holds_resources => Some("Nacos has prompts and skills only since 3.2"),
+            Item::Resource(_) if !self.holds_resources => Some("prompts and skills require Nacos 3.2 or later"),
             _ => None,
         }
     }
@@ -184,8 +185,8 @@ impl Target {
         let differs =
             there.map(|there| there.name != it.name || (is_nacos && there.description != it.description));
         let what = match there {
-            Some(there) if there.name != it.name => format!("it is called {} there", there.name),
-            _ => "it has another description there".to_owned(),
+            Some(there) if there.name != it.name => format!("has the name {} in the target", there.name),
+            _ => "has a different description in the target".to_owned(),
         };
         let done = match step(differs, overwrites && is_nacos, &what) {
             Ok(done) => done,
@@ -284,7 +285,7 @@ impl Target {
             "tag" => Audience::Tag(&it.rule.expression),
             kind => {
                 return refused(&format!(
-                    "Nacos does not take variants of the kind {kind} over its API"
+                    "the Nacos API does not support gray releases of type {kind}"
                 ));
             }
         };
@@ -293,7 +294,7 @@ impl Target {
         let there = self.client.variants(key).await?;
         let there = there.iter().find(|there| there.name == it.variant);
         if there.is_none() && matches!(audience, Audience::Tag(_)) && !self.about.is_rnacos() && !overwrites {
-            let why = "Nacos does not tell whether it has one already: use `--policy overwrite`";
+            let why = "Nacos does not report whether this gray version already exists; use `--policy overwrite`";
             return Ok(Imported::new(Outcome::Kept, why));
         }
         if there.is_none()
@@ -302,7 +303,8 @@ impl Target {
         {
             let newest = newest_change(&mut self.own, key, true).await?;
             if newest.is_some_and(|change| is_message_of_import(&change.message)) {
-                let why = "it was imported, and has been stopped there since; publish it again here to take it along";
+                let why = "this gray release was imported and has since been stopped in the target; publish it again in \
+                     this cluster to export it";
                 return Ok(Imported::new(Outcome::Kept, why));
             }
         }
@@ -331,7 +333,7 @@ impl Target {
             .as_ref()
             .filter(|there| !there.is_default() || has_settings(there, it));
         let differs = set.map(|there| !has_settings(there, it));
-        let done = match step(differs, overwrites, "it has other settings there") {
+        let done = match step(differs, overwrites, "has different settings in the target") {
             Ok(done) => done,
             Err(outcome) => {
                 // Nacos does not tell the settings of clusters without instances, so they may differ.
@@ -354,11 +356,12 @@ impl Target {
             }
             writing::set_clusters(&mut self.client, &all).await?;
             if self.about.release().0 == 1 && !all.clusters.is_empty() && !self.keeps_clusters(&all).await? {
-                return refused("Nacos has accepted its settings, but does not keep them");
+                return refused("Nacos accepted the service settings but did not store them");
             }
         }
         let is_empty = there.is_none() && it.ephemeral && self.about.release() >= (2, 0);
-        let why = "Nacos removes it after a minute unless an application registers; export again then";
+        let why = "Nacos removes the service after one minute unless an application registers; export again after one has \
+             registered";
         Ok(Imported::new(done, if is_empty { why } else { "" }))
     }
 

@@ -27,7 +27,7 @@ use migration::source::read_blocking;
 
 pub(super) async fn into_file(file: &Path, how: &How, settings: &Settings) -> CommandResult {
     if how.policy != Policy::Overwrite && !how.dry_run && file.exists() {
-        let why = format!("{} exists: use `--policy overwrite`", file.display());
+        let why = format!("{} already exists; use `--policy overwrite` to replace it", file.display());
         return Err(Failure::NotDone(why));
     }
     let mut context = Context::read_only(&how.server, settings)?;
@@ -67,7 +67,7 @@ pub(super) async fn into_file(file: &Path, how: &How, settings: &Settings) -> Co
             .map_err(|error| Failure::file(file)(error.error))?;
         if !how.without_users {
             complain(format!(
-                "{} has the hashes of any passwords: keep it safe",
+                "{} contains the password hashes of any exported users; store it securely",
                 file.display()
             ));
         }

@@ -4,8 +4,9 @@ use serde_json::Value;
 
 use crate::output::{counted, field, one_line};
 
-const NO_BASE: &str = "There is no sync base with that registry: no import by version 0.5 or later has recorded one. Everything that only one side \
-has counts as new, even if the other side has deleted it, and every difference is a conflict.\n";
+const NO_BASE: &str = "There is no sync base for the remote registry: no import by version 0.5 or later has recorded one. Items that \
+     exist on only one side are treated as new, even if the other side deleted them, and every difference is a \
+     conflict.\n";
 
 /// The writes to each side, one per line. It is empty if the server has sent no plan.
 pub(super) fn text(plan: &Value, registry: &str, is_read_only: bool) -> String {
@@ -19,7 +20,7 @@ pub(super) fn text(plan: &Value, registry: &str, is_read_only: bool) -> String {
     let no_base = if plan["hasBase"] == true { "" } else { NO_BASE };
     let copies = counted(&plan["copiesThere"], "ephemeral instance");
     let there = section(registry, &plan["there"]);
-    format!("{no_base}{there}It also gets the config rnacos.follow, and copies of {copies}.\n{here}")
+    format!("{no_base}{there}The remote registry also receives the config rnacos.follow and copies of {copies}.\n{here}")
 }
 
 fn section(side: &str, writes: &Value) -> String {

@@ -16,9 +16,9 @@ fn words(outcome: Outcome) -> (char, &'static str) {
     match outcome {
         Outcome::Created => ('+', "created"),
         Outcome::Changed => ('~', "changed"),
-        Outcome::Equal => ('=', "equal"),
-        Outcome::Kept => ('!', "left as they are"),
-        Outcome::Refused => ('!', "refused"),
+        Outcome::Equal => ('=', "unchanged"),
+        Outcome::Kept => ('!', "not overwritten"),
+        Outcome::Refused => ('!', "rejected"),
     }
 }
 
@@ -57,7 +57,7 @@ fn report_text(report: &Report, is_dry_run: bool) -> String {
         .map(|(count, words)| format!("{count} {words}"))
         .collect();
     if !report.left().is_empty() {
-        counts.push(format!("{} left out", report.left_count()));
+        counts.push(format!("{} skipped", report.left_count()));
     }
     if !report.surplus().is_empty() {
         counts.push(format!("{} only in the target", report.surplus().len()));
@@ -72,7 +72,8 @@ fn report_text(report: &Report, is_dry_run: bool) -> String {
     }
     if let Some(why) = &report.broken_off {
         text.push_str(&format!(
-            "{}\nThe source ended too early. Repeat the command: what is equal by then is left out.\n",
+            "{}\nReading the source was interrupted. Run the command again; items that are already identical are \
+             skipped.\n",
             one_line(why)
         ));
     }
@@ -99,7 +100,7 @@ fn notices_text(notices: &Notices) -> String {
     if text.is_empty() {
         return text;
     }
-    format!("\nBefore you move:\n{text}")
+    format!("\nBefore you migrate:\n{text}")
 }
 
 fn comparison_text(report: &Report) -> String {
@@ -110,22 +111,25 @@ fn comparison_text(report: &Report) -> String {
         Some(names) if !names.is_empty() => {
             let shown = one_line(&names.join(", "));
             format!(
-                "{} of {count} configs are missing or differ: {shown}\n",
+                "Configs that are missing or differ ({} of {count}): {shown}\n",
                 names.len()
             )
         }
         Some(_) if report.newer_configs() > 0 => format!(
-            "{} of {count} configs stay as the target has changed them; the others have the same MD5 on both sides.\n",
+            "Configs kept because they were changed in the target: {} of {count}. All others have the same MD5 on \
+             both sides.\n",
             report.newer_configs()
         ),
         Some(_) if report.notices.has(Topic::Decrypted) => {
             format!(
-                "All {count} configs have the text that the source shows, the encrypted ones in plain text.\n"
+                "All configs ({count}) have the content that the source returns; encrypted configs are stored in \
+                 plain text.\n"
             )
         }
         Some(_) if report.left().iter().any(|left| left.is_failure) => {
             format!(
-                "What came along has the same MD5 on both sides: {}. See the lines with - for the rest.\n",
+                "Verified {} with the same MD5 on both sides. Lines marked with - list the items that were not \
+                 copied.\n",
                 counted(count, "config")
             )
         }

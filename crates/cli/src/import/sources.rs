@@ -18,8 +18,8 @@ use migration::running::{self, Kind};
 use migration::source::{SourceError, read_blocking};
 
 /// The error for `import mysql` in a build without the feature `mysql`.
-pub(super) const WITHOUT_MYSQL: &str = "this program was built without `import mysql`: install a package of rnacos, or build it \
-                                        with `cargo build --release --features mysql`";
+pub(super) const WITHOUT_MYSQL: &str = "this binary was built without `import mysql`; install an rnacos package, or build with `cargo build --release \
+     --features mysql`";
 
 /// What is imported.
 pub(super) enum Origin {
@@ -102,7 +102,7 @@ impl Origin {
             return Ok(Origin::File(path.to_owned()));
         }
         if !remote.at.contains(':') {
-            let why = format!("{} is not a file or folder; a URL begins with http://", remote.at);
+            let why = format!("{} is not a file or directory; a URL must start with http://", remote.at);
             return Err(Failure::NotDone(why));
         }
         let route = Box::new(route(remote)?);
@@ -160,7 +160,7 @@ impl Origin {
             // The receiver knows why.
             Ok(()) | Err(SourceError::Stopped) => Ok(()),
             Err(error @ SourceError::Client(ClientError::NotAllowed(_))) => Err(Failure::NotDone(format!(
-                "{self}: {error}; name a user of that server with --remote-user and RNACOS_REMOTE_PASSWORD"
+                "{self}: {error}; specify a user of the remote server with --remote-user and RNACOS_REMOTE_PASSWORD"
             ))),
             Err(error) => {
                 let (place, why) = (self.to_string(), error.to_string());
@@ -192,7 +192,7 @@ pub(crate) fn login(remote: &Remote) -> Result<Login, Failure> {
         (Some(token), ..) => Ok(Login::Token(token.clone())),
         (None, Some(user), Some(password)) => Ok(Login::Password(user.clone(), vec![password.clone()])),
         (None, Some(user), None) => Err(Failure::NotDone(format!(
-            "the password of {user} is missing: set RNACOS_REMOTE_PASSWORD"
+            "no password for user {user}; set RNACOS_REMOTE_PASSWORD"
         ))),
         (None, None, _) => Ok(Login::None),
     }

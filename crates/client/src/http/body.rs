@@ -28,7 +28,7 @@ impl Body {
             let within = self.limits.answer;
             let frame = timeout(within, self.incoming.frame()).await;
             let frame =
-                frame.map_err(|_| HttpError::Broken(format!("nothing came for {} s", within.as_secs())))?;
+                frame.map_err(|_| HttpError::Broken(format!("no data received for {} s", within.as_secs())))?;
             let Some(frame) = frame else { return Ok(None) };
             let frame = frame.map_err(|error| HttpError::Broken(error.to_string()))?;
             if let Ok(bytes) = frame.into_data() {

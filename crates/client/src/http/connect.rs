@@ -46,7 +46,7 @@ pub(crate) async fn open_for_http2(
 
 async fn in_time<T>(route: &Route, connecting: impl Future<Output = Result<T>>) -> Result<T> {
     let within = route.limits.connect;
-    let late = |_| unreachable(&route.url, format!("no connection within {} s", within.as_secs()));
+    let late = |_| unreachable(&route.url, format!("connection timed out after {} s", within.as_secs()));
     timeout(within, connecting).await.map_err(late)?
 }
 
@@ -146,7 +146,7 @@ where
     opened.map_err(|mut errors| {
         errors
             .pop()
-            .unwrap_or_else(|| io::Error::other("the name has no address"))
+            .unwrap_or_else(|| io::Error::other("the host name did not resolve to any address"))
     })
 }
 

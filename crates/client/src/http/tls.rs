@@ -36,7 +36,7 @@ impl TlsFiles {
         match (&self.certificate, &self.key) {
             (None, None) => Ok(None),
             (Some(certificate), key) => Ok(Some((certificate, key.as_ref().unwrap_or(certificate)))),
-            (None, Some(key)) => Err(unusable(key, "it is a key without its certificate")),
+            (None, Some(key)) => Err(unusable(key, "cannot use a key without its certificate")),
         }
     }
 }
@@ -72,7 +72,7 @@ impl Tls {
                 let config = config.with_client_auth_cert(certificates, key_read);
                 config.map_err(|error| {
                     let why = format!(
-                        "it and the key in {} cannot be used together: {error}",
+                        "the certificate cannot be used with the private key in {}: {error}",
                         key.display()
                     );
                     unusable(certificate, why)
@@ -126,7 +126,7 @@ impl Tls {
 fn trust(files: &TlsFiles) -> Result<Trust> {
     match &files.authorities {
         Some(file) => {
-            Trust::new(certificates(file)?).ok_or_else(|| unusable(file, "it holds no usable authority"))
+            Trust::new(certificates(file)?).ok_or_else(|| unusable(file, "the file contains no valid CA certificate"))
         }
         None => Trust::new(rustls_native_certs::load_native_certs().certs).ok_or(HttpError::NoAuthority),
     }
@@ -137,7 +137,7 @@ fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>> {
         .and_then(Iterator::collect::<std::result::Result<Vec<_>, _>>)
         .map_err(|error| unusable(path, error))?;
     if found.is_empty() {
-        return Err(unusable(path, "it holds no certificate (PEM is expected)"));
+        return Err(unusable(path, "the file contains no PEM certificate"));
     }
     Ok(found)
 }
@@ -147,11 +147,11 @@ fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>> {
         let text = std::fs::read_to_string(path).unwrap_or_default();
         if text.contains("ENCRYPTED") {
             let why =
-                "the key is protected by a password: write one without it with `openssl pkey -in … -out …`";
+                "the private key is password-protected; decrypt it with `openssl pkey -in … -out …`";
             return unusable(path, why);
         }
         match error {
-            pem::Error::NoItemsFound => unusable(path, "it holds no key (PEM is expected)"),
+            pem::Error::NoItemsFound => unusable(path, "the file contains no PEM private key"),
             error => unusable(path, error),
         }
     })

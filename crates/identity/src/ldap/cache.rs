@@ -126,7 +126,7 @@ impl Cache {
 
     /// A keyed hash of a name, or an id, and a password.
     pub(super) fn key_of(&self, text: &str, password: &str) -> CacheKey {
-        let mac = Hmac::<Sha256>::new_from_slice(&self.secret).expect("a key of any length is taken");
+        let mac = Hmac::<Sha256>::new_from_slice(&self.secret).expect("HMAC accepts keys of any length");
         // No name contains a zero byte.
         let mac = mac.chain_update(text).chain_update([0]).chain_update(password);
         mac.finalize().into_bytes().into()

@@ -59,7 +59,7 @@ impl Connection {
         };
         let connected = timeout(CONNECT_WITHIN, Box::pin(connect)).await;
         let (connection, ldap) =
-            connected.map_err(|_| format!("no connection within {} s", CONNECT_WITHIN.as_secs()))??;
+            connected.map_err(|_| format!("connection timed out after {} s", CONNECT_WITHIN.as_secs()))??;
         let driver = tokio::task::spawn(async move {
             // Its error is also that of the query under way.
             let _ended = connection.drive().await;
@@ -128,7 +128,7 @@ pub(super) fn said(error: LdapError) -> String {
     match error {
         // Its text would contain the request, and thus the password.
         LdapError::OpSend { .. } | LdapError::ResultRecv { .. } | LdapError::EndOfStream => {
-            "it has closed the connection".to_owned()
+            "the server closed the connection".to_owned()
         }
         error => with_causes(&error),
     }

@@ -55,7 +55,7 @@ struct Group {
 
 impl Groups {
     pub(super) fn new(settings: &settings::Ldap) -> Result<Groups, SetUpError> {
-        let parsed = |text: &str| Dn::parse(text).ok_or_else(|| SetUpError(format!("{text} is not a DN")));
+        let parsed = |text: &str| Dn::parse(text).ok_or_else(|| SetUpError(format!("{text} is not a valid DN")));
         let base = settings.group_base.as_deref();
         let base = base.map(|text| parsed(text).map(|dn| (dn, text))).transpose()?;
         let named = settings.roles.groups().map(|(role, name)| {
@@ -151,7 +151,7 @@ impl Groups {
         }
         if known.len() >= GROUPS_MAX {
             tracing::warn!(
-                "{} belongs to {GROUPS_MAX} groups or more: the others give no roles",
+                "{} belongs to {GROUPS_MAX} or more groups; additional groups grant no roles",
                 entry.0.dn
             );
         }
@@ -189,7 +189,8 @@ impl Groups {
             && connection.lacks(base).await?
         {
             tracing::warn!(
-                "RNACOS_LDAP_GROUP_BASE_DN is {base}, and the directory has no such entry or does not show it: groups below it may give no roles"
+                "RNACOS_LDAP_GROUP_BASE_DN is {base}, but that LDAP entry does not exist or is not visible; groups \
+                 under it may grant no roles"
             );
         }
         Ok(())
@@ -231,7 +232,7 @@ async fn names(connection: &mut Connection, base: &str, filter: &str) -> Outcome
         // A limit of the directory. Roles of further groups are missing, so the log must say why.
         3 | 4 | 11 => {
             tracing::warn!(
-                "the LDAP directory gave only {} groups ({})",
+                "LDAP server returned an incomplete group list (count: {}; {})",
                 names.len(),
                 refusal(&result)
             );

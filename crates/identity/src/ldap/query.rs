@@ -101,7 +101,7 @@ impl Directory {
         };
         for filter in filters.into_iter().flatten() {
             let example = filter.replace("%s", "x");
-            parse_filter(&example).map_err(|()| SetUpError(format!("{filter} is not an LDAP filter")))?;
+            parse_filter(&example).map_err(|()| SetUpError(format!("{filter} is not a valid LDAP filter")))?;
         }
         Ok(Directory {
             tls: tls.map_err(|error| SetUpError(error.to_string()))?,
@@ -138,7 +138,7 @@ impl Directory {
         }));
         let answer = query
             .await
-            .unwrap_or_else(|_| Err("its answer is malformed".to_owned()));
+            .unwrap_or_else(|_| Err("malformed response".to_owned()));
         answer.map_err(|why| match question.has_reached_entry.load(Ordering::Relaxed) {
             true => NoAnswer::ForThisUser(why),
             false => NoAnswer::Silent(why),
@@ -156,7 +156,7 @@ impl Directory {
         for (at, url) in servers {
             attempts.push(async move {
                 let answer = timeout_at(deadline, self.answer_of(url, question)).await;
-                let answer = answer.unwrap_or_else(|_| Err("no answer in time".to_owned()));
+                let answer = answer.unwrap_or_else(|_| Err("request timed out".to_owned()));
                 answer
                     .map(|answer| (at, answer))
                     .map_err(|why| format!("{url}: {why}"))
@@ -246,7 +246,8 @@ impl Directory {
                 let groups = self.groups.of(connection, &entry).await?;
                 return Ok(self.login(&entry, &attributes, &groups));
             }
-            tracing::warn!("{dn} has the right password, but does not match {filter} or may not read itself");
+            tracing::warn!("the password of {dn} is correct, but the entry does not match {filter} or the user has no \
+                 permission to read it");
         }
         Ok(refused)
     }
@@ -301,7 +302,7 @@ impl Directory {
             .map_err(said)?;
         match bound.rc {
             0 => Ok(()),
-            _ => Err(format!("it refuses RNACOS_LDAP_BIND_DN ({})", refusal(&bound))),
+            _ => Err(format!("bind as RNACOS_LDAP_BIND_DN was rejected ({})", refusal(&bound))),
         }
     }
 
@@ -310,7 +311,7 @@ impl Directory {
         let first_of = |names: &[&str]| names.iter().find_map(|name| entry.texts(name).into_iter().next());
         let lacks = |names: &[&str]| {
             let (dn, names) = (&entry.0.dn, names.join(" or "));
-            tracing::warn!("{dn} has no {names}, or it may not be read: the login is refused");
+            tracing::warn!("rejected login: attribute {names} of {dn} is missing or not readable");
             DirectoryAnswer::Refused
         };
         let Some(id) = entry.id() else {
@@ -353,7 +354,7 @@ async fn find(
     let found = ldap.search(base, scope, filter, attributes).await.map_err(said)?;
     let ldap3::SearchResult(mut entries, result) = found;
     if entries.len() > 1 || result.rc == TOO_MANY {
-        tracing::warn!("several entries of the LDAP directory match {filter}: the login is refused");
+        tracing::warn!("rejected login: multiple LDAP entries match {filter}");
         return Ok(None);
     }
     match result.rc {
@@ -362,7 +363,8 @@ async fn find(
         code if !NO_ENTRY.contains(&code) => Err(refusal(&result)),
         // Some directories answer so for an unknown name, too.
         _ if scope == Scope::Subtree && connection.lacks(base).await? => Err(format!(
-            "RNACOS_LDAP_USER_BASE_DN is {base}, and it has no such entry, or does not show it to RNACOS_LDAP_BIND_DN ({})",
+            "RNACOS_LDAP_USER_BASE_DN is {base}, but that entry does not exist or is not visible to \
+             RNACOS_LDAP_BIND_DN ({})",
             refusal(&result)
         )),
         _ => Ok(None),

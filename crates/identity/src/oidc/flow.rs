@@ -23,7 +23,7 @@ pub type FlowKey = [u8; 32];
 
 /// The key of a cluster, which all its nodes know. It is made of their secret for tokens, and cannot sign any.
 pub fn flow_key(secret: &str) -> FlowKey {
-    let mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).expect("a key of any length is taken");
+    let mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).expect("HMAC accepts keys of any length");
     mac.chain_update("key of logins at the identity provider")
         .finalize()
         .into_bytes()
@@ -98,7 +98,7 @@ impl Flow {
     }
 
     fn derived(&self, key: &FlowKey, what: &str) -> String {
-        let mac = Hmac::<Sha256>::new_from_slice(key).expect("a key of any length is taken");
+        let mac = Hmac::<Sha256>::new_from_slice(key).expect("HMAC accepts keys of any length");
         let mac = mac
             .chain_update(what)
             .chain_update([0])

@@ -94,11 +94,11 @@ impl Provider {
         );
         let text = self.get(&url).await?;
         let description: Description = serde_json::from_slice(&text)
-            .map_err(|error| format!("{url} is not a description of a provider: {error}"))?;
+            .map_err(|error| format!("{url} is not a valid OIDC discovery document: {error}"))?;
         // Another issuer could sign tokens for anybody (OpenID Connect Discovery 1.0, section 4.3).
         if description.issuer != issuer {
             return Err(format!(
-                "RNACOS_OIDC_ISSUER is {issuer}, and the provider there calls itself {}: set exactly this text",
+                "RNACOS_OIDC_ISSUER is {issuer}, but the provider reports the issuer {}; set exactly that value",
                 plain(&description.issuer)
             ));
         }
@@ -110,7 +110,7 @@ impl Provider {
         if let Some(wrong) = description.addresses().find(|url| !url.starts_with(scheme)) {
             let wrong = plain(wrong);
             return Err(format!(
-                "the provider names {wrong}, which does not begin with {scheme}"
+                "provider endpoint {wrong} does not start with {scheme}"
             ));
         }
         Ok(description)
@@ -131,9 +131,9 @@ impl Provider {
         let url = description
             .jwks_uri
             .as_deref()
-            .ok_or("the provider names no keys")?;
+            .ok_or("the discovery document has no jwks_uri")?;
         let text = self.get(url).await?;
-        Keys::parse(&text).ok_or_else(|| format!("{url} has no keys"))
+        Keys::parse(&text).ok_or_else(|| format!("{url} contains no signing keys"))
     }
 
     /// Exchanges a code for tokens. `None` if the provider refuses the code.
@@ -174,7 +174,7 @@ impl Provider {
             .finish();
         let (status, text) = self.transport.send(url, request, body.into()).await?;
         let answer: Value = serde_json::from_slice(&text).unwrap_or_default();
-        let error = answer["error"].as_str().unwrap_or("it gives no reason");
+        let error = answer["error"].as_str().unwrap_or("no reason given");
         let why = match answer["error_description"].as_str() {
             Some(description) => format!("{error}: {description}"),
             None => error.to_owned(),
@@ -185,13 +185,13 @@ impl Provider {
             200..=299 if answer.is_object() && answer["error"].is_null() => Ok(Some(answer)),
             // Some providers answer 401 for a used code, too.
             _ if WRONG_CLIENT.contains(&error) || (status == 401 && error != "invalid_grant") => Err(
-                format!("{url} refuses the client id or the secret of this server ({why})"),
+                format!("{url} rejected this server's client ID or client secret ({why})"),
             ),
             200..=299 | 400..=499 => {
-                tracing::warn!("the identity provider refuses the code of a login: {why}");
+                tracing::warn!("identity provider rejected the authorization code: {why}");
                 Ok(None)
             }
-            _ => Err(format!("{url} answers {status}")),
+            _ => Err(format!("{url} returned HTTP {status}")),
         }
     }
 
@@ -208,11 +208,11 @@ impl Provider {
             // would take the user's roles away.
             (status @ (400 | 401 | 403 | 404 | 405), _) => {
                 tracing::warn!(
-                    "the user info at {url} answers {status}: only the claims of the ID token count"
+                    "UserInfo endpoint {url} returned HTTP {status}; using only the ID token claims"
                 );
                 return Ok(None);
             }
-            (status, _) => return Err(format!("{url} answers {status}")),
+            (status, _) => return Err(format!("{url} returned HTTP {status}")),
         };
         // A signed answer is not JSON. Such providers put the claims into the ID token, too.
         let info: Option<Value> = serde_json::from_slice(&text).ok();
@@ -226,7 +226,7 @@ impl Provider {
             .await?
         {
             (200..=299, text) => Ok(text),
-            (status, _) => Err(format!("{url} answers {status}")),
+            (status, _) => Err(format!("{url} returned HTTP {status}")),
         }
     }
 }
@@ -270,7 +270,7 @@ impl Description {
 
 /// The path of an address, with the query.
 fn target(url: &str) -> Outcome<String> {
-    let uri: Uri = url.parse().map_err(|_| format!("{} is not a URL", plain(url)))?;
+    let uri: Uri = url.parse().map_err(|_| format!("{} is not a valid URL", plain(url)))?;
     Ok(uri
         .path_and_query()
         .map_or_else(|| "/".to_owned(), ToString::to_string))

@@ -153,7 +153,7 @@ impl<T> State<T> {
             (Some(value), None) => Ok(Arc::clone(value)),
             (Some(value), Some(_)) if suffices(value) => Ok(Arc::clone(value)),
             (_, Some(why)) => Err(why.clone()),
-            (None, None) => Err("it was not asked yet".to_owned()),
+            (None, None) => Err("the identity provider has not been queried yet".to_owned()),
         }
     }
 }

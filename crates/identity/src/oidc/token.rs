@@ -21,27 +21,28 @@ pub(super) struct Claims(pub(super) Value);
 /// Reason why a token is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Invalid {
-    #[error("it is signed with {0}, which this server does not support: choose RS256 at the provider")]
+    #[error("unsupported signing algorithm {0}; select RS256 at the identity provider")]
     Algorithm(String),
     #[error(
-        "the provider publishes no usable key for it: RSA with 2048 bits or more, P-256, P-384 or Ed25519"
+        "the identity provider publishes no supported key for this token (RSA with at least 2048 bits, P-256, P-384 \
+         or Ed25519)"
     )]
     NoKey,
-    #[error("its signature is wrong")]
+    #[error("invalid token signature")]
     Signature,
-    #[error("it is from another provider")]
+    #[error("the token has a different issuer")]
     Issuer,
-    #[error("it is for another program")]
+    #[error("the token has a different audience")]
     Audience,
-    #[error("it has expired")]
+    #[error("the token has expired")]
     Expired,
-    #[error("it is not valid yet: the clocks of this machine and of the provider differ")]
+    #[error("the token is not valid yet; check for clock skew between this host and the identity provider")]
     Early,
-    #[error("it belongs to another login")]
+    #[error("nonce mismatch: the token belongs to a different login")]
     Nonce,
-    #[error("it is an ID token, which says who somebody is, and gives no rights")]
+    #[error("an ID token cannot be used as an access token")]
     IdToken,
-    #[error("it names no client")]
+    #[error("the token does not identify a client")]
     NoClient,
 }
 

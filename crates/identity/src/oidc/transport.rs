@@ -104,7 +104,8 @@ impl Transport {
         let was_direct = self.prefers_direct.swap(is_direct, Ordering::Relaxed);
         if self.tries_both() && is_direct && !was_direct {
             tracing::warn!(
-                "the identity provider answers directly, but not through RNACOS_HTTP_PROXY: name its host in RNACOS_NO_PROXY"
+                "identity provider is reachable directly but not through RNACOS_HTTP_PROXY; add its host to \
+                 RNACOS_NO_PROXY"
             );
         }
     }
@@ -113,14 +114,14 @@ impl Transport {
 async fn ask(route: Route, request: Request<Bytes>) -> Outcome<(u16, Bytes)> {
     let mut client = HttpClient::new(route).map_err(|error| error.to_string())?;
     let answer = timeout(WITHIN, client.ask(request)).await;
-    let answer = answer.map_err(|_| format!("no answer within {} s", WITHIN.as_secs()))?;
+    let answer = answer.map_err(|_| format!("request timed out after {} s", WITHIN.as_secs()))?;
     let answer = answer.map_err(|error| error.to_string())?;
     Ok((answer.status().as_u16(), answer.into_body()))
 }
 
 /// The server of an address, without the path.
 fn server(url: &str) -> Outcome<Url> {
-    let server = Url::parse(url).map_err(|_| format!("{} is not a URL", plain(url)))?;
+    let server = Url::parse(url).map_err(|_| format!("{} is not a valid URL", plain(url)))?;
     Ok(Url {
         prefix: String::new(),
         ..server
@@ -130,7 +131,7 @@ fn server(url: &str) -> Outcome<Url> {
 /// Host and port exactly as the address has them. Some providers make their issuer of the header `Host`, and accounts belong
 /// to the issuer as it is written in the settings, with or without a default port.
 fn host(url: &str) -> Outcome<String> {
-    let uri: Uri = url.parse().map_err(|_| format!("{} is not a URL", plain(url)))?;
+    let uri: Uri = url.parse().map_err(|_| format!("{} is not a valid URL", plain(url)))?;
     let authority = uri.authority().map_or("", |authority| authority.as_str());
     Ok(authority.rsplit('@').next().unwrap_or_default().to_owned())
 }

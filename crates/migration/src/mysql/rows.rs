@@ -15,8 +15,8 @@ pub(super) fn text(row: &Row, column: &str) -> String {
 pub(super) fn content(row: &Row) -> Result<String, String> {
     match row.get_opt("content") {
         Some(Ok(content)) => Ok(content),
-        Some(Err(_)) => Err("its content is not UTF-8".to_owned()),
-        None => Err("its table has no column `content`".to_owned()),
+        Some(Err(_)) => Err("the content is not valid UTF-8".to_owned()),
+        None => Err("the table has no `content` column".to_owned()),
     }
 }
 
@@ -89,7 +89,7 @@ pub(super) fn variant_of_table(table: &str, row: &Row) -> Result<(String, Rule),
         }
         _ => {
             let rule = serde_json::from_str(&text(row, "gray_rule"));
-            let rule = rule.map_err(|error| format!("its rule cannot be read: {error}"))?;
+            let rule = rule.map_err(|error| format!("failed to parse the gray rule: {error}"))?;
             Ok((text(row, "gray_name"), rule))
         }
     }

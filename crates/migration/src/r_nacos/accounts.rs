@@ -37,8 +37,8 @@ impl Accounts {
             let Some(hash) = hash.filter(|_| user.is_enabled) else {
                 let why = match (user.is_enabled, &user.source) {
                     (false, _) => "the user is disabled",
-                    (true, Some(source)) if !source.is_empty() => "another system knows the password",
-                    (true, _) => "there is no hash of the password",
+                    (true, Some(source)) if !source.is_empty() => "external account: the password is managed by another system",
+                    (true, _) => "the password hash is missing",
                 };
                 each(Left::because(what(), why))?;
                 continue;
@@ -78,10 +78,10 @@ impl Accounts {
         } else if has("2") {
             ("visitor", "r")
         } else {
-            return Err("the role is not known");
+            return Err("unknown role");
         };
         if self.lacks_scopes {
-            return Err("the file does not say which namespaces the user may use: give the user a role");
+            return Err("the file does not specify which namespaces the user can access; assign a role to the user");
         }
         let permission = |role: &str, namespace: &str| Permission {
             role: role.to_owned(),
@@ -90,7 +90,7 @@ impl Accounts {
         };
         match self.scope_of(user) {
             Scope::All => Ok((shared.to_owned(), vec![permission(shared, "*")])),
-            Scope::Some(namespaces) if namespaces.is_empty() => Err("the user may use no namespace"),
+            Scope::Some(namespaces) if namespaces.is_empty() => Err("the user has no access to any namespace"),
             Scope::Some(namespaces) => {
                 let role = format!("{shared}-{}", user.name);
                 let permissions = namespaces.iter().map(|id| permission(&role, id)).collect();

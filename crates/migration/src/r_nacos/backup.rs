@@ -27,7 +27,7 @@ pub async fn fetch_backup<Out: Write + Send + 'static>(
     let mut streamed = match transport.stream(BACKUP, &[("token", token)]).await? {
         Ok(streamed) => streamed,
         Err(answer) => {
-            let why = format!("it gives no backup: {}", answer.text());
+            let why = format!("cannot download from r-nacos; it gives no backup: {}", answer.text());
             return Err(ClientError::Refused(why));
         }
     };
@@ -35,7 +35,7 @@ pub async fn fetch_backup<Out: Write + Send + 'static>(
     while let Some(part) = streamed.next().await? {
         bytes += part.len();
         if bytes > bytes_max {
-            let why = format!("its backup has more than {bytes_max} bytes");
+            let why = format!("the r-nacos backup exceeds {bytes_max} bytes");
             return Err(ClientError::Refused(why));
         }
         waiting.extend_from_slice(&part);
@@ -50,5 +50,5 @@ pub async fn fetch_backup<Out: Write + Send + 'static>(
 async fn write<Out: Write + Send + 'static>(mut out: Out, bytes: Vec<u8>) -> Result<Out, ClientError> {
     let written = tokio::task::spawn_blocking(move || out.write_all(&bytes).map(|()| out)).await;
     let written = written.unwrap_or_else(|error| Err(io::Error::other(error)));
-    written.map_err(|error| ClientError::Refused(format!("its backup cannot be stored: {error}")))
+    written.map_err(|error| ClientError::Refused(format!("failed to save the r-nacos backup: {error}")))
 }

@@ -28,15 +28,15 @@ pub fn read_file(path: &Path, each: Each<'_>) -> Result<()> {
         return super::sqlite::read_sqlite(path, each);
         #[cfg(not(feature = "sqlite"))]
         return unreadable(
-            "this is an SQLite file, which this program was built without: build it with `--features sqlite`, or import \
-             a transfer file",
+            "this is an SQLite file, but this binary was built without SQLite support; build with `--features \
+             sqlite`, or import a transfer file",
         );
     }
     if packed::is_packed(head) {
         return read_packed(file, each);
     }
     if head.starts_with(b"PK") {
-        return unreadable("this is a zip file: import it with `rnacos import zip`");
+        return unreadable("this is a zip file; import it with `rnacos import zip`");
     }
-    unreadable("this is not a transfer file, SQLite file or packed data folder of r-nacos")
+    unreadable("not an r-nacos transfer file, SQLite file or data directory archive")
 }

@@ -29,14 +29,14 @@ pub fn read_folder(folder: &Path, each: Each<'_>) -> Result<()> {
 pub(super) fn read_stopped(folder: &Path, each: Each<'_>) -> Result<()> {
     let index_file = folder.join("index");
     let index = messages(&index_file, INDEX_HEAD_BYTES)?.next();
-    let index = index.ok_or_else(|| broken(&index_file, &"it is empty"))??;
+    let index = index.ok_or_else(|| broken(&index_file, &"the file is empty"))??;
     let index = RaftIndex::decode(&*index).map_err(|error| broken(&index_file, &error))?;
     let mut replay = Replay::default();
     let mut last = 0;
     if let Some(newest) = index.snapshots.last() {
         let file = folder.join(format!("snapshot_{}", newest.id));
         let mut found = messages(&file, 0)?;
-        let head = found.next().ok_or_else(|| broken(&file, &"it is empty"))??;
+        let head = found.next().ok_or_else(|| broken(&file, &"the file is empty"))??;
         let head = SnapshotHeader::decode(&*head).map_err(|error| broken(&file, &error))?;
         last = head.last_index;
         for record in found {
@@ -66,14 +66,14 @@ fn lock(folder: &Path) -> Result<File> {
     let path = folder.join("db_lock");
     let file = File::open(&path).map_err(|error| {
         SourceError::Unreadable(format!(
-            "it is not a data folder of r-nacos: {}: {error}",
+            "not an r-nacos data directory: {}: {error}",
             path.display()
         ))
     })?;
     match file.try_lock_shared() {
         Ok(()) => Ok(file),
         Err(_) => Err(SourceError::Unreadable(format!(
-            "r-nacos is running on {}: stop it, or read a copy of the folder",
+            "{} is in use by a running r-nacos; stop it, or import a copy of the directory",
             folder.display()
         ))),
     }

@@ -46,7 +46,7 @@ impl Grants {
             let Some(namespace) = namespace else {
                 let Permission { resource, action, .. } = permission;
                 return Err(format!(
-                    "r-nacos has no place for the permission {resource} {action}"
+                    "r-nacos cannot represent the permission {resource} {action}"
                 ));
             };
             let may = namespaces.entry(default_as_empty(namespace)).or_default();
@@ -62,7 +62,7 @@ impl Grants {
         let mut kinds: Vec<_> = namespaces.values().copied().collect();
         kinds.dedup();
         let role = match kinds.as_slice() {
-            [] => return Err("it has no permissions, which r-nacos has no role for".to_owned()),
+            [] => return Err("the user has no permissions, and r-nacos has no equivalent role".to_owned()),
             [(true, true)] => "1",
             [(true, false)] => "2",
             _ => return Err("r-nacos has no role with these permissions".to_owned()),

@@ -215,7 +215,7 @@ fn frame(file: &mut impl BufRead) -> io::Result<Option<Vec<u8>>> {
             return if shift == 0 {
                 Ok(None)
             } else {
-                Err(broken("it ends within a length"))
+                Err(broken("unexpected end of file in a length prefix"))
             };
         };
         file.consume(1);
@@ -228,13 +228,13 @@ fn frame(file: &mut impl BufRead) -> io::Result<Option<Vec<u8>>> {
         return Ok(None);
     }
     if length > MESSAGE_BYTES_MAX {
-        return Err(broken("a message is longer than possible"));
+        return Err(broken("a message exceeds the maximum size"));
     }
     let mut message = Vec::new();
     file.take(length).read_to_end(&mut message)?;
     if message.len() as u64 == length {
         Ok(Some(message))
     } else {
-        Err(broken("it ends within a message"))
+        Err(broken("unexpected end of file in a message"))
     }
 }

@@ -25,7 +25,7 @@ pub(super) fn is_packed(head: &[u8]) -> bool {
 /// It holds no data folder or several ones, or is damaged; the disk is full.
 pub(super) fn read_packed(mut file: impl BufRead, each: Each<'_>) -> Result<()> {
     let broken =
-        |error: io::Error| SourceError::Unreadable(format!("the archive cannot be unpacked: {error}"));
+        |error: io::Error| SourceError::Unreadable(format!("failed to extract the archive: {error}"));
     let folder = tempfile::tempdir().map_err(broken)?;
     let is_gzip = file.fill_buf().map_err(broken)?.starts_with(GZIP);
     let unpacked: Box<dyn Read> = if is_gzip {
@@ -52,7 +52,7 @@ pub(super) fn read_packed(mut file: impl BufRead, each: Each<'_>) -> Result<()> 
             .open(folder.path().join(name));
         let mut target = match target {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-                let why = "the archive holds several data folders: unpack it, and import one of them";
+                let why = "the archive contains multiple data directories; extract it and import one of them";
                 return Err(SourceError::Unreadable(why.to_owned()));
             }
             target => target.map_err(broken)?,
@@ -60,7 +60,7 @@ pub(super) fn read_packed(mut file: impl BufRead, each: Each<'_>) -> Result<()> 
         io::copy(&mut entry, &mut target).map_err(broken)?;
     }
     if !has_index {
-        let why = "the archive holds no data folder of r-nacos";
+        let why = "the archive contains no r-nacos data directory";
         return Err(SourceError::Unreadable(why.to_owned()));
     }
     read_stopped(folder.path(), each)

@@ -74,13 +74,13 @@ impl Records {
     pub fn finish(self, each: Each<'_>) -> Result<()> {
         self.accounts.finish(each)?;
         if self.mcp > 0 {
-            let what = format!("{} MCP servers and tools", self.mcp);
-            each(Left::because(what, "rnacos has no place for them"))?;
+            let what = format!("MCP servers and tools ({})", self.mcp);
+            each(Left::because(what, "rnacos cannot import them from r-nacos"))?;
         }
         for table in self.unknown {
             each(Left::because(
                 format!("table {table}"),
-                "this version does not know it",
+                "not supported by this version of rnacos",
             ))?;
         }
         Ok(())
@@ -114,7 +114,7 @@ fn read<M: Message + Default>(table: &str, value: &[u8]) -> Result<M> {
 }
 
 fn wrong(table: &str, error: &prost::DecodeError) -> SourceError {
-    SourceError::Unreadable(format!("a record of the table {table} is damaged: {error}"))
+    SourceError::Unreadable(format!("corrupted record in table {table}: {error}"))
 }
 
 fn config(key: &[u8], row: Config, each: Each<'_>) -> Result<()> {
@@ -167,10 +167,10 @@ fn instance(row: Instance) -> Found {
     let name = Name::new(&row.namespace, &row.group, &row.service);
     let shown = format!("instance {} of {name}", address::join(&row.ip, row.port));
     let Ok(port) = u16::try_from(row.port) else {
-        return Left::because(shown, "its port is not possible");
+        return Left::because(shown, "invalid port");
     };
     if row.ephemeral {
-        return Left::because(shown, "it is ephemeral: its application registers itself");
+        return Left::because(shown, "ephemeral instances are registered by their applications");
     }
     Found::Item(Item::Instance(item::Instance {
         name,

@@ -282,7 +282,7 @@ fn read<'de, T: Deserialize<'de>>(data: &'de Value) -> Result<T> {
 }
 
 fn broken(error: &dyn std::fmt::Display) -> SourceError {
-    SourceError::Unreadable(format!("an entry of the log cannot be read: {error}"))
+    SourceError::Unreadable(format!("failed to parse a log entry: {error}"))
 }
 
 #[cfg(test)]

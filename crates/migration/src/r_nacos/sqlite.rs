@@ -55,13 +55,14 @@ pub(super) fn read_sqlite(path: &Path, each: Each<'_>) -> Result<()> {
     if users == 0 {
         each(Left::failed(
             "users",
-            "the file has none, so it is not whole: `data-to-sqlite` of r-nacos drops all that follows a config of 2 MiB \
-             with its history. Configs may be missing, too: import the transfer file instead",
+            "the file contains no users, so it is incomplete: r-nacos `data-to-sqlite` drops everything after a \
+             config that reaches 2 MiB including its history. Configs may also be missing; import the transfer file \
+             instead",
         ))?;
     }
     each(Left::because(
         "persistent instances",
-        "an SQLite file does not have them: use a transfer file",
+        "not included in SQLite files; use a transfer file",
     ))?;
     records.finish(each)
 }
@@ -87,7 +88,7 @@ fn user(row: &Row<'_>) -> Result<User> {
     let name = text(row, 0)?;
     let roles = serde_json::from_str(&text(row, 4)?);
     let roles = roles.map_err(|error| {
-        SourceError::Unreadable(format!("the roles of the user {name} cannot be read: {error}"))
+        SourceError::Unreadable(format!("failed to parse the roles of user {name}: {error}"))
     })?;
     Ok(User {
         nickname: text(row, 1)?,
@@ -117,6 +118,6 @@ fn text(row: &Row<'_>, column: usize) -> Result<String> {
 
 fn broken(error: rusqlite::Error) -> SourceError {
     SourceError::Unreadable(format!(
-        "the SQLite file is damaged, or r-nacos has not made it: {error}"
+        "the SQLite file is corrupted or was not created by r-nacos: {error}"
     ))
 }

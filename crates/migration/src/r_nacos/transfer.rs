@@ -18,15 +18,15 @@ pub const MAGIC: &[u8] = b"naco\0\0\0\0";
 /// The file is of another kind, or is damaged.
 pub fn read_transfer(mut file: impl BufRead, each: Each<'_>) -> Result<()> {
     let broken =
-        |why: &dyn std::fmt::Display| SourceError::Unreadable(format!("the transfer file is damaged: {why}"));
+        |why: &dyn std::fmt::Display| SourceError::Unreadable(format!("the transfer file is corrupted: {why}"));
     let mut magic = [0; MAGIC.len()];
     let begun = file.read_exact(&mut magic);
     if begun.is_err() || magic != *MAGIC {
-        let why = "this is not a transfer file of r-nacos";
+        let why = "not an r-nacos transfer file";
         return Err(SourceError::Unreadable(why.to_owned()));
     }
     let mut messages = frames(file).map(|message| message.map_err(|error| broken(&error)));
-    let header = messages.next().ok_or_else(|| broken(&"it has no head"))??;
+    let header = messages.next().ok_or_else(|| broken(&"the header is missing"))??;
     let header = TransferHeader::decode(&*header).map_err(|error| broken(&error))?;
     let tables: HashMap<_, _> = header
         .tables

@@ -25,7 +25,8 @@ const MADE: &str = "2";
 
 /// Why an empty namespace is left out.
 const NEEDS_CONTENT: &str =
-    "r-nacos imports a namespace only with a config or a persistent instance in it: create it there";
+    "r-nacos imports a namespace only if it contains a config or a persistent instance; create the namespace in \
+     r-nacos";
 
 /// What became of an item.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -94,15 +95,15 @@ impl<W: Write> TransferWriter<W> {
             }
             Item::Config(it) if it.attributes.is_encrypted() => left(NO_PLACE_FOR_KEYS),
             Item::Config(it) => self.config(*it)?,
-            Item::Variant(_) => left("r-nacos has no variants"),
+            Item::Variant(_) => left("r-nacos does not support gray releases"),
             Item::Resource(_) => left(super::NO_RESOURCES),
-            Item::Service(_) => left("r-nacos does not store the settings of services"),
+            Item::Service(_) => left("r-nacos does not store service settings"),
             Item::Instance(it) => {
                 let address = (it.name.clone(), it.ip.clone(), it.port);
                 if self.addresses.insert(address) {
                     self.instance(it)?
                 } else {
-                    left("r-nacos has one instance of a service for each address and port")
+                    left("r-nacos allows only one instance per address and port in a service")
                 }
             }
             Item::User(it) => {
@@ -154,7 +155,7 @@ impl<W: Write> TransferWriter<W> {
                     let lost = self
                         .grants
                         .has_own_roles(&user)
-                        .then_some("the names of its roles");
+                        .then_some("its role names");
                     self.record(USERS, user.into_bytes(), row.encode_to_vec())?;
                     Written::Without(lost.into_iter().collect())
                 }

@@ -67,7 +67,7 @@ impl Reader<'_> {
                     address::join(&it.ip, &it.port),
                     it.cluster
                 );
-                self.hand(Left::because(what, "an address can be in one cluster only"))
+                self.hand(Left::because(what, "an instance address can belong to only one cluster"))
                     .await?;
             }
         }
@@ -98,7 +98,7 @@ fn persistent_instance(name: &Name, it: &Instance) -> Found {
     let Some((port, weight)) = numbers else {
         return Left::because(
             format!("instance {} of {name}", address::join(&it.ip, &it.port)),
-            "its port or weight cannot be read",
+            "invalid port or weight",
         );
     };
     let metadata = it.metadata.as_object().into_iter().flatten();

@@ -63,7 +63,8 @@ impl PublishPlan {
         let parts = self.parts();
         if route.is_later() && parts.len() > 1 {
             return Err(Failure::NotDone(format!(
-                "nothing was changed: a proposal holds at most {CHANGES_MAX} configs and {} MiB; propose fewer at a time",
+                "nothing was changed: a proposal is limited to {CHANGES_MAX} configs and {} MiB; propose fewer \
+                 configs at a time",
                 BYTES_MAX >> 20
             )));
         }
@@ -78,7 +79,7 @@ impl PublishPlan {
                     return Err(partly(
                         position,
                         parts.len(),
-                        "the server has no releases any more",
+                        "the server no longer supports releases",
                     ));
                 }
                 Err(error) if position > 0 && !route.is_dry_run => {
@@ -86,7 +87,7 @@ impl PublishPlan {
                 }
                 Err(error @ ClientError::Unreachable(_)) if is_alone && !route.is_dry_run => {
                     return Err(Failure::NotDone(format!(
-                        "{error}. Either all changes were made or none of them; the same command may be given again"
+                        "{error}. Either all changes were applied or none; it is safe to run the command again"
                     )));
                 }
                 Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
@@ -102,7 +103,7 @@ impl PublishPlan {
 
 fn partly(made: usize, parts: usize, why: &str) -> Failure {
     Failure::NotDone(format!(
-        "{made} of {parts} parts were written; the same command may be given again: {why}"
+        "wrote only {made} of {parts} batches; it is safe to run the command again: {why}"
     ))
 }
 

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::config::difference;
-use crate::output::field;
+use crate::output::{counted, field};
 use domain::model::date_time;
 
 /// One revision of a proposal, as the server describes it.
@@ -25,7 +25,7 @@ impl Review {
         let mut text = format!("{author}: {reason} (revision {})\n", self.revision());
         let has_ended = proposal["phase"].as_str().is_some_and(|phase| phase != "open");
         if has_ended {
-            text.push_str(&format!("it was {}\n", line(proposal, "phase")));
+            text.push_str(&format!("status: {}\n", line(proposal, "phase")));
         }
         let notes = items(&proposal["warnings"])
             .chain([&proposal["error"]])
@@ -36,7 +36,7 @@ impl Review {
         if let Some(at_ms) = proposal["schedule"]["atMs"].as_i64() {
             let at = date_time(at_ms);
             text.push_str(&format!(
-                "once it is approved, it is published by itself at {at} UTC\n"
+                "once approved, the proposal is published automatically at {at} UTC\n"
             ));
         }
         if proposal["rules"].is_object() {
@@ -62,14 +62,14 @@ fn change(config: &Value, proposed: &Value, has_ended: bool) -> String {
     let mut text = format!("\n{}", place.join("/"));
     let variant = line(config, "grayName");
     if !variant.is_empty() {
-        text.push_str(&format!(", variant {variant}"));
+        text.push_str(&format!(", gray version {variant}"));
     }
     if proposed["isOutdated"] == true && !has_ended {
         text.push_str(" (outdated)");
     }
     text.push('\n');
     let Some(content) = proposed["content"].as_str() else {
-        return text + "it would be deleted\n";
+        return text + "the config would be deleted\n";
     };
     let from = |before: &Value| escape_lines(&difference(before.as_str().unwrap_or_default(), content));
     if proposed["syntaxError"].is_string() {
@@ -80,12 +80,12 @@ fn change(config: &Value, proposed: &Value, has_ended: bool) -> String {
         return text + &from(&proposed["base"]);
     }
     if proposed["live"].is_null() {
-        text.push_str("it would be created\n");
+        text.push_str("the config would be created\n");
     }
     text.push_str(&attributes(proposed));
     text.push_str(&from(&proposed["live"]));
     if let Some(id) = proposed["earlier"]["id"].as_u64() {
-        text.push_str(&format!("\nafter proposal {id}, at its own time:\n"));
+        text.push_str(&format!("\ndiff against proposal {id}, which is scheduled earlier:\n"));
         text.push_str(&from(&proposed["earlier"]["content"]));
     }
     text
@@ -107,17 +107,17 @@ fn attributes(proposed: &Value) -> String {
 /// The rules of a namespace before and after.
 fn rules(proposal: &Value) -> String {
     let wanted = &proposal["rules"];
-    let mut text = format!("\nrules for approvals in {}\n", line(wanted, "namespaceId"));
+    let mut text = format!("\napproval rules for namespace {}\n", line(wanted, "namespaceId"));
     for (sign, rules) in [('-', &proposal["oldRules"]), ('+', &wanted["rules"])] {
         if items(rules).next().is_none() {
-            text.push_str(&format!("{sign}no approvals are needed\n"));
+            text.push_str(&format!("{sign}no approval required\n"));
         }
         for rule in items(rules) {
             let pattern = |name| Some(line(rule, name)).filter(|text| !text.is_empty());
             let [group, data_id] = ["groupName", "dataId"].map(|name| pattern(name).unwrap_or("*".into()));
             text.push_str(&format!(
-                "{sign}{group}/{data_id}: {} approvals\n",
-                rule["approvals"]
+                "{sign}{group}/{data_id}: {}\n",
+                counted(&rule["approvals"], "approval")
             ));
         }
     }
